@@ -7,7 +7,8 @@ from pathlib import Path
 from tests.peers import keystone as peer
 from tests.status_page.test_pages import bare, cookie_of, sign_in
 from tests.tenants.support import Api, read_public_port, run_tenant_service
-from tests.tenants.test_keystone import eventually, project
+from tests.tenants.test_keystone import get_admin_project_id
+from tests.tenants.support import wait_until
 
 MEMBER = {"username": "onlooker", "password": "member-password", "project": "admin", "domain": "Default"}
 ADMIN = {"username": "admin", "password": peer.PASSWORD, "project": "admin", "domain": ""}
@@ -17,7 +18,7 @@ def test_keystones_users_sign_in(keystone: peer.Keystone, tmp_path: Path) -> Non
     arguments = ("--auth", "keystone", "--public", "127.0.0.1:0", "--public-page", "--drivers", "none")
     keystone.add_user("onlooker", "member-password", "member")
     with run_tenant_service(tmp_path / "state", *arguments, **keystone.environ) as (admin, process):
-        public, own = Api(read_public_port(process), ""), project(keystone)
+        public, own = Api(read_public_port(process), ""), get_admin_project_id(keystone)
         Api(admin.port, keystone.issue_token()).put(f"/v1.0/{own}")
         there = sign_in(admin, **ADMIN)
         assert (there.status, there.headers["location"]) == (303, "/status")
@@ -41,7 +42,7 @@ def test_keystones_users_sign_in(keystone: peer.Keystone, tmp_path: Path) -> Non
         assert not keystone.is_valid(cookie_of(mine).partition("=")[2]), "nor is it good anywhere else"
         token = cookie_of(there).partition("=")[2]
         keystone.revoke(token)
-        assert eventually(lambda: {bare(admin).get("/status", cookie_of(there)).status for _ in range(6)} == {303}, 60)
+        wait_until(lambda: {bare(admin).get("/status", cookie_of(there)).status for _ in range(6)} == {303}, 60)
 
 
 def test_keystone_away(tmp_path: Path) -> None:

@@ -1,9 +1,9 @@
-"""A registry on a database of its own, SQLite's and PostgreSQL's."""
+"""Fixtures for an empty tenant registry on SQLite and on PostgreSQL."""
 
 from __future__ import annotations
 
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -14,7 +14,6 @@ from configdb_sync.tenants.registry import Registry, open_registry
 from tests.peers import postgresql
 
 BACKENDS = ("sqlite", "postgresql")
-MakeUrl = Callable[[str], str]
 
 
 @pytest.fixture(scope="session")
@@ -49,7 +48,7 @@ def backend(request: pytest.FixtureRequest) -> str:
 
 @pytest.fixture
 def database_url(backend: str, request: pytest.FixtureRequest, tmp_path: Path) -> str:
-    """A database with the tables and nothing in them."""
+    """The URL of a database with empty tables."""
     if backend == "postgresql":
         url: str = request.getfixturevalue("postgresql_url")
         database = Database(url, description="the database")
@@ -63,6 +62,6 @@ def database_url(backend: str, request: pytest.FixtureRequest, tmp_path: Path) -
 
 @pytest.fixture
 def registry(database_url: str) -> Iterator[Registry]:
-    found = Registry(open_registry(database_url), max_listed=5)
-    yield found
-    found.close()
+    tenant_registry = Registry(open_registry(database_url), max_listed=5)
+    yield tenant_registry
+    tenant_registry.close()

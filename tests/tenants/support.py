@@ -1,4 +1,4 @@
-"""The running service, and requests to it as raw lines: what a client library would tidy up arrives as written."""
+"""Run the tenant service, and send it raw requests that an HTTP library would normalize."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ import re
 import socket
 import ssl
 import subprocess
-from collections.abc import Iterator, Mapping
+import time
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -18,12 +19,14 @@ from typing import Any
 from configdb_sync.cli.main import main
 from configdb_sync.tenant_service.routes import ROUTER
 from configdb_sync.tenant_service.routing import Match
+from configdb_sync.tenant_service.urls import build_url
+from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.web.requests import parse_target
 from tests.support import outputs
 from tests.support.processes import build_command, build_environ
-from tests.support.product import Result
+from tests.support.product import Product, Result
 from tests.tenants import openapi_check
 
 LISTEN_PATTERN = re.compile(r"listens on http://127\.0\.0\.1:(\d+)")
@@ -50,6 +53,7 @@ VALID_TENANT_IDS = [
     "\x01",
     "action",
 ]
+EXAMPLE_VARIABLES = {"tenantId": "t", "environment": "1", "dataSource": "plugins/x", "run": "req-1"}
 _TIMES = itertools.count(10**15)
 
 
@@ -68,9 +72,29 @@ def match_url(url: str) -> Match:
     return ROUTER.match(parse_target(url).segments)
 
 
+def url_for(tenant: str, environment: int | None = None, data_source: str | None = None) -> str:
+    return build_url(ResourcePath(tenant, environment, data_source))
+
+
+def wait_until(condition: Callable[[], bool], timeout: float = 90) -> None:
+    deadline = time.monotonic() + timeout
+    while not condition():
+        assert time.monotonic() < deadline, "the condition did not become true"
+        time.sleep(0.1)
+
+
+def install_drivers(directory: Path, module: str, code: str, entry_points: str) -> None:
+    """Write a distribution with status drivers into a directory for ``PYTHONPATH``."""
+    metadata_directory = directory / f"{module}-1.dist-info"
+    metadata_directory.mkdir(parents=True)
+    (directory / f"{module}.py").write_text(code)
+    (metadata_directory / "METADATA").write_text(f"Metadata-Version: 2.1\nName: {module}\nVersion: 1\n")
+    (metadata_directory / "entry_points.txt").write_text(f"[configdb_sync.status_drivers]\n{entry_points}\n")
+
+
 @dataclass(frozen=True)
 class Reply:
-    """An answer: header names in lower case."""
+    """An HTTP response. Header names are lowercase."""
 
     status: int
     headers: Mapping[str, str]
@@ -87,43 +111,43 @@ class Reply:
 
 @dataclass
 class Api:
-    """One endpoint; ``token`` goes with each request unless a header ``X-Auth-Token`` is given."""
+    """A client of one endpoint. It sends ``token`` unless a request has its own X-Auth-Token header."""
 
     port: int
     token: str
     host: str = "127.0.0.1"
     tls: bool = False
     proxy: str | None = None
-    """What stands in front, None if nothing does."""
+    """The kind of proxy in front of the service, if any."""
 
     @contextlib.contextmanager
     def connect(self) -> Iterator[socket.socket]:
-        """Yield a connection of one's own."""
-        with socket.create_connection((self.host, self.port), 30) as plain:
+        """Yield a new connection."""
+        with socket.create_connection((self.host, self.port), 30) as plain_socket:
             if not self.tls:
-                yield plain
+                yield plain_socket
                 return
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-            with context.wrap_socket(plain) as connection:
+            with context.wrap_socket(plain_socket) as connection:
                 yield connection
 
     def send_raw(self, request: bytes, *, half_close: bool = False) -> Reply:
-        """Send bytes on a connection of their own and return the answer."""
-        answer = b""
+        """Send bytes on a new connection, and return the response."""
+        response = b""
         with self.connect() as connection:
-            # Who refuses a request early may not read all of it.
+            # A server that rejects a request early may not read all of it.
             with contextlib.suppress(OSError):
                 connection.sendall(request)
             if half_close:
                 connection.shutdown(socket.SHUT_WR)
             with contextlib.suppress(ConnectionResetError, ssl.SSLEOFError):
-                while part := connection.recv(65536):
-                    answer += part
-        head, _, body = answer.partition(b"\r\n\r\n")
-        first, *lines = head.decode("latin-1").split("\r\n")
-        headers = {name.lower(): value for name, _, value in (line.partition(": ") for line in lines)}
-        return Reply(int(first.split(" ")[1]), headers, body)
+                while chunk := connection.recv(65536):
+                    response += chunk
+        head, _, body = response.partition(b"\r\n\r\n")
+        status_line, *header_lines = head.decode("latin-1").split("\r\n")
+        headers = {name.lower(): value for name, _, value in (line.partition(": ") for line in header_lines)}
+        return Reply(int(status_line.split(" ")[1]), headers, body)
 
     def __call__(self, method: str, target: str, *headers: str, body: bytes | None = None, json: Any = ...) -> Reply:
         lines = [f"{method} {target} HTTP/1.1", "Host: test", "Connection: close", *headers]
@@ -159,24 +183,24 @@ def encode_json(value: Any) -> bytes:
 
 
 @contextlib.contextmanager
-def run_tenant_service(state: Path, *arguments: str, **more: str) -> Iterator[tuple[Api, subprocess.Popen[str]]]:
+def run_tenant_service(state: Path, *arguments: str, **environ: str) -> Iterator[tuple[Api, subprocess.Popen[str]]]:
     """Yield the admin endpoint and the process of a running ``serve tenants``."""
-    words = build_command("serve", "tenants", "--admin", "127.0.0.1:0", *arguments)
+    command = build_command("serve", "tenants", "--admin", "127.0.0.1:0", *arguments)
     process = subprocess.Popen(
-        words,
-        env=build_environ(state, **more),
+        command,
+        env=build_environ(state, **environ),
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
     )
     try:
         assert process.stdout is not None
-        found = LISTEN_PATTERN.search(process.stdout.readline())
-        if found is None:
+        match = LISTEN_PATTERN.search(process.stdout.readline())
+        if match is None:
             process.terminate()
             raise AssertionError(process.communicate(timeout=20))
-        token = state / "tenants.token"
-        yield Api(int(found[1]), token.read_text().strip() if token.exists() else ""), process
+        token_file = state / "tenants.token"
+        yield Api(int(match[1]), token_file.read_text().strip() if token_file.exists() else ""), process
     finally:
         process.terminate()
         process.communicate(timeout=30)
@@ -184,22 +208,46 @@ def run_tenant_service(state: Path, *arguments: str, **more: str) -> Iterator[tu
 
 def run_cli_command(*arguments: object) -> Result:
     """Run a command that needs no state directory."""
-    out, err = io.StringIO(), io.StringIO()
+    stdout, stderr = io.StringIO(), io.StringIO()
     code: Any = None
-    with contextlib.redirect_stdout(out), contextlib.redirect_stderr(err):
+    with contextlib.redirect_stdout(stdout), contextlib.redirect_stderr(stderr):
         try:
             main([*map(str, arguments)])
-        except SystemExit as end:
-            code = end.code
-    outputs.check([*map(str, arguments)], out.getvalue())
-    return Result(int(code or 0), out.getvalue(), err.getvalue())
+        except SystemExit as system_exit:
+            code = system_exit.code
+    outputs.check([*map(str, arguments)], stdout.getvalue())
+    return Result(int(code or 0), stdout.getvalue(), stderr.getvalue())
 
 
 def read_public_port(process: subprocess.Popen[str]) -> int:
-    """Return the port of the public endpoint, as the service says it after the admin one's token."""
+    """Read the port of the public endpoint from the service's output."""
     assert process.stdout is not None
     for line in process.stdout:
-        found = re.search(r"public endpoint listens on http://127\.0\.0\.1:(\d+)", line)
-        if found:
-            return int(found[1])
-    raise AssertionError("it said nothing of a public endpoint")
+        match = re.search(r"public endpoint listens on http://127\.0\.0\.1:(\d+)", line)
+        if match:
+            return int(match[1])
+    raise AssertionError("the service did not announce a public endpoint")
+
+
+@dataclass
+class Service:
+    """A running service, and its registry."""
+
+    admin: Api
+    public_port: int
+    state: Path
+    registry: Registry
+
+    def connect_as_user(self, tenant: str) -> Api:
+        """Return a client of the public endpoint with a tenant's token."""
+        return Api(self.public_port, Product(self.state)("tenant", "token", tenant).out.strip())
+
+
+@contextlib.contextmanager
+def run_service(state: Path, *arguments: str, **environ: str) -> Iterator[Service]:
+    """Like ``run_tenant_service``, but also find the public endpoint, if any, and open the registry."""
+    with (
+        run_tenant_service(state, *arguments, **environ) as (admin, process),
+        contextlib.closing(open_state_registry(state)) as registry,
+    ):
+        yield Service(admin, read_public_port(process) if "--public" in arguments else 0, state, registry)

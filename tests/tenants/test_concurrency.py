@@ -1,142 +1,140 @@
-"""Several at once on either database (T4, T5, T7, T11): one wins, nothing is lost, doubled or half done."""
+"""Concurrent changes on both databases (T4, T5, T7, T11): one wins, and nothing is lost or duplicated."""
 
 from __future__ import annotations
 
-import itertools
 import threading
-from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from functools import partial
 
 import pytest
 
+from configdb_sync.errors import ConfigDBSyncError, PreconditionError
+from configdb_sync.tenants.errors import (
+    ResourceMovedError,
+    ResourceNotFoundError,
+    TenantDeletedError,
+    TenantNotFoundError,
+)
+from configdb_sync.tenants.moves import MovePreview
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import ResourceLocation
 from configdb_sync.tenants.registry import Registry
-from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status, StatusCounts
-from configdb_sync.web.errors import HTTPError
-from configdb_sync.web.requests import EntityTags, Preconditions
+from tests.tenants.support import create_change
 
-TIMES = itertools.count(1)
-NAMES = [f"s{number}" for number in range(10)]
-
-
-def change(time: int | None = None) -> ChangeInfo:
-    return ChangeInfo("me", "here", "req", next(TIMES) if time is None else time)
+TENANT_IDS = ("a", "b", "c")
+DATA_SOURCES = [f"s{number}" for number in range(10)]
 
 
-def at_once(*calls: Callable[[], object]) -> list[int]:
-    """Return 200 or the refusal's status of each call; all begin together."""
+def run_concurrently(*calls: Callable[[], object]) -> list[type[ConfigDBSyncError] | None]:
+    """Start all calls together. Return the class of each one's error, or None if it succeeded."""
     barrier = threading.Barrier(len(calls))
 
-    def run(call: Callable[[], object]) -> int:
+    def run(call: Callable[[], object]) -> type[ConfigDBSyncError] | None:
         barrier.wait(30)
         try:
             call()
-        except HTTPError as refusal:
-            return refusal.status
-        return 200
+        except ConfigDBSyncError as error:
+            return type(error)
+        return None
 
     with ThreadPoolExecutor(len(calls)) as pool:
         return list(pool.map(run, calls))
 
 
-def whole(registry: Registry, *tenants: str) -> None:
-    """Each data source has one owner that finds it, and the counters say so."""
-    found: Counter[str] = Counter()
-    for tenant in tenants:
-        try:
-            shown = registry.get_tenant(tenant)
-        except HTTPError:
-            continue
-        mine = 0
-        for name in NAMES:
-            try:
-                there = registry.locate(ResourcePath(tenant, 1, name))
-            except HTTPError:
-                continue
-            if isinstance(there, ResourceLocation):
-                mine += 1
-                found[name] += 1
-        assert shown.counts.size == mine
-    assert set(found.values()) <= {1}
+def assert_consistent(registry: Registry) -> None:
+    """Assert that each data source has exactly one owner, and that the counters agree."""
+    all_names = []
+    for tenant in map(registry.get_tenant, TENANT_IDS):
+        names = [resource.name for resource in registry.list_tenant_resources(tenant.number, None, 100).items]
+        assert tenant.counts.size == len(names)
+        for name in names:
+            assert registry.get_data_source(ResourcePath(tenant.id, 1, name)).name == name
+        all_names += names
+    assert sorted(all_names) == DATA_SOURCES
 
 
 @pytest.fixture
-def filled(registry: Registry) -> Registry:
-    for tenant in ("a", "b", "c"):
-        registry.put(change(), tenant, None)
-    registry.register(change(), "a", 1, dict.fromkeys(NAMES))
+def registry(registry: Registry) -> Registry:
+    """Three tenants, the first of which owns all data sources."""
+    for tenant_id in TENANT_IDS:
+        registry.create(create_change(), tenant_id)
+    registry.register(create_change(), "a", 1, dict.fromkeys(DATA_SOURCES))
     return registry
 
 
-@pytest.mark.parametrize("different", [False, True])
-def test_one_of_twenty_makes_it(registry: Registry, different: bool) -> None:
-    made: list[bool] = []
+@pytest.mark.parametrize("distinct_values", [1, 20])
+def test_only_one_put_creates_the_tenant(registry: Registry, distinct_values: int) -> None:
+    creations: list[bool] = []
 
     def put(number: int) -> None:
-        body = {"n": str(number if different else 0)}
-        made.append(registry.put(change(), "new", body)[1])
+        creations.append(registry.put(create_change(), "new", {"n": str(number % distinct_values)})[1])
 
-    assert at_once(*(lambda number=number: put(number) for number in range(20))) == [200] * 20
-    assert sorted(made) == [False] * 19 + [True]
+    assert run_concurrently(*(partial(put, number) for number in range(20))) == [None] * 20
+    assert sorted(creations) == [False] * 19 + [True]
 
 
-def test_two_ways_at_once(filled: Registry) -> None:
-    """Moves of one, of the environment and of all, to and fro."""
-    calls = [
-        lambda: filled.move(change(), [ResourcePath("a", 1, "s1")], "b"),
-        lambda: filled.move(change(), [ResourcePath("a", 1)], "b"),
-        lambda: filled.move(change(), [ResourcePath("a")], "c"),
-        lambda: filled.move(change(), [ResourcePath("b")], "a"),
-        lambda: filled.move(change(), [ResourcePath("c")], "b"),
-        lambda: filled.set_status(change(), 1, {"s2": (Status.ERROR, "x")}),
+def test_crossing_moves_keep_the_registry_consistent(registry: Registry) -> None:
+    moves = [
+        (ResourcePath("a", 1, "s1"), "b"),
+        (ResourcePath("a", 1), "b"),
+        (ResourcePath("a"), "c"),
+        (ResourcePath("b"), "a"),
+        (ResourcePath("c"), "b"),
     ]
     for _ in range(5):
-        assert set(at_once(*calls)) <= {200, 301, 404}
-        whole(filled, "a", "b", "c")
-        sizes = [filled.get_tenant(tenant).counts for tenant in ("a", "b", "c")]
-        assert sum(sizes, StatusCounts()).size == len(NAMES)
-        assert sum(sizes, StatusCounts()).error == 1
-
-
-def test_of_conditional_moves_one_wins(filled: Registry) -> None:
-    tags = {to: filled.preview_move(ResourcePath("a"), to).etags[0] for to in ("b", "c")}
-    calls = [
-        lambda to=to, tag=tag: filled.move(
-            change(), [ResourcePath("a")], to, Preconditions(EntityTags(strong=frozenset({tag})))
+        outcomes = run_concurrently(
+            *(partial(registry.move, create_change(), [path], destination) for path, destination in moves),
+            lambda: registry.set_status(create_change(), 1, {"s2": (Status.ERROR, "x")}),
         )
-        for to, tag in tags.items()
-    ]
-    assert sorted(at_once(*calls)) == [200, 412]
-    whole(filled, "a", "b", "c")
+        assert set(outcomes) <= {None, ResourceMovedError, ResourceNotFoundError}
+        assert_consistent(registry)
+        assert sum((registry.get_tenant(tenant_id).counts for tenant_id in TENANT_IDS), StatusCounts()).error == 1
 
 
-@pytest.mark.parametrize("victim", ["a", "b"])
-def test_a_move_against_a_delete(filled: Registry, victim: str) -> None:
-    found = at_once(
-        lambda: filled.move(change(), [ResourcePath("a")], "b"), lambda: filled.mark_deleted(change(), victim, 10**6)
+def test_only_one_conditional_move_wins(registry: Registry) -> None:
+    path = ResourcePath("a")
+    previews = {destination: registry.preview_move(path, destination) for destination in ("b", "c")}
+
+    def check_unchanged(preview: MovePreview) -> None:
+        if preview != previews[preview.destination.id]:
+            raise PreconditionError("the preview has changed")
+
+    outcomes = run_concurrently(
+        *(partial(registry.move, create_change(), [path], destination, check_unchanged) for destination in previews)
     )
-    assert found[1] == 200
-    assert found[0] in (200, 410)
-    filled.recover(change(), victim)
-    whole(filled, "a", "b")
-    assert filled.get_tenant("b").counts.size == (len(NAMES) if found[0] == 200 else 0)
+    assert set(outcomes) == {None, PreconditionError}
+    assert_consistent(registry)
 
 
-def test_a_purge_against_a_recover(filled: Registry) -> None:
-    late = 10**15
+@pytest.mark.parametrize("deleted_id", ["a", "b"])
+def test_move_races_with_delete(registry: Registry, deleted_id: str) -> None:
+    move_error, delete_error = run_concurrently(
+        lambda: registry.move(create_change(), [ResourcePath("a")], "b"),
+        lambda: registry.mark_deleted(create_change(), deleted_id, 10**6),
+    )
+    assert delete_error is None
+    assert move_error in (None, TenantDeletedError)
+    registry.recover(create_change(), deleted_id)
+    assert_consistent(registry)
+    assert registry.get_tenant("b").counts.size == (len(DATA_SOURCES) if move_error is None else 0)
+
+
+def test_purge_races_with_recover(registry: Registry) -> None:
+    purge_results: dict[str, bool] = {}
+
+    def purge(tenant_id: str) -> None:
+        purge_results[tenant_id] = registry.purge(replace(create_change(), time=10**17), tenant_id)
+
     for number in range(5):
-        tenant = f"t{number}"
-        filled.put(change(), tenant, None)
-        filled.register(change(), tenant, 10 + number, {"x": 1})
-        filled.mark_deleted(change(), tenant, 0)
-        purged: list[bool] = []
-        found = at_once(
-            lambda tenant=tenant, purged=purged: purged.append(filled.purge(change(late), tenant)),  # type: ignore[misc]
-            lambda tenant=tenant: filled.recover(change(), tenant),  # type: ignore[misc]
-        )
-        assert (purged, found) in (([True], [200, 404]), ([False], [200, 200]))
-        if not purged[0]:
-            assert filled.get_tenant(tenant).counts.size == 1
+        tenant_id = f"t{number}"
+        registry.create(create_change(), tenant_id)
+        registry.register(create_change(), tenant_id, 10 + number, {"x": 1})
+        registry.mark_deleted(create_change(), tenant_id, 0)
+        outcomes = run_concurrently(partial(purge, tenant_id), partial(registry.recover, create_change(), tenant_id))
+        if purge_results[tenant_id]:
+            assert outcomes == [None, TenantNotFoundError]
+        else:
+            assert outcomes == [None, None]
+            assert registry.get_tenant(tenant_id).counts.size == 1

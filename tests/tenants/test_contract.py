@@ -1,4 +1,4 @@
-"""Each row of T, walked over a real socket with raw request lines against the running service."""
+"""The contract of the tenant API (T1-T15), tested with raw requests to the running service."""
 
 from __future__ import annotations
 
@@ -8,83 +8,100 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
+from werkzeug.test import run_wsgi_app
 
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.tenant_service.app import TenantsApplication
+from configdb_sync.tenant_service.context import ServiceContext
+from configdb_sync.tenant_service.policy import Policy
 from configdb_sync.tenant_service.urls import build_move_url, build_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status
+from configdb_sync.web.access import OpenAccess
 from configdb_sync.web.requests import percent_encode
 from tests.peers import proxies
-from tests.tenants.support import CHANGE_INFO, VALID_TENANT_IDS, Api, read_public_port, run_tenant_service
+from tests.tenants.support import (
+    VALID_TENANT_IDS,
+    Api,
+    create_change,
+    read_public_port,
+    run_tenant_service,
+    url_for,
+)
 
 NUMBERS = itertools.count(1)
-RUN = "{http://service.openstack.com/actions}"
-
-
-IN_FRONT = {("nginx", "a%00b"), ("nginx", "%zz"), ("haproxy", "a#b")}
+ACTIONS = "{http://service.openstack.com/actions}"
+REJECTED_BY_PROXY = {("nginx", "a%00b"), ("nginx", "%zz"), ("haproxy", "a#b")}
 
 
 @dataclass(frozen=True)
-class Way:
-    """How the service is reached, and what it keeps its registry in."""
+class Deployment:
+    """The service's database, and the proxy in front of it."""
 
     database: str
     proxy: str | None = None
 
 
-WAYS = [
-    pytest.param(Way("sqlite"), id="sqlite"),
-    pytest.param(Way("postgresql"), id="postgresql"),
-    pytest.param(Way("sqlite", "nginx"), id="sqlite-nginx", marks=pytest.mark.long),
-    pytest.param(Way("postgresql", "haproxy"), id="postgresql-haproxy", marks=pytest.mark.long),
+DEPLOYMENTS = [
+    pytest.param(Deployment("sqlite"), id="sqlite"),
+    pytest.param(Deployment("postgresql"), id="postgresql", marks=pytest.mark.needs("postgresql")),
+    pytest.param(
+        Deployment("sqlite", "nginx"), id="sqlite-nginx", marks=[pytest.mark.long, pytest.mark.needs("nginx")]
+    ),
+    pytest.param(
+        Deployment("postgresql", "haproxy"),
+        id="postgresql-haproxy",
+        marks=[pytest.mark.long, pytest.mark.needs("postgresql", "haproxy")],
+    ),
 ]
 
 
-@pytest.fixture(scope="module", params=WAYS)
-def way(request: pytest.FixtureRequest) -> Way:
-    found: Way = request.param
-    reason = None if found.proxy is None else proxies.get_skip_reason(found.proxy)
-    if reason:
+@pytest.fixture(scope="module", params=DEPLOYMENTS)
+def deployment(request: pytest.FixtureRequest) -> Deployment:
+    deployment: Deployment = request.param
+    if deployment.proxy is not None and (reason := proxies.get_skip_reason(deployment.proxy)):
         pytest.skip(reason)
-    return found
+    return deployment
 
 
 @pytest.fixture(scope="module")
-def state(way: Way, tmp_path_factory: pytest.TempPathFactory) -> Path:
+def state(deployment: Deployment, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return tmp_path_factory.mktemp("contract") / "state"
 
 
 @pytest.fixture(scope="module")
-def registry_url(way: Way, state: Path, request: pytest.FixtureRequest) -> str:
-    if way.database == "sqlite":
+def registry_url(deployment: Deployment, state: Path, request: pytest.FixtureRequest) -> str:
+    if deployment.database == "sqlite":
         return f"sqlite:///{state / 'configdb-sync.sqlite'}"
     cluster = request.getfixturevalue("cluster")
-    return str(cluster.create(f"contract_{way.proxy or 'direct'}"))
+    return str(cluster.create(f"contract_{deployment.proxy or 'direct'}"))
 
 
 @pytest.fixture(scope="module")
-def api(way: Way, state: Path, registry_url: str) -> Iterator[Api]:
+def api(deployment: Deployment, state: Path, registry_url: str) -> Iterator[Api]:
     arguments = ["--listed", "4", "--drivers", "none", "--database", registry_url]
-    if way.proxy is None:
-        with run_tenant_service(state, *arguments) as (found, _):
-            yield found
+    if deployment.proxy is None:
+        with run_tenant_service(state, *arguments) as (admin, _):
+            yield admin
         return
     arguments += ["--behind-proxy", "--public", "127.0.0.1:0"]
     with (
-        run_tenant_service(state, *arguments) as (found, process),
-        proxies.run_proxy(way.proxy, state.parent / "proxy", found.port, read_public_port(process)) as front,
+        run_tenant_service(state, *arguments) as (admin, process),
+        proxies.run_proxy(deployment.proxy, state.parent / "proxy", admin.port, read_public_port(process)) as proxy,
     ):
-        yield Api(front.admin_port, found.token, tls=True, proxy=way.proxy)
+        yield Api(proxy.admin_port, admin.token, tls=True, proxy=deployment.proxy)
 
 
 @pytest.fixture(scope="module")
 def registry(registry_url: str, api: Api) -> Iterator[Registry]:
-    found = Registry(open_registry(registry_url))
-    yield found
-    found.close()
+    tenant_registry = Registry(open_registry(registry_url))
+    yield tenant_registry
+    tenant_registry.close()
 
 
 @pytest.fixture
@@ -93,83 +110,78 @@ def env() -> int:
 
 
 @pytest.fixture
-def a(api: Api) -> str:
-    """A tenant."""
-    return made(api, f"a {next(NUMBERS)}")
+def tenant_a(api: Api) -> str:
+    """A new tenant."""
+    return create_tenant(api, f"a {next(NUMBERS)}")
 
 
 @pytest.fixture
-def b(api: Api) -> str:
-    """Another."""
-    return made(api, f"b:{next(NUMBERS)}\U0001f600")
+def tenant_b(api: Api) -> str:
+    """A second new tenant."""
+    return create_tenant(api, f"b:{next(NUMBERS)}\U0001f600")
 
 
-def made(api: Api, tenant: str) -> str:
-    assert api.put(build_url(ResourcePath(tenant))).status == 201
+def create_tenant(api: Api, tenant: str) -> str:
+    assert api.put(url_for(tenant)).status == 201
     return tenant
 
 
-def later() -> ChangeInfo:
-    return ChangeInfo("test", "here", "req-test", 10**15 + next(NUMBERS))
-
-
-def entries(api: Api, tenant: str) -> list[str]:
-    return [entry["action"] for entry in api.get(f"{build_url(ResourcePath(tenant))}/audit").json["entries"]]
+def list_audit_actions(api: Api, tenant: str) -> list[str]:
+    return [entry["action"] for entry in api.get(f"{url_for(tenant)}/audit").json["entries"]]
 
 
 class TestIds:
-    """T1, cases T01, T06, T08, T09."""
+    """T1."""
 
     @pytest.mark.parametrize("tenant", VALID_TENANT_IDS, ids=lambda tenant: ascii(tenant)[:20])
-    def test_each_works_from_end_to_end(self, api: Api, registry: Registry, tenant: str) -> None:
-        url = build_url(ResourcePath(tenant))
-        first = api.put(url)
-        assert first.status in (201, 409)
+    def test_valid_id_works_end_to_end(self, api: Api, registry: Registry, tenant: str) -> None:
+        url = url_for(tenant)
+        assert api.put(url).status in (201, 409)
         assert api.get(url).json["id"] == tenant
         assert registry.get_tenant(tenant).id == tenant
         assert api("HEAD", url).headers["x-tenant-id"] == percent_encode(tenant)
         assert api.delete(url).status == 204
         assert [api.get(url).status, api.post(f"{url}/action/recover").status, api.get(url).status] == [410, 204, 200]
 
-    @pytest.mark.parametrize("raw", ["..", ".", "%2E%2e", "a+b", "a;b", "resel\\sub\\acct", "Bob's%20Tenant"])
-    def test_the_raw_target_counts(self, api: Api, raw: str) -> None:
-        meant = {"%2E%2e": "..", "Bob's%20Tenant": "Bob's Tenant"}.get(raw, raw)
-        assert api.put(f"/v1.0/{raw}").status in (201, 409)
-        assert api.get(f"/v1.0/{raw}").json["id"] == meant
-        if api.proxy != "haproxy":  # it takes none with another authority than Host
-            assert api.get(f"http://elsewhere:1/v1.0/{raw}").json["id"] == meant
+    @pytest.mark.parametrize("raw_id", ["..", ".", "%2E%2e", "a+b", "a;b", "resel\\sub\\acct", "Bob's%20Tenant"])
+    def test_raw_target_determines_the_id(self, api: Api, raw_id: str) -> None:
+        expected_id = {"%2E%2e": "..", "Bob's%20Tenant": "Bob's Tenant"}.get(raw_id, raw_id)
+        assert api.put(f"/v1.0/{raw_id}").status in (201, 409)
+        assert api.get(f"/v1.0/{raw_id}").json["id"] == expected_id
+        if api.proxy != "haproxy":  # HAProxy rejects an authority that differs from Host.
+            assert api.get(f"http://elsewhere:1/v1.0/{raw_id}").json["id"] == expected_id
 
     @pytest.mark.parametrize(
-        "raw",
+        "raw_id",
         ["a%2Fb", "a%2faction%2fmove", "%2F", "", "a%00b", "%ff", "%zz", "%c0%af", "%ed%a0%80", "a" * 256, "a#b"],
     )
-    def test_what_is_refused_touches_nothing(self, api: Api, raw: str) -> None:
+    def test_invalid_id_is_rejected_and_changes_nothing(self, api: Api, raw_id: str) -> None:
         api.put("/v1.0/a")
         for method in ("GET", "PUT", "DELETE", "POST"):
-            answer = api(method, f"/v1.0/{raw}")
-            assert answer.status == 400
-            # Some of it a proxy refuses by itself; the documents say what.
-            assert (api.proxy, raw) in IN_FRONT or answer.json["error"]["code"] == 400
+            response = api(method, f"/v1.0/{raw_id}")
+            assert response.status == 400
+            # A proxy rejects some of these itself, with its own body.
+            assert (api.proxy, raw_id) in REJECTED_BY_PROXY or response.json["error"]["code"] == 400
         assert api.get("/v1.0/a").status == 200
 
-    def test_nothing_is_normalised(self, api: Api) -> None:
-        for raw in ("caf%C3%A9", "cafe%CC%81", "%e2%84%ab", "A%CC%8A", "x", "X", "x%20"):
-            assert api.put(f"/v1.0/{raw}").status in (201, 409)
-        listed = [one["id"] for one in api.get("/v1.0?limit=1000").json["tenants"]]
-        assert {"caf\u00e9", "cafe\u0301", "\u212b", "A\u030a", "x", "X", "x "} <= set(listed)
-        assert listed == sorted(listed)
+    def test_ids_are_not_normalized(self, api: Api) -> None:
+        for raw_id in ("caf%C3%A9", "cafe%CC%81", "%e2%84%ab", "A%CC%8A", "x", "X", "x%20"):
+            assert api.put(f"/v1.0/{raw_id}").status in (201, 409)
+        tenant_ids = [tenant["id"] for tenant in api.get("/v1.0?limit=1000").json["tenants"]]
+        assert {"caf\u00e9", "cafe\u0301", "\u212b", "A\u030a", "x", "X", "x "} <= set(tenant_ids)
+        assert tenant_ids == sorted(tenant_ids)
 
     def test_two_long_ids_fit_in_one_request(self, api: Api, registry: Registry, env: int) -> None:
-        one, two = "\U0001f600" * 255, "\U0001f601" * 255
-        for tenant in (one, two):
-            assert api.put(build_url(ResourcePath(tenant))).status in (201, 409)
-        registry.register(later(), one, env, {"astute": None})
-        place = ResourcePath(one, env, "astute")
-        assert api.post(build_move_url(place, two)).status == 303
-        assert api.get(build_url(place)).headers["location"] == build_url(place.with_tenant(two))
+        source, destination = "\U0001f600" * 255, "\U0001f601" * 255
+        for tenant in (source, destination):
+            assert api.put(url_for(tenant)).status in (201, 409)
+        registry.register(create_change(), source, env, {"astute": None})
+        path = ResourcePath(source, env, "astute")
+        assert api.post(build_move_url(path, destination)).status == 303
+        assert api.get(build_url(path)).headers["location"] == build_url(path.with_tenant(destination))
 
-    def test_a_source_that_would_be_a_move_is_refused(self, api: Api, a: str) -> None:
-        url = f"{build_url(ResourcePath(a))}/environments/1/resources"
+    def test_data_source_named_like_a_move_action_is_rejected(self, api: Api, tenant_a: str) -> None:
+        url = f"{url_for(tenant_a)}/environments/1/resources"
         assert api.get(f"{url}/action/move").status == 400
         assert api.get(f"{url}/x/action/move/action/move?dest=b").status == 400
 
@@ -177,75 +189,96 @@ class TestIds:
 class TestShow:
     """T2, T3."""
 
-    def test_get_and_head_have_the_same_metadata(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        registry.register(later(), a, env, {"astute": None, "plugins/x": None})
-        for place in (ResourcePath(a), ResourcePath(a, env), ResourcePath(a, env, "plugins/x")):
-            shown, head = api.get(build_url(place)), api("HEAD", build_url(place))
-            assert (shown.status, head.status, head.body) == (200, 204, b"")
-            own = {"date", "connection", "server", "x-openstack-request-id", "content-length", "content-type"}
-            assert {key: value for key, value in shown.headers.items() if key not in own} == {
-                key: value for key, value in head.headers.items() if key not in own
+    def test_get_and_head_have_the_same_metadata(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
+        registry.register(create_change(), tenant_a, env, {"astute": None, "plugins/x": None})
+        for path in (ResourcePath(tenant_a), ResourcePath(tenant_a, env), ResourcePath(tenant_a, env, "plugins/x")):
+            get_response, head_response = api.get(build_url(path)), api("HEAD", build_url(path))
+            assert (get_response.status, head_response.status, head_response.body) == (200, 204, b"")
+            variable_headers = {
+                "date",
+                "connection",
+                "server",
+                "x-openstack-request-id",
+                "content-length",
+                "content-type",
             }
-            assert shown.etag.startswith('"')
-            assert api.get(build_url(place), f"If-None-Match: {shown.etag}").status == 304
-            assert api.get(build_url(place), 'If-None-Match: "other"').status == 200
+            assert {key: value for key, value in get_response.headers.items() if key not in variable_headers} == {
+                key: value for key, value in head_response.headers.items() if key not in variable_headers
+            }
+            assert get_response.etag.startswith('"')
+            assert api.get(build_url(path), f"If-None-Match: {get_response.etag}").status == 304
+            assert api.get(build_url(path), 'If-None-Match: "other"').status == 200
 
-    def test_the_representation(self, api: Api, registry: Registry, a: str, env: int) -> None:
+    def test_tenant_lists_its_environments_in_pages(
+        self, api: Api, registry: Registry, tenant_a: str, env: int
+    ) -> None:
         for number in (env * 1000 + 1, env * 1000 + 2, env * 1000 + 3):
-            registry.register(later(), a, number, {"astute": None})
-        first = api.get(f"{build_url(ResourcePath(a))}?limit=2").json
-        assert {"id", "metadata", "status", "status_details", "created_at", "updated_at"} <= set(first)
-        assert [one["environment"] for one in first["resources"]] == [env * 1000 + 1, env * 1000 + 2]
-        rest = api.get(first["resources_next"]).json
-        assert [one["environment"] for one in rest["resources"]] == [env * 1000 + 3]
-        assert rest["resources_next"] is None
+            registry.register(create_change(), tenant_a, number, {"astute": None})
+        first_page = api.get(f"{url_for(tenant_a)}?limit=2").json
+        assert {"id", "metadata", "status", "status_details", "created_at", "updated_at"} <= set(first_page)
+        assert [resource["environment"] for resource in first_page["resources"]] == [env * 1000 + 1, env * 1000 + 2]
+        last_page = api.get(first_page["resources_next"]).json
+        assert [resource["environment"] for resource in last_page["resources"]] == [env * 1000 + 3]
+        assert last_page["resources_next"] is None
 
-    def test_the_etag_follows_what_is_shown(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        seen = [api.get(build_url(ResourcePath(a))).etag]
-        registry.register(later(), a, env, {"astute": None})
-        seen.append(api.get(build_url(ResourcePath(a))).etag)
-        registry.set_status(later(), env, {"astute": (Status.BUILD, None)})
-        seen.append(api.get(build_url(ResourcePath(a))).etag)
-        api.put(build_url(ResourcePath(a)), json={"metadata": {"tier": "1"}})
-        seen.append(api.get(build_url(ResourcePath(a))).etag)
-        assert len(set(seen)) == 4
-        assert api.get(f"{build_url(ResourcePath(a))}?fields=id,status").json == {"id": a, "status": "BUILD"}
+    def test_etag_changes_with_the_representation(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
+        etags = [api.get(url_for(tenant_a)).etag]
+        registry.register(create_change(), tenant_a, env, {"astute": None})
+        etags.append(api.get(url_for(tenant_a)).etag)
+        registry.set_status(create_change(), env, {"astute": (Status.BUILD, None)})
+        etags.append(api.get(url_for(tenant_a)).etag)
+        api.put(url_for(tenant_a), json={"metadata": {"tier": "1"}})
+        etags.append(api.get(url_for(tenant_a)).etag)
+        assert len(set(etags)) == 4
+        assert api.get(f"{url_for(tenant_a)}?fields=id,status").json == {"id": tenant_a, "status": "BUILD"}
 
-    def test_unknown_and_marked(self, api: Api, a: str) -> None:
+    def test_unknown_tenant_is_404_and_deleted_tenant_410(self, api: Api, tenant_a: str) -> None:
         assert [api(method, "/v1.0/nobody").status for method in ("GET", "HEAD", "DELETE")] == [404] * 3
-        api.delete(build_url(ResourcePath(a)))
-        assert [api(method, build_url(ResourcePath(a))).status for method in ("GET", "HEAD", "DELETE")] == [410] * 3
+        api.delete(url_for(tenant_a))
+        assert [api(method, url_for(tenant_a)).status for method in ("GET", "HEAD", "DELETE")] == [410] * 3
+
+    def test_changes_by_another_process_are_visible_at_once(self, api: Api, registry: Registry, tenant_a: str) -> None:
+        for count in range(1, 6):
+            registry.put(create_change(), tenant_a, {"count": str(count)})
+            assert api.get(url_for(tenant_a)).json["metadata"] == {"count": str(count)}
+            registry.register(create_change(), tenant_a, next(NUMBERS), {"astute": None})
+            assert api.get(url_for(tenant_a)).json["resource_count"] == count
 
 
 class TestPut:
     """T4, T5, S4."""
 
-    def test_made_then_modified_then_the_same(self, api: Api) -> None:
-        url, body = build_url(ResourcePath(f"put {next(NUMBERS)}")), {"metadata": {"tier": "gold"}}
+    def test_put_creates_then_modifies_and_is_idempotent(self, api: Api) -> None:
+        tenant = f"put {next(NUMBERS)}"
+        url, body = url_for(tenant), {"metadata": {"tier": "gold"}}
         assert [api.put(url, json=body).status for _ in range(3)] == [201, 202, 202]
-        tag = api.get(url).etag
-        assert api.put(url, json=body).etag == tag
+        etag = api.get(url).etag
+        assert api.put(url, json=body).etag == etag
         assert api.put(url).status == 409
         assert api.put(url, json={"metadata": {"tier": "tin"}}).status == 202
         assert api.get(url).json["metadata"] == {"tier": "tin"}
-        assert entries(api, f"put {next(NUMBERS) - 1}") == ["modify", "create"]
+        assert list_audit_actions(api, tenant) == ["modify", "create"]
 
-    def test_the_representation_goes_back_as_it_came(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        registry.register(later(), a, env, {"astute": None})
-        registry.set_status(later(), env, {"astute": (Status.ERROR, "broken")})
-        shown = api.get(build_url(ResourcePath(a)))
-        assert api.put(build_url(ResourcePath(a)), json=shown.json).status == 202
-        assert api.get(build_url(ResourcePath(a))).body == shown.body
-        changed = {**shown.json, "metadata": {"x": "y"}}
-        assert api.put(build_url(ResourcePath(a)), f"If-Match: {shown.etag}", json=changed).status == 202
-        assert api.put(build_url(ResourcePath(a)), f"If-Match: {shown.etag}", json=changed).status == 412
+    def test_body_may_be_wrapped_in_tenant(self, api: Api, tenant_a: str) -> None:
+        assert api.put(url_for(tenant_a), json={"tenant": {"metadata": {"k": "v"}}}).json["metadata"] == {"k": "v"}
+        assert api.put(url_for(tenant_a), json={"tenant": {}, "metadata": {}}).status == 400
+
+    def test_representation_can_be_sent_back(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
+        registry.register(create_change(), tenant_a, env, {"astute": None})
+        registry.set_status(create_change(), env, {"astute": (Status.ERROR, "broken")})
+        response = api.get(url_for(tenant_a))
+        assert api.put(url_for(tenant_a), json=response.json).status == 202
+        assert api.get(url_for(tenant_a)).body == response.body
+        new_body = {**response.json, "metadata": {"x": "y"}}
+        assert api.put(url_for(tenant_a), f"If-Match: {response.etag}", json=new_body).status == 202
+        assert api.put(url_for(tenant_a), f"If-Match: {response.etag}", json=new_body).status == 412
 
     @pytest.mark.parametrize("field", [{"status": "ACTIVE"}, {"status_details": "fine"}])
-    def test_status_is_read_only(self, api: Api, a: str, field: dict[str, str]) -> None:
-        assert api.put(build_url(ResourcePath(a)), json=field).status == 400
+    def test_status_is_read_only(self, api: Api, tenant_a: str, field: dict[str, str]) -> None:
+        assert api.put(url_for(tenant_a), json=field).status == 400
         assert api.put("/v1.0/never", json=field).status == 400
         assert api.get("/v1.0/never").status == 404
-        assert api.put(build_url(ResourcePath(a)), json={"status": None, "status_details": None}).status == 202
+        assert api.put(url_for(tenant_a), json={"status": None, "status_details": None}).status == 202
 
     @pytest.mark.parametrize(
         "body",
@@ -253,299 +286,339 @@ class TestPut:
             [],
             "x",
             {"id": "other"},
-            {"what": 1},
+            {"unknown": 1},
             {"metadata": {"a": 1}},
             {"metadata": {"a": "\u0000"}},
+            {"metadata": {"a": "\ud800"}},
+            {"metadata": {"\ud800": "a"}},
+            {"\ud800": "a"},
             {"metadata": {"": "x"}},
             {"metadata": {"k" * 256: "x"}},
             {"metadata": {str(number): "" for number in range(65)}},
         ],
-        ids=repr,
+        ids=lambda body: ascii(body)[:40],
     )
-    def test_bodies_that_are_no_representation(self, api: Api, a: str, body: object) -> None:
-        assert api.put(build_url(ResourcePath(a)), json=body).status == 400
-        assert api.get(build_url(ResourcePath(a))).json["metadata"] == {}
+    def test_invalid_representation_is_rejected(self, api: Api, tenant_a: str, body: object) -> None:
+        assert api.put(url_for(tenant_a), json=body).status == 400
+        assert api.get(url_for(tenant_a)).json["metadata"] == {}
 
-    def test_bodies_that_are_cut_or_strange(self, api: Api, a: str) -> None:
-        url, token = build_url(ResourcePath(a)), f"X-Auth-Token: {api.token}"
-        kind = "Content-Type: application/json"
+    def test_malformed_or_truncated_body_is_rejected(self, api: Api, tenant_a: str) -> None:
+        url, token_header = url_for(tenant_a), f"X-Auth-Token: {api.token}"
+        content_type = "Content-Type: application/json"
         assert api.put(url, "Content-Type: text/plain", body=b"{}").status == 415
-        assert api.put(url, kind, "Content-Encoding: gzip", body=b"{}").status == 415
+        assert api.put(url, content_type, "Content-Encoding: gzip", body=b"{}").status == 415
         for body in (b"{", b"\xff", b'{"a":NaN}', b'{"a":1e999}', b'{"metadata":{},"metadata":{}}', b"[" * 100_000):
-            assert api.put(url, kind, body=body).status == 400
-        assert api.put(url, kind, body=b" " * (1024 * 1024 + 1)).status == 413
-        lines = [f"PUT {url} HTTP/1.1", "Host: x", "Connection: close", token, kind, "Content-Length: 50", "", "{}"]
-        if api.proxy is None:  # a proxy waits for the rest of the body, and passes nothing on
+            assert api.put(url, content_type, body=body).status == 400
+        assert api.put(url, content_type, body=b" " * (1024 * 1024 + 1)).status == 413
+        lines = [
+            f"PUT {url} HTTP/1.1",
+            "Host: x",
+            "Connection: close",
+            token_header,
+            content_type,
+            "Content-Length: 50",
+            "",
+            "{}",
+        ]
+        if api.proxy is None:  # A proxy would wait for the rest of the body.
             assert api.send_raw("\r\n".join(lines).encode(), half_close=True).status == 400
         assert api.get(url).json["metadata"] == {}
 
-    def test_conditions(self, api: Api) -> None:
-        url = build_url(ResourcePath(f"condition {next(NUMBERS)}"))
+    def test_conditional_put(self, api: Api) -> None:
+        url = url_for(f"condition {next(NUMBERS)}")
         assert api.put(url, "If-Match: *").status == 412
         assert api.put(url, 'If-Match: "x"').status == 412
         assert api.put(url, "If-None-Match: *", json={}).status == 201
         assert api.put(url, "If-None-Match: *", json={}).status == 412
-        tag = api.get(url).etag
-        assert api.put(url, f"If-Match: W/{tag}", json={"metadata": {"a": "b"}}).status == 412
-        assert api.put(url, f'If-Match: "x", {tag}', json={"metadata": {"a": "b"}}).status == 202
+        etag = api.get(url).etag
+        assert api.put(url, f"If-Match: W/{etag}", json={"metadata": {"a": "b"}}).status == 412
+        assert api.put(url, f'If-Match: "x", {etag}', json={"metadata": {"a": "b"}}).status == 202
         for header in ("abc", '"abc" junk', '"', "", '*, "a"'):
             assert api.put(url, f"If-Match: {header}", json={}).status == 400
         assert api.get(url).json["metadata"] == {"a": "b"}
 
-    def test_marked_and_not_updatable(self, api: Api, registry: Registry, a: str) -> None:
-        api.delete(build_url(ResourcePath(a)))
-        assert api.put(build_url(ResourcePath(a)), json={}).status == 409
-        fixed = f"fixed {next(NUMBERS)}"
-        registry.put(later(), fixed, None, updatable=False)
-        assert api.get(build_url(ResourcePath(fixed))).json["updatable"] is False
-        assert api.put(build_url(ResourcePath(fixed)), json={"metadata": {"a": "b"}}).status == 409
+    def test_deleted_or_read_only_tenant_is_409(self, api: Api, registry: Registry, tenant_a: str) -> None:
+        api.delete(url_for(tenant_a))
+        assert api.put(url_for(tenant_a), json={}).status == 409
+        read_only_id = f"fixed {next(NUMBERS)}"
+        registry.create(create_change(), read_only_id, updatable=False)
+        assert api.get(url_for(read_only_id)).json["updatable"] is False
+        assert api.put(url_for(read_only_id), json={"metadata": {"a": "b"}}).status == 409
 
-    @pytest.mark.parametrize("different", [False, True])
-    def test_twenty_at_once_give_one_201(self, api: Api, different: bool) -> None:
-        tenant = f"at once {next(NUMBERS)}"
+    @pytest.mark.parametrize("distinct_values", [1, 20])
+    def test_only_one_concurrent_put_gets_201(self, api: Api, distinct_values: int) -> None:
+        tenant = f"concurrent {next(NUMBERS)}"
 
         def put(number: int) -> int:
-            body = {"metadata": {"who": str(number if different else 0)}}
-            return api.put(build_url(ResourcePath(tenant)), json=body).status
+            body = {"metadata": {"who": str(number % distinct_values)}}
+            return api.put(url_for(tenant), json=body).status
 
         with ThreadPoolExecutor(20) as pool:
-            found = sorted(pool.map(put, range(20)))
-        assert found == [201] + [202] * 19
-        assert int(api.get(build_url(ResourcePath(tenant))).json["metadata"]["who"]) in range(20)
-        assert entries(api, tenant).count("create") == 1
+            statuses = sorted(pool.map(put, range(20)))
+        assert statuses == [201] + [202] * 19
+        assert int(api.get(url_for(tenant)).json["metadata"]["who"]) in range(20)
+        assert list_audit_actions(api, tenant).count("create") == 1
 
 
 class TestDeleteAndRecover:
     """T5, T6."""
 
-    def test_everything_is_as_before(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.ensure_home(later(), env, a)
-        registry.register(later(), a, env, {"astute": None, "globals": None})
-        registry.set_status(later(), env, {"astute": (Status.ERROR, "no")})
-        assert api.post(build_move_url(ResourcePath(a, env, "globals"), b)).status == 303
-        places = [
-            ResourcePath(a),
-            ResourcePath(a, env),
-            ResourcePath(a, env, "astute"),
-            ResourcePath(a, env, "globals"),
-        ]
-        before = [
-            (one.status, one.headers.get("etag"), one.body) for one in map(api.get, (build_url(p) for p in places))
-        ]
-        assert api.post(f"{build_url(ResourcePath(a))}/action/recover").status == 409
-        assert api.delete(build_url(ResourcePath(a))).status == 204
-        assert [api.get(build_url(place)).status for place in places] == [410] * 4
-        assert api.post(build_move_url(ResourcePath(b, env, "globals"), a)).status == 410
-        assert api.post(f"{build_url(ResourcePath(a))}/action/recover").status == 204
-        after = [
-            (one.status, one.headers.get("etag"), one.body) for one in map(api.get, (build_url(p) for p in places))
-        ]
-        for old, new in zip(before[:3], after[:3], strict=True):
-            assert old == new
-        assert (after[3][0], before[3][0]) == (301, 301)
+    def test_recovery_restores_everything(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    ) -> None:
+        registry.ensure_home(create_change(), env, tenant_a)
+        registry.register(create_change(), tenant_a, env, {"astute": None, "globals": None})
+        registry.set_status(create_change(), env, {"astute": (Status.ERROR, "no")})
+        assert api.post(build_move_url(ResourcePath(tenant_a, env, "globals"), tenant_b)).status == 303
+        urls = [url_for(tenant_a), url_for(tenant_a, env), url_for(tenant_a, env, "astute")]
+        moved_url = url_for(tenant_a, env, "globals")
+
+        def read_representations() -> list[tuple[int, str, bytes]]:
+            return [(response.status, response.etag, response.body) for response in map(api.get, urls)]
+
+        representations = read_representations()
+        assert api.get(moved_url).status == 301
+        assert api.post(f"{url_for(tenant_a)}/action/recover").status == 409
+        assert api.delete(url_for(tenant_a)).status == 204
+        assert [api.get(url).status for url in (*urls, moved_url)] == [410] * 4
+        assert api.post(build_move_url(ResourcePath(tenant_b, env, "globals"), tenant_a)).status == 410
+        assert api.post(f"{url_for(tenant_a)}/action/recover").status == 204
+        assert read_representations() == representations
+        assert api.get(moved_url).status == 301
         assert api.post("/v1.0/nobody/action/recover").status == 404
 
-    def test_purged(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        registry.register(later(), a, env, {"astute": 5})
-        api.delete(build_url(ResourcePath(a)))
-        listed = api.get("/v1.0?recoverable=true&limit=1000").json["tenants"]
-        assert [one["id"] for one in listed if one["id"] == a] == [a]
-        assert all(one["recoverable_until"] for one in listed)
-        assert registry.purge(ChangeInfo("test", "here", "req", 10**17), a)
-        assert api.get(build_url(ResourcePath(a))).status == 404
-        assert api.post(f"{build_url(ResourcePath(a))}/action/recover").status == 404
-        assert entries(api, a)[0] == "purge"
-        again = api.put(build_url(ResourcePath(a)))
-        assert (again.status, again.json["resources"]) == (201, [])
+    def test_purged_id_can_be_reused(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
+        registry.register(create_change(), tenant_a, env, {"astute": 5})
+        api.delete(url_for(tenant_a))
+        deleted_tenants = api.get("/v1.0?recoverable=true&limit=1000").json["tenants"]
+        assert [tenant["id"] for tenant in deleted_tenants if tenant["id"] == tenant_a] == [tenant_a]
+        assert all(tenant["recoverable_until"] for tenant in deleted_tenants)
+        assert registry.purge(ChangeInfo("test", "here", "req", 10**17), tenant_a)
+        assert api.get(url_for(tenant_a)).status == 404
+        assert api.post(f"{url_for(tenant_a)}/action/recover").status == 404
+        assert list_audit_actions(api, tenant_a)[0] == "purge"
+        response = api.put(url_for(tenant_a))
+        assert (response.status, response.json["resources"]) == (201, [])
 
-    def test_conditions(self, api: Api, a: str) -> None:
-        assert api.delete(build_url(ResourcePath(a)), 'If-Match: "x"').status == 412
-        assert api.delete(build_url(ResourcePath(a)), "If-Match: x").status == 400
-        assert (
-            api.delete(build_url(ResourcePath(a)), f"If-Match: {api.get(build_url(ResourcePath(a))).etag}").status
-            == 204
-        )
+    def test_conditional_delete(self, api: Api, tenant_a: str) -> None:
+        assert api.delete(url_for(tenant_a), 'If-Match: "x"').status == 412
+        assert api.delete(url_for(tenant_a), "If-Match: x").status == 400
+        assert api.delete(url_for(tenant_a), f"If-Match: {api.get(url_for(tenant_a)).etag}").status == 204
 
 
 class TestMove:
     """T7, T8, T9."""
 
-    def test_one_there_and_back(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.register(later(), a, env, {"plugins/x": None, "q": None})
-        here, there = ResourcePath(a, env, "plugins/x"), ResourcePath(b, env, "plugins/x")
-        moved = api.post(build_move_url(here, b), "Content-Type: application/xml")
-        assert (moved.status, moved.headers["location"]) == (303, build_url(there))
-        again = api.post(build_move_url(here, b))
-        assert (again.status, again.headers["location"]) == (301, build_move_url(there, b))
-        old = api.get(build_url(here))
-        assert (old.status, old.headers["location"]) == (301, build_url(there))
-        assert api.get(build_url(there)).status == 200
-        assert api.post(build_move_url(there, a)).status == 303
-        assert [api.get(build_url(here)).status, api.get(build_url(there)).status] == [200, 301]
-        assert entries(api, a)[:2] == ["arrive", "move"]
+    def test_data_source_moves_away_and_back(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    ) -> None:
+        registry.register(create_change(), tenant_a, env, {"plugins/x": None, "q": None})
+        old_path, new_path = ResourcePath(tenant_a, env, "plugins/x"), ResourcePath(tenant_b, env, "plugins/x")
+        move_response = api.post(build_move_url(old_path, tenant_b), "Content-Type: application/xml")
+        assert (move_response.status, move_response.headers["location"]) == (303, build_url(new_path))
+        repeat_response = api.post(build_move_url(old_path, tenant_b))
+        assert (repeat_response.status, repeat_response.headers["location"]) == (
+            301,
+            build_move_url(new_path, tenant_b),
+        )
+        get_response = api.get(build_url(old_path))
+        assert (get_response.status, get_response.headers["location"]) == (301, build_url(new_path))
+        assert api.get(build_url(new_path)).status == 200
+        assert api.post(build_move_url(new_path, tenant_a)).status == 303
+        assert [api.get(build_url(old_path)).status, api.get(build_url(new_path)).status] == [200, 301]
+        assert list_audit_actions(api, tenant_a)[:2] == ["arrive", "move"]
 
-    def test_an_environment_and_all(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.ensure_home(later(), env, a)
-        registry.register(later(), a, env, {"q": None, "r": None})
-        place = ResourcePath(a, env)
-        moved = api.post(build_move_url(place, b))
-        assert (moved.status, moved.headers["location"]) == (303, build_url(place.with_tenant(b)))
-        assert api.get(build_url(place)).headers["location"] == build_url(place.with_tenant(b))
+    def test_environment_and_whole_tenant_move(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    ) -> None:
+        registry.ensure_home(create_change(), env, tenant_a)
+        registry.register(create_change(), tenant_a, env, {"q": None, "r": None})
+        path = ResourcePath(tenant_a, env)
+        move_response = api.post(build_move_url(path, tenant_b))
+        assert (move_response.status, move_response.headers["location"]) == (303, build_url(path.with_tenant(tenant_b)))
+        assert api.get(build_url(path)).headers["location"] == build_url(path.with_tenant(tenant_b))
         home = registry.find_home(env)
         assert home is not None
-        assert home.id == b
-        back = api.post(build_move_url(ResourcePath(b), a))
-        assert (back.status, back.headers["location"]) == (303, build_url(ResourcePath(a)))
-        assert api.get(build_url(ResourcePath(b))).json["resources"] == []
-        assert [one["environment"] for one in api.get(build_url(ResourcePath(a))).json["resources"]] == [env]
+        assert home.id == tenant_b
+        return_response = api.post(build_move_url(ResourcePath(tenant_b), tenant_a))
+        assert (return_response.status, return_response.headers["location"]) == (303, url_for(tenant_a))
+        assert api.get(url_for(tenant_b)).json["resources"] == []
+        assert [resource["environment"] for resource in api.get(url_for(tenant_a)).json["resources"]] == [env]
 
-    def test_build_keeps_all_where_it_is(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.register(later(), a, env, {"q": None, "r": None})
-        registry.set_status(later(), env, {"q": (Status.BUILD, None)})
-        for place, status in ((ResourcePath(a), 409), (ResourcePath(a, env), 409), (ResourcePath(a, env, "q"), 409)):
-            assert api.post(build_move_url(place, b)).status == status
-        assert api.get(build_url(ResourcePath(a))).json["resource_count"] == 2
-        assert api.post(build_move_url(ResourcePath(a, env, "r"), b)).status == 303
+    @pytest.mark.parametrize("subpath", ["/resources?limit=1", "/matrix", "/runs", "/runs/req-1"])
+    def test_redirect_keeps_the_rest_of_the_url(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int, subpath: str
+    ) -> None:
+        registry.register(create_change(), tenant_a, env, {"q": None})
+        assert api.post(build_move_url(ResourcePath(tenant_a, env), tenant_b)).status == 303
+        response = api.get(url_for(tenant_a, env) + subpath)
+        assert (response.status, response.headers["location"]) == (301, url_for(tenant_b, env) + subpath)
 
-    def test_404_and_410(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.register(later(), a, env, {"q": None})
-        assert api.post(build_move_url(ResourcePath("nobody"), b)).status == 404
-        assert api.post(build_move_url(ResourcePath(a, env, "none"), b)).status == 404
-        assert api.post(build_move_url(ResourcePath(a, env + 10**6), b)).status == 404
-        assert api.post(build_move_url(ResourcePath(a, env, "q"), "nobody")).status == 404
-        api.delete(build_url(ResourcePath(b)))
+    def test_build_status_blocks_the_move(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    ) -> None:
+        registry.register(create_change(), tenant_a, env, {"q": None, "r": None})
+        registry.set_status(create_change(), env, {"q": (Status.BUILD, None)})
+        for path in (ResourcePath(tenant_a), ResourcePath(tenant_a, env), ResourcePath(tenant_a, env, "q")):
+            assert api.post(build_move_url(path, tenant_b)).status == 409
+        assert api.get(url_for(tenant_a)).json["resource_count"] == 2
+        assert api.post(build_move_url(ResourcePath(tenant_a, env, "r"), tenant_b)).status == 303
+
+    def test_missing_party_is_404_and_deleted_party_410(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    ) -> None:
+        registry.register(create_change(), tenant_a, env, {"q": None})
+        assert api.post(build_move_url(ResourcePath("nobody"), tenant_b)).status == 404
+        assert api.post(build_move_url(ResourcePath(tenant_a, env, "none"), tenant_b)).status == 404
+        assert api.post(build_move_url(ResourcePath(tenant_a, env + 10**6), tenant_b)).status == 404
+        assert api.post(build_move_url(ResourcePath(tenant_a, env, "q"), "nobody")).status == 404
+        api.delete(url_for(tenant_b))
         for method in ("GET", "POST"):
-            assert api(method, build_move_url(ResourcePath(a, env, "q"), b)).status == 410
-            assert api(method, build_move_url(ResourcePath(b), a)).status == 410
+            assert api(method, build_move_url(ResourcePath(tenant_a, env, "q"), tenant_b)).status == 410
+            assert api(method, build_move_url(ResourcePath(tenant_b), tenant_a)).status == 410
 
     @pytest.mark.parametrize(
         "query",
         ["", "?", "?dest", "?dest=", "?dest=a&dest=b", "?dest=%2F", "?dest=a/b", "?dest=%00", "?dest=%zz", "?x=1"],
     )
     @pytest.mark.parametrize("method", ["GET", "POST"])
-    def test_dest_must_be_one_other_tenant(self, api: Api, method: str, query: str, a: str) -> None:
-        assert api(method, f"{build_url(ResourcePath(a))}/action/move{query}").status == 400
-        assert api(method, build_move_url(ResourcePath(a), a)).status == 400
-        assert api(method, f"{build_url(ResourcePath(a))}/action/move?dest={'x' * 256}").status == 400
+    def test_dest_must_be_one_other_tenant(self, api: Api, method: str, query: str, tenant_a: str) -> None:
+        assert api(method, f"{url_for(tenant_a)}/action/move{query}").status == 400
+        assert api(method, build_move_url(ResourcePath(tenant_a), tenant_a)).status == 400
+        assert api(method, f"{url_for(tenant_a)}/action/move?dest={'x' * 256}").status == 400
 
-    def test_a_malformed_condition_is_told_even_where_there_is_a_redirect(
-        self, api: Api, registry: Registry, a: str, b: str, env: int
+    def test_malformed_condition_is_reported_before_a_redirect(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
     ) -> None:
-        registry.register(later(), a, env, {"q": None})
-        place = ResourcePath(a, env, "q")
-        assert api.post(build_move_url(place, b)).status == 303
-        for method, url in (("GET", build_url(place)), ("HEAD", build_url(place)), ("GET", build_move_url(place, b))):
+        registry.register(create_change(), tenant_a, env, {"q": None})
+        path = ResourcePath(tenant_a, env, "q")
+        assert api.post(build_move_url(path, tenant_b)).status == 303
+        for method, url in (
+            ("GET", build_url(path)),
+            ("HEAD", build_url(path)),
+            ("GET", build_move_url(path, tenant_b)),
+        ):
             assert api(method, url).status == 301
             assert api(method, url, "If-Match: x").status == 400
 
-    def test_a_data_source_that_configdb_has_not_yet(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        registry.register(later(), a, env, {"q": None})
+    def test_values_of_a_data_source_without_definition_are_404(
+        self, api: Api, registry: Registry, tenant_a: str, env: int
+    ) -> None:
+        registry.register(create_change(), tenant_a, env, {"q": None})
         for method in ("GET", "HEAD", "PUT"):
             body = b"{}" if method == "PUT" else None
-            assert api(method, f"{build_url(ResourcePath(a, env, 'q'))}?level=nodes=1", body=body).status == 404
+            assert api(method, f"{url_for(tenant_a, env, 'q')}?level=nodes=1", body=body).status == 404
 
-    def test_a_plus_is_a_plus(self, api: Api, a: str) -> None:
-        made(api, "p+q")
-        assert api.post(f"{build_url(ResourcePath(a))}/action/move?dest=p+q").headers["location"] == "/v1.0/p%2Bq"
+    def test_plus_in_dest_is_not_a_space(self, api: Api, tenant_a: str) -> None:
+        create_tenant(api, "p+q")
+        assert api.post(f"{url_for(tenant_a)}/action/move?dest=p+q").headers["location"] == "/v1.0/p%2Bq"
 
-    def test_a_move_has_no_body(self, api: Api, a: str, b: str) -> None:
-        assert api.post(build_move_url(ResourcePath(a), b), body=b"x").status == 400
+    def test_move_rejects_a_body(self, api: Api, tenant_a: str, tenant_b: str) -> None:
+        assert api.post(build_move_url(ResourcePath(tenant_a), tenant_b), body=b"x").status == 400
 
 
-class TestAtOnce:
-    """T5, T6, T7, T11: several at once over sockets; one wins, and everything is whole."""
+class TestRaces:
+    """T5, T6, T7, T11: of concurrent requests one wins, and the registry stays consistent."""
 
-    def test_a_move_against_a_delete(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
+    def test_move_races_with_delete(self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int) -> None:
         names = [f"s{number}" for number in range(5)]
-        registry.register(later(), a, env, dict.fromkeys(names))
-        place = ResourcePath(a, env)
+        registry.register(create_change(), tenant_a, env, dict.fromkeys(names))
+        path = ResourcePath(tenant_a, env)
         with ThreadPoolExecutor(2) as pool:
-            moved = pool.submit(lambda: api.post(build_move_url(place, b)).status)
-            deleted = pool.submit(lambda: api.delete(build_url(ResourcePath(a))).status)
-            assert (moved.result() in {303, 410}, deleted.result()) == (True, 204)
-        assert api.post(f"{build_url(ResourcePath(a))}/action/recover").status == 204
-        owner = b if moved.result() == 303 else a
-        found = [one["name"] for one in api.get(f"{build_url(ResourcePath(owner, env))}/resources").json["resources"]]
-        assert found == names
-        counts = {tenant: api.get(build_url(ResourcePath(tenant))).json["resource_count"] for tenant in (a, b)}
-        assert counts == {a: 0, b: 0} | {owner: 5}
+            move = pool.submit(lambda: api.post(build_move_url(path, tenant_b)).status)
+            deletion = pool.submit(lambda: api.delete(url_for(tenant_a)).status)
+            assert (move.result() in {303, 410}, deletion.result()) == (True, 204)
+        assert api.post(f"{url_for(tenant_a)}/action/recover").status == 204
+        owner = tenant_b if move.result() == 303 else tenant_a
+        owned_names = [resource["name"] for resource in api.get(f"{url_for(owner, env)}/resources").json["resources"]]
+        assert owned_names == names
+        counts = {tenant: api.get(url_for(tenant)).json["resource_count"] for tenant in (tenant_a, tenant_b)}
+        assert counts == {tenant_a: 0, tenant_b: 0} | {owner: 5}
 
-    def test_a_purge_against_a_recover(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        registry.register(later(), a, env, {"q": 1})
-        assert api.delete(build_url(ResourcePath(a))).status == 204
+    def test_purge_races_with_recover(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
+        registry.register(create_change(), tenant_a, env, {"q": 1})
+        assert api.delete(url_for(tenant_a)).status == 204
         with ThreadPoolExecutor(2) as pool:
-            purged = pool.submit(lambda: registry.purge(ChangeInfo("test", "here", "req", 10**17), a))
-            recovered = pool.submit(lambda: api.post(f"{build_url(ResourcePath(a))}/action/recover").status)
-            assert (purged.result(), recovered.result()) in {(True, 404), (False, 204)}
-        assert api.get(build_url(ResourcePath(a, env, "q"))).status == (404 if purged.result() else 200)
+            purge = pool.submit(lambda: registry.purge(ChangeInfo("test", "here", "req", 10**17), tenant_a))
+            recovery = pool.submit(lambda: api.post(f"{url_for(tenant_a)}/action/recover").status)
+            assert (purge.result(), recovery.result()) in {(True, 404), (False, 204)}
+        assert api.get(url_for(tenant_a, env, "q")).status == (404 if purge.result() else 200)
 
-    def test_a_recover_against_a_delete_and_puts(self, api: Api, registry: Registry, a: str) -> None:
-        def call(number: int) -> int:
+    def test_recover_races_with_deletes_and_puts(self, api: Api, registry: Registry, tenant_a: str) -> None:
+        def send_request(number: int) -> int:
             match number % 3:
                 case 0:
-                    return api.delete(build_url(ResourcePath(a))).status
+                    return api.delete(url_for(tenant_a)).status
                 case 1:
-                    return api.post(f"{build_url(ResourcePath(a))}/action/recover").status
-            return api.put(build_url(ResourcePath(a)), json={"metadata": {"n": str(number)}}).status
+                    return api.post(f"{url_for(tenant_a)}/action/recover").status
+            return api.put(url_for(tenant_a), json={"metadata": {"n": str(number)}}).status
 
         with ThreadPoolExecutor(12) as pool:
-            found = list(pool.map(call, range(36)))
-        assert set(found) <= {202, 204, 409, 410}
-        told = entries(api, a)
-        assert told.count("delete") == found[0::3].count(204)
-        assert told.count("recover") == found[1::3].count(204)
-        assert abs(told.count("delete") - told.count("recover")) <= 1
-        assert api.get(build_url(ResourcePath(a))).status == (
-            200 if told.count("delete") == told.count("recover") else 410
+            statuses = list(pool.map(send_request, range(36)))
+        assert set(statuses) <= {202, 204, 409, 410}
+        actions = list_audit_actions(api, tenant_a)
+        assert actions.count("delete") == statuses[0::3].count(204)
+        assert actions.count("recover") == statuses[1::3].count(204)
+        assert abs(actions.count("delete") - actions.count("recover")) <= 1
+        assert api.get(url_for(tenant_a)).status == (
+            200 if actions.count("delete") == actions.count("recover") else 410
         )
 
 
 class TestMoveAction:
     """T10, T11."""
 
-    def test_json_and_xml(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.register(later(), a, env, {"plugins/x": None, "q": None})
-        registry.set_status(later(), env, {"q": (Status.ERROR, "not to be seen")})
-        url = build_move_url(ResourcePath(a, env), b)
-        shown, xml = api.get(url), api.get(url, "Accept: application/xml")
-        assert (shown.status, xml.status) == (200, 200)
-        assert xml.headers["content-type"] == "application/xml; charset=UTF-8"
-        assert shown.headers["cache-control"] == xml.headers["cache-control"] == "no-store, no-transform"
-        assert b"not to be seen" not in shown.body + xml.body
-        move = shown.json["move"]
-        assert (move["dest"], [one["id"] for one in move["tenants"]]) == (b, [a, b])
-        root = ET.fromstring(xml.body)
-        assert (root.tag, root.get("dest")) == (f"{RUN}move", b)
-        assert [one.get("id") for one in root.findall(f"{RUN}tenants/{RUN}tenant")] == [a, b]
-        found = [(one.get("id"), one.get("status")) for one in root.findall(f"{RUN}resources/{RUN}resource")]
-        assert found == [(one["id"], one["status"]) for one in move["resources"]]
-        assert found[1:] == [
+    def test_json_and_xml_have_the_same_content(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    ) -> None:
+        registry.register(create_change(), tenant_a, env, {"plugins/x": None, "q": None})
+        registry.set_status(create_change(), env, {"q": (Status.ERROR, "private details")})
+        url = build_move_url(ResourcePath(tenant_a, env), tenant_b)
+        json_response, xml_response = api.get(url), api.get(url, "Accept: application/xml")
+        assert (json_response.status, xml_response.status) == (200, 200)
+        assert xml_response.headers["content-type"] == "application/xml; charset=UTF-8"
+        assert (
+            json_response.headers["cache-control"] == xml_response.headers["cache-control"] == "no-store, no-transform"
+        )
+        assert b"private details" not in json_response.body + xml_response.body
+        move = json_response.json["move"]
+        assert (move["dest"], [item["id"] for item in move["tenants"]]) == (tenant_b, [tenant_a, tenant_b])
+        root = ET.fromstring(xml_response.body)
+        assert (root.tag, root.get("dest")) == (f"{ACTIONS}move", tenant_b)
+        assert [item.get("id") for item in root.findall(f"{ACTIONS}tenants/{ACTIONS}tenant")] == [tenant_a, tenant_b]
+        xml_resources = [
+            (item.get("id"), item.get("status")) for item in root.findall(f"{ACTIONS}resources/{ACTIONS}resource")
+        ]
+        assert xml_resources == [(item["id"], item["status"]) for item in move["resources"]]
+        assert xml_resources[1:] == [
             (f"environments/{env}/resources/plugins/x", None),
             (f"environments/{env}/resources/q", "ERROR"),
         ]
-        assert shown.etag != xml.etag
-        assert api.get(url, f"If-None-Match: {shown.etag}").status == 304
+        assert json_response.etag != xml_response.etag
+        assert api.get(url, f"If-None-Match: {json_response.etag}").status == 304
 
     @pytest.mark.parametrize("accept", ["", "Accept: application/xml"])
-    def test_a_conditional_move(self, api: Api, registry: Registry, a: str, b: str, env: int, accept: str) -> None:
-        registry.register(later(), a, env, {"q": None})
-        url = build_move_url(ResourcePath(a, env, "q"), b)
-        asked = [accept] if accept else []
-        tag = api.get(url, *asked).etag
-        registry.set_status(later(), env, {"q": (Status.ACTIVE, None)})
-        assert api.post(url, f"If-Match: {tag}").status == 412
-        tag = api.get(url, *asked).etag
-        registry.set_status(later(), env, {"q": (Status.ACTIVE, "only words")})
-        assert api.get(url, *asked).etag == tag
-        for header in ("abc", '"abc" junk', '"', "", "w/" + tag):
+    def test_conditional_move_accepts_the_etag_of_either_format(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int, accept: str
+    ) -> None:
+        registry.register(create_change(), tenant_a, env, {"q": None})
+        url = build_move_url(ResourcePath(tenant_a, env, "q"), tenant_b)
+        accept_headers = [accept] if accept else []
+        etag = api.get(url, *accept_headers).etag
+        registry.set_status(create_change(), env, {"q": (Status.ACTIVE, None)})
+        assert api.post(url, f"If-Match: {etag}").status == 412
+        etag = api.get(url, *accept_headers).etag
+        registry.set_status(create_change(), env, {"q": (Status.ACTIVE, "new details")})
+        assert api.get(url, *accept_headers).etag == etag
+        for header in ("abc", '"abc" junk', '"', "", "w/" + etag):
             assert api.post(url, f"If-Match: {header}").status == 400
-        for header in (f"W/{tag}", tag.upper().replace("W/", "") if tag != tag.upper() else '"x"'):
+        for header in (f"W/{etag}", etag.upper()):
             assert api.post(url, f"If-Match: {header}").status == 412
-        both = ['If-Match: "x"', f"If-Match: {tag}"]
-        if api.proxy == "nginx":  # it takes no header twice
-            assert api.post(url, *both).status == 400
-            both = [f'If-Match: "x", {tag}']
-        assert api.post(url, *both).status == 303
+        match_headers = ['If-Match: "x"', f"If-Match: {etag}"]
+        if api.proxy == "nginx":  # nginx rejects a repeated header.
+            assert api.post(url, *match_headers).status == 400
+            match_headers = [f'If-Match: "x", {etag}']
+        assert api.post(url, *match_headers).status == 303
 
     @pytest.mark.parametrize(
         ("accept", "kind"),
@@ -564,82 +637,89 @@ class TestMoveAction:
             (",,;q=1,", "json"),
         ],
     )
-    def test_accept_chooses_the_format(self, api: Api, a: str, b: str, accept: str, kind: str) -> None:
-        answer = api.get(build_move_url(ResourcePath(a), b), f"Accept: {accept}")
-        assert (answer.status, answer.headers["content-type"].startswith(f"application/{kind}")) == (200, True)
-        assert answer.headers["vary"] == "Accept"
+    def test_accept_chooses_the_format(self, api: Api, tenant_a: str, tenant_b: str, accept: str, kind: str) -> None:
+        response = api.get(build_move_url(ResourcePath(tenant_a), tenant_b), f"Accept: {accept}")
+        assert (response.status, response.headers["content-type"].startswith(f"application/{kind}")) == (200, True)
+        assert response.headers["vary"] == "Accept"
 
-    def test_any_tag_is_a_condition_too(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        """T11: ``*`` and If-None-Match (RFC 9110, 13.1)."""
-        registry.register(later(), a, env, {"q": None})
-        place = ResourcePath(a, env, "q")
-        assert api.post(build_move_url(place, "nobody"), "If-Match: *").status == 404
-        assert api.post(build_move_url(place, b), "If-None-Match: *").status == 412
-        assert api.post(build_move_url(place, b), 'If-Match: *, "x"').status == 400
-        assert api.get(build_url(place)).status == 200
-        assert api.post(build_move_url(place, b), "If-Match: *").status == 303
+    def test_wildcard_conditions(self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int) -> None:
+        """T11, and RFC 9110 section 13.1."""
+        registry.register(create_change(), tenant_a, env, {"q": None})
+        path = ResourcePath(tenant_a, env, "q")
+        assert api.post(build_move_url(path, "nobody"), "If-Match: *").status == 404
+        assert api.post(build_move_url(path, tenant_b), "If-None-Match: *").status == 412
+        assert api.post(build_move_url(path, tenant_b), 'If-Match: *, "x"').status == 400
+        assert api.get(build_url(path)).status == 200
+        assert api.post(build_move_url(path, tenant_b), "If-Match: *").status == 303
 
-    def test_any_change_of_the_parties_changes_the_tag(self, api: Api, registry: Registry, env: int) -> None:
-        one, two = made(api, f"one {env}"), made(api, f"two {env}")
-        registry.register(later(), one, env, {f"s{number}": None for number in range(9)})
-        for url in (build_move_url(ResourcePath(one), two), build_move_url(ResourcePath(one, env), two)):
-            shown = api.get(url)
-            listed = shown.json["move"]["resources"]
-            assert listed["size"] == 9
-            api.put(build_url(ResourcePath(two)), json={"metadata": {"n": str(next(NUMBERS))}})
-            changed = api.get(url)
-            assert changed.etag != shown.etag
-            assert changed.json["move"]["resources"]["tag"] == listed["tag"]
-            registry.set_status(later(), env, {"s4": (Status.ERROR if listed["error"] == 0 else Status.ACTIVE, None)})
-            told = api.get(url)
-            assert told.json["move"]["resources"]["tag"] != listed["tag"]
-            assert told.etag != changed.etag
-            tagged = ET.fromstring(api.get(url, "Accept: application/xml").body).find(f"{RUN}resources")
-            assert tagged is not None
-            assert tagged.get("size") == "9"
-            assert api.post(url, f"If-Match: {changed.etag}").status == 412
+    def test_etag_changes_with_either_tenant(self, api: Api, registry: Registry, env: int) -> None:
+        source, destination = create_tenant(api, f"one {env}"), create_tenant(api, f"two {env}")
+        registry.register(create_change(), source, env, {f"s{number}": None for number in range(9)})
+        for url in (
+            build_move_url(ResourcePath(source), destination),
+            build_move_url(ResourcePath(source, env), destination),
+        ):
+            initial_response = api.get(url)
+            summary = initial_response.json["move"]["resources"]
+            assert summary["size"] == 9
+            api.put(url_for(destination), json={"metadata": {"n": str(next(NUMBERS))}})
+            metadata_response = api.get(url)
+            assert metadata_response.etag != initial_response.etag
+            assert metadata_response.json["move"]["resources"]["tag"] == summary["tag"]
+            registry.set_status(
+                create_change(), env, {"s4": (Status.ERROR if summary["error"] == 0 else Status.ACTIVE, None)}
+            )
+            status_response = api.get(url)
+            assert status_response.json["move"]["resources"]["tag"] != summary["tag"]
+            assert status_response.etag != metadata_response.etag
+            xml_summary = ET.fromstring(api.get(url, "Accept: application/xml").body).find(f"{ACTIONS}resources")
+            assert xml_summary is not None
+            assert xml_summary.get("size") == "9"
+            assert api.post(url, f"If-Match: {metadata_response.etag}").status == 412
 
-    def test_of_two_racing_conditional_moves_one_wins(self, api: Api, registry: Registry, a: str, env: int) -> None:
-        rivals = [made(api, f"rival {next(NUMBERS)}") for _ in range(6)]
-        registry.register(later(), a, env, {"q": None})
-        place = ResourcePath(a, env, "q")
-        tags = {rival: api.get(build_move_url(place, rival)).etag for rival in rivals}
+    def test_only_one_racing_conditional_move_wins(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
+        rivals = [create_tenant(api, f"rival {next(NUMBERS)}") for _ in range(6)]
+        registry.register(create_change(), tenant_a, env, {"q": None})
+        path = ResourcePath(tenant_a, env, "q")
+        etags = {rival: api.get(build_move_url(path, rival)).etag for rival in rivals}
 
         def move(rival: str) -> int:
-            return api.post(build_move_url(place, rival), f"If-Match: {tags[rival]}").status
+            return api.post(build_move_url(path, rival), f"If-Match: {etags[rival]}").status
 
         with ThreadPoolExecutor(6) as pool:
-            found = sorted(pool.map(move, rivals))
-        assert found == [301] * 5 + [303]
+            statuses = sorted(pool.map(move, rivals))
+        assert statuses == [301] * 5 + [303]
 
-    def test_ids_that_xml_cannot_hold(self, api: Api, a: str) -> None:
-        odd = made(api, f"\x01{next(NUMBERS)}\ufffe")
-        root = ET.fromstring(api.get(build_move_url(ResourcePath(a), odd), "Accept: application/xml").body)
-        assert (root.get("dest"), root.get("dest-encoding")) == (percent_encode(odd), "percent")
+    def test_xml_percent_encodes_forbidden_characters(self, api: Api, tenant_a: str) -> None:
+        destination = create_tenant(api, f"\x01{next(NUMBERS)}\ufffe")
+        root = ET.fromstring(
+            api.get(build_move_url(ResourcePath(tenant_a), destination), "Accept: application/xml").body
+        )
+        assert (root.get("dest"), root.get("dest-encoding")) == (percent_encode(destination), "percent")
 
-    def test_by_the_way_of_xml_tabs_and_line_ends_stay(self, api: Api, a: str) -> None:
-        odd = made(api, f"\t\r\n<&>\"'{next(NUMBERS)}")
-        root = ET.fromstring(api.get(build_move_url(ResourcePath(a), odd), "Accept: application/xml").body)
-        assert root.get("dest") == odd
+    def test_xml_preserves_whitespace_and_markup(self, api: Api, tenant_a: str) -> None:
+        destination = create_tenant(api, f"\t\r\n<&>\"'{next(NUMBERS)}")
+        root = ET.fromstring(
+            api.get(build_move_url(ResourcePath(tenant_a), destination), "Accept: application/xml").body
+        )
+        assert root.get("dest") == destination
 
 
 class TestAccessAndLists:
-    """T12, T15, and the shape of errors."""
+    """T12, T15, and the format of errors."""
 
     @pytest.mark.parametrize("target", ["/v1.0", "/v1.0/x", "/audit", "/v1.0/x/action/move?dest=y", "/nothing"])
-    def test_without_the_token_nothing_is_told(self, api: Api, target: str) -> None:
+    def test_request_without_a_valid_token_is_401(self, api: Api, target: str) -> None:
         for token in ("", "wrong", api.token + "x", api.token[:-1], "\u00e9"):
-            answer = api.get(target, f"X-Auth-Token: {token}")
-            assert answer.status in (401, 404)
-            assert answer.status == 401 or target == "/nothing"
+            assert api.get(target, f"X-Auth-Token: {token}").status == (404 if target == "/nothing" else 401)
 
-    def test_errors_have_one_shape(self, api: Api) -> None:
+    def test_errors_share_one_format(self, api: Api) -> None:
         for method, target in (("GET", "/v1.0/%2F"), ("GET", "/v1.0/none"), ("PATCH", "/v1.0/x"), ("GET", "/x")):
-            answer = api(method, target)
-            error = answer.json["error"]
+            response = api(method, target)
+            error = response.json["error"]
             assert set(error) == {"code", "title", "message", "request_id"}
-            assert error["code"] == answer.status
-            assert error["request_id"] == answer.headers["x-openstack-request-id"]
+            assert error["code"] == response.status
+            assert error["request_id"] == response.headers["x-openstack-request-id"]
         assert api("PATCH", "/v1.0/x").headers["allow"] == "DELETE, GET, HEAD, PUT"
 
     @pytest.mark.parametrize(
@@ -660,49 +740,52 @@ class TestAccessAndLists:
         ],
         ids=lambda value: ascii(value)[:50],
     )
-    def test_what_the_server_itself_refuses_has_the_shape(self, api: Api, request_head: str, status: int) -> None:
-        """Limits on the request line and the headers; requests that are no HTTP."""
-        many = "".join(f"X-{number}: x\r\n" for number in range(90))
-        end = b"\r\n" if api.proxy is None else b"Connection: close\r\n\r\n"  # A proxy may take the request.
-        answer = api.send_raw(request_head.format(long="x" * 9000, many=many).encode("latin-1") + end)
+    def test_protocol_errors_have_the_same_format(self, api: Api, request_head: str, status: int) -> None:
+        many_headers = "".join(f"X-{number}: x\r\n" for number in range(90))
+        terminator = b"\r\n" if api.proxy is None else b"Connection: close\r\n\r\n"  # A proxy may accept the request.
+        response = api.send_raw(request_head.format(long="x" * 9000, many=many_headers).encode("latin-1") + terminator)
         if api.proxy is not None:
-            assert answer.status in {400, 404, 405, 408, 414, 431, 401, 502}
+            assert response.status in {400, 404, 405, 408, 414, 431, 401, 502}
             return
-        assert (answer.status, answer.json["error"]["code"]) == (status, status)
-        assert answer.json["error"]["request_id"] == answer.headers["x-openstack-request-id"]
-        assert answer.headers["content-type"] == "application/json"
+        assert (response.status, response.json["error"]["code"]) == (status, status)
+        assert response.json["error"]["request_id"] == response.headers["x-openstack-request-id"]
+        assert response.headers["content-type"] == "application/json"
 
-    def test_pages_by_marker(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        registry.register(later(), a, env, {f"s/{number}": None for number in range(5)})
-        for base in (f"{build_url(ResourcePath(a))}/resources", f"{build_url(ResourcePath(a, env))}/resources"):
-            found, target = [], f"{base}?limit=2"
+    def test_lists_are_paged_by_marker(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    ) -> None:
+        registry.register(create_change(), tenant_a, env, {f"s/{number}": None for number in range(5)})
+        for base in (f"{url_for(tenant_a)}/resources", f"{url_for(tenant_a, env)}/resources"):
+            names, target = [], f"{base}?limit=2"
             while target:
                 page = api.get(target).json
-                found += [one["name"] for one in page["resources"]]
+                names += [resource["name"] for resource in page["resources"]]
                 target = page["resources_next"]
-            assert found == [f"s/{number}" for number in range(5)]
-        first = api.get("/v1.0?limit=1").json
-        assert api.get(first["tenants_next"]).json["tenants"][0]["id"] > first["tenants"][0]["id"]
+            assert names == [f"s/{number}" for number in range(5)]
+        first_page = api.get("/v1.0?limit=1").json
+        assert api.get(first_page["tenants_next"]).json["tenants"][0]["id"] > first_page["tenants"][0]["id"]
         assert [api.get(f"/v1.0?{query}").status for query in ("limit=0", "limit=x", "offset=3")] == [400] * 3
 
-    def test_every_change_leaves_an_entry(self, api: Api, registry: Registry, a: str, b: str, env: int) -> None:
-        """T15: and what is refused or changes nothing leaves none."""
-        registry.ensure_home(later(), env, a)
-        registry.register(later(), a, env, {"q": None, "r": None})
-        url = build_url(ResourcePath(a))
+    def test_only_effective_changes_are_audited(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    ) -> None:
+        """T15."""
+        registry.ensure_home(create_change(), env, tenant_a)
+        registry.register(create_change(), tenant_a, env, {"q": None, "r": None})
+        url = url_for(tenant_a)
         assert api.put(url, json={"metadata": {"k": "v"}}).status == 202
         assert api.put(url, json={"metadata": {"k": "v"}}).status == 202
         assert api.put(url).status == 409
-        assert api.post(build_move_url(ResourcePath(a, env, "q"), b)).status == 303
-        assert api.post(build_move_url(ResourcePath(a, env, "q"), b)).status == 301
-        assert api.post(build_move_url(ResourcePath(a, env), b)).status == 303
-        assert api.post(build_move_url(ResourcePath(b), a), 'If-Match: "x"').status == 412
-        assert api.post(build_move_url(ResourcePath(b), a)).status == 303
+        assert api.post(build_move_url(ResourcePath(tenant_a, env, "q"), tenant_b)).status == 303
+        assert api.post(build_move_url(ResourcePath(tenant_a, env, "q"), tenant_b)).status == 301
+        assert api.post(build_move_url(ResourcePath(tenant_a, env), tenant_b)).status == 303
+        assert api.post(build_move_url(ResourcePath(tenant_b), tenant_a), 'If-Match: "x"').status == 412
+        assert api.post(build_move_url(ResourcePath(tenant_b), tenant_a)).status == 303
         assert api.delete(url).status == 204
         assert api.delete(url).status == 410
         assert api.post(f"{url}/action/recover").status == 204
-        told = api.get(f"{url}/audit").json["entries"][::-1]
-        assert [(one["action"], one["path"]) for one in told] == [
+        audit_entries = api.get(f"{url}/audit").json["entries"][::-1]
+        assert [(entry["action"], entry["path"]) for entry in audit_entries] == [
             ("create", ""),
             ("home", f"environments/{env}"),
             ("own", f"environments/{env}"),
@@ -713,31 +796,26 @@ class TestAccessAndLists:
             ("delete", ""),
             ("recover", ""),
         ]
-        assert told[3]["details"] == {"before": {}, "after": {"k": "v"}}
-        assert told[4]["details"] == {"from": a, "to": b, "data_sources": 1}
-        by_hand = {"create", "modify", "move", "arrive", "delete", "recover"}
-        assert {(one["actor"], one["origin"]) for one in told if one["action"] in by_hand} == {("token", "127.0.0.1")}
-        assert len({one["request_id"] for one in told if one["action"] in by_hand}) == 7
+        assert audit_entries[3]["details"] == {"before": {}, "after": {"k": "v"}}
+        assert audit_entries[4]["details"] == {"from": tenant_a, "to": tenant_b, "data_sources": 1}
+        api_actions = {"create", "modify", "move", "arrive", "delete", "recover"}
+        assert {(entry["actor"], entry["origin"]) for entry in audit_entries if entry["action"] in api_actions} == {
+            ("token", "127.0.0.1")
+        }
+        assert len({entry["request_id"] for entry in audit_entries if entry["action"] in api_actions}) == 7
 
-    def test_the_audit_trail(self, api: Api, a: str) -> None:
-        entry = api.get(f"{build_url(ResourcePath(a))}/audit?limit=1").json["entries"][0]
+    def test_audit_entry_names_actor_origin_and_request(self, api: Api, tenant_a: str) -> None:
+        entry = api.get(f"{url_for(tenant_a)}/audit?limit=1").json["entries"][0]
         assert (entry["action"], entry["actor"], entry["origin"]) == ("create", "token", "127.0.0.1")
         assert entry["request_id"].startswith("req-")
         assert api.get("/audit?limit=1").json["entries_next"]
 
 
-def test_it_is_the_same_on_a_server_without_raw_targets() -> None:
-    """Case T02: such a server is refused with 500, and nothing is touched."""
-    from configdb_sync.common.clock import SystemClock
-    from configdb_sync.tenant_service.app import TenantsApplication
-    from configdb_sync.tenant_service.context import ServiceContext
-    from configdb_sync.tenant_service.policy import Policy
-    from configdb_sync.web.access import OpenAccess
-
-    seen: list[str] = []
-    application = TenantsApplication(ServiceContext(None), OpenAccess(), SystemClock(), Policy(SystemClock()))  # type: ignore[arg-type]
-    environ = {"REQUEST_METHOD": "DELETE", "PATH_INFO": "/v1.0/a/b"}
-    body = b"".join(application(environ, lambda status, _headers: seen.append(status)))  # type: ignore[arg-type]
-    assert seen == ["500 Internal Server Error"]
-    assert b"raw request target" in body
-    assert CHANGE_INFO.actor == "test"
+def test_server_without_raw_targets_gets_500() -> None:
+    """T1: a decoded path could name another tenant, so it must never be used."""
+    registry = Mock(spec=Registry)
+    application = TenantsApplication(ServiceContext(registry), OpenAccess(), Policy(SystemClock()))
+    body, status, _ = run_wsgi_app(application, {"REQUEST_METHOD": "DELETE", "PATH_INFO": "/v1.0/a/b"}, buffered=True)
+    assert status == "500 Internal Server Error"
+    assert b"raw request target" in b"".join(body)
+    assert not registry.method_calls

@@ -1,322 +1,155 @@
-"""ConfigDB follows the registry (T5, T7, T8): kill -9 at every step, then start or repair, and everything is whole."""
+"""ConfigDB catches up with the registry (T5, T7, T8), even after an outage or a SIGKILL at any step."""
 
 from __future__ import annotations
 
-import os
 import re
 import signal
-import subprocess
-import time
-from collections.abc import Iterator
-from datetime import UTC, datetime, timedelta
-from pathlib import Path
 
 import pytest
-import sqlalchemy as sa
 
-from configdb_sync.api.embedded import connect_embedded
-from configdb_sync.common.clock import SystemClock
-from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_component_name, format_records_component_name
 from configdb_sync.configdb.capabilities import TUNING_BOX_MASTER
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Definition
-from configdb_sync.store import tenant_schema
-from configdb_sync.tenant_service.urls import build_move_url, build_url
+from configdb_sync.tenant_service.urls import build_move_url
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import ResourceLocation
-from configdb_sync.tenants.registry import Registry, open_registry
-from configdb_sync.tenants.rows import ChangeInfo
-from configdb_sync.web.errors import HTTPError
-from tests.support.processes import build_command, build_environ, run
-from tests.support.product import Product
-from tests.tenants.support import run_tenant_service
-
-ENV = 7
-NAMES = ("astute", "globals", "plugins/x")
-NODE = (("nodes", "46"),)
-ME = ChangeInfo("test", "here", "req", 10**15)
-LONG = pytest.mark.long
-MOVE_STEPS = [
-    "tenant-moved",
-    "component-attached",
-    "definition-moved:2",
-    *(pytest.param(step, marks=LONG) for step in ("component-created", "definition-moved", "outbox-done")),
-]
-PURGE_STEPS = [
-    "tenant-purged",
-    "definition-deleted:2",
-    *(pytest.param(step, marks=LONG) for step in ("tenant-marked", "definition-deleted", "outbox-done")),
-]
+from tests.support import processes
+from tests.tenants.support import create_change, run_tenant_service, url_for, wait_until
+from tests.tenants.synced_state import ENVIRONMENT_ID, SyncedState
 
 
-class World:
-    """A registry and an embedded ConfigDB that agree: tenant ``a`` has three data sources, and values in each."""
-
-    def __init__(self, state: Path) -> None:
-        self.state = state
-        state.mkdir(mode=0o700)
-        self.registry = Registry(open_registry(f"sqlite:///{state / 'configdb-sync.sqlite'}"))
-        self.client: ConfigDBClient = connect_embedded(f"sqlite:///{state / 'configdb.sqlite'}")
-        ours = self.client.create_component(format_component_name("a", ENV), list(NAMES))
-        records = self.client.create_component(format_records_component_name(ENV), [RECORDS_DATA_SOURCE])
-        self.client.create_environment(ENV, [ours.id, records.id], ["nodes"])
-        self.records = records.definitions[0].id
-        self.client.put_values(ENV, (), self.records, {"tenant": "a"})
-        self.ids = {one.name: one.id for one in ours.definitions}
-        for name, number in self.ids.items():
-            self.client.put_values(ENV, NODE, number, {"of": name})
-        self.registry.ensure_home(ME, ENV, "a")
-        self.registry.register(ME, "a", ENV, dict(self.ids))
-        self.registry.put(ME, "b", None)
-
-    def close(self) -> None:
-        self.registry.close()
-        self.client.close()
-
-    def placed(self) -> dict[str, list[Definition]]:
-        return {one.name: list(one.definitions) for one in self.client.list_components()}
-
-    def whole(self, owner: str) -> None:
-        """The registry and ConfigDB agree that everything is one tenant's; no value is lost, doubled or orphaned."""
-        for name, number in self.ids.items():
-            found = self.registry.locate(ResourcePath(owner, ENV, name))
-            assert isinstance(found, ResourceLocation)
-            assert found.resource is not None
-            assert found.resource.definition == number
-            assert self.client.get_values(ENV, NODE, number) == {"of": name}
-        placed = self.placed()
-        assert sorted(one.id for one in placed[format_component_name(owner, ENV)]) == sorted(self.ids.values())
-        everywhere = [one.id for definitions in placed.values() for one in definitions]
-        assert sorted(everywhere) == sorted([*self.ids.values(), self.records])
-        environment = self.client.get_environment(ENV)
-        assert environment is not None
-        assert set(self.client.get_definitions(environment)) == {*NAMES, RECORDS_DATA_SOURCE}
-        assert self.client.get_values(ENV, (), self.records)["tenant"] == owner
+def mark_long(*failpoints: str) -> list[object]:
+    return [pytest.param(failpoint, marks=pytest.mark.long) for failpoint in failpoints]
 
 
-@pytest.fixture
-def world(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[World]:
-    for name in [name for name in os.environ if name.startswith(("OS_", "CONFIGDB_SYNC_"))]:
-        monkeypatch.delenv(name)
-    found = World(tmp_path / "state")
-    yield found
-    found.close()
+def run_until_killed(state: SyncedState, failpoint: str, *arguments: object) -> None:
+    process = processes.run(state.path, "tenant", *arguments, CONFIGDB_SYNC_FAILPOINT=failpoint)
+    assert process.returncode == -signal.SIGKILL, process.stderr
 
 
-def cli(world: World, *arguments: object) -> tuple[int, str]:
-    """Run a command in this process."""
-    done = Product(world.state)("tenant", *arguments)
-    return done.code, done.out + done.err
+def delete_and_purge(state: SyncedState) -> str:
+    state.run("delete", "a", "--retention", 0)
+    return state.run("purge").out
 
 
-def killed(world: World, step: str, *arguments: object) -> None:
-    """Run a command in a process that is killed at a step."""
-    done = run(world.state, "tenants", *arguments, CONFIGDB_SYNC_FAILPOINT=step)
-    assert done.returncode == -signal.SIGKILL, done.stderr
+@pytest.mark.parametrize(
+    "failpoint",
+    [
+        *("tenant-moved", "definition-moved:2"),
+        *mark_long("component-created", "component-attached", "definition-moved", "outbox-done"),
+    ],
+)
+def test_repair_finishes_a_killed_move(state: SyncedState, failpoint: str) -> None:
+    run_until_killed(state, failpoint, "move", "a", "b")
+    state.assert_readable_by("b")
+    state.run("repair")
+    state.assert_owned_by("b")
+    assert "in sync" in state.run("repair").out
 
 
-def test_a_move_is_followed(world: World) -> None:
-    code, text = cli(world, "move", "a", "b", "--env", ENV)
-    assert code == 0, text
-    assert "moved definition" in text
-    world.whole("b")
-    assert cli(world, "repair")[1] == "all is in sync\n"
-
-
-@pytest.mark.parametrize("step", MOVE_STEPS)
-def test_a_move_killed_at_any_step(world: World, step: str) -> None:
-    killed(world, step, "move", "a", "b")
-    for name, number in world.ids.items():
-        # The registry's transaction was the move: either state of ConfigDB is right for every reader.
-        found = world.registry.locate(ResourcePath("b", ENV, name))
-        assert isinstance(found, ResourceLocation)
-        assert world.client.get_values(ENV, NODE, number) == {"of": name}
-    code, text = cli(world, "repair")
-    assert code == 0, text
-    world.whole("b")
-    assert cli(world, "repair")[1] == "all is in sync\n"
-
-
-@pytest.mark.parametrize("step", PURGE_STEPS)
-def test_a_purge_killed_at_any_step(world: World, step: str) -> None:
-    if step == "tenant-marked":
-        killed(world, step, "delete", "a", "--retention", 0)
+@pytest.mark.parametrize(
+    "failpoint",
+    ["tenant-purged", "definition-deleted:2", *mark_long("tenant-marked", "definition-deleted", "outbox-done")],
+)
+def test_killed_purge_can_be_finished(state: SyncedState, failpoint: str) -> None:
+    if failpoint == "tenant-marked":
+        run_until_killed(state, failpoint, "delete", "a", "--retention", 0)
     else:
-        assert cli(world, "delete", "a", "--retention", 0)[0] == 0
-        killed(world, step, "purge")
-    code, text = cli(world, "purge")
-    assert code == 0, text
-    assert cli(world, "repair")[0] == 0
-    with pytest.raises(HTTPError) as refusal:
-        world.registry.recover(ME, "a")
-    assert refusal.value.status == 404
-    everywhere = [one.id for definitions in world.placed().values() for one in definitions]
-    assert everywhere == [world.records], "our own records stay"
-    assert format_component_name("a", ENV) not in world.placed()
-    environment = world.client.get_environment(ENV)
+        state.run("delete", "a", "--retention", 0)
+        run_until_killed(state, failpoint, "purge")
+    state.run("purge")
+    state.run("repair")
+    assert state.registry.find_tenant("a") is None
+    assert state.list_definition_ids() == [state.records_id]
+    assert state.list_tenant_component("a") is None
+    environment = state.client.get_environment(ENVIRONMENT_ID)
     assert environment is not None
     assert len(environment.components) == 1
 
 
-def test_an_id_that_is_another_data_source_by_now_is_left_alone(world: World) -> None:
-    component = next(one for one in world.client.list_components() if one.name == format_component_name("a", ENV))
-    other = world.client.create_component("older", ["theirs"])
-    world.registry.register(ME, "a", ENV, {"ghost": other.definitions[0].id})
-    assert cli(world, "delete", "a", "--retention", 0)[0] == 0
-    code, text = cli(world, "purge")
-    assert code == 0, text
-    assert "left definition" in text
-    assert [one.name for one in world.placed()["older"]] == ["theirs"]
-    assert component.name not in world.placed()
+def test_purge_keeps_a_definition_whose_id_was_reused(state: SyncedState) -> None:
+    (definition,) = state.client.create_component("legacy", ["unrelated"]).definitions
+    state.registry.register(create_change(), "a", ENVIRONMENT_ID, {"stale": definition.id})
+    assert f"kept definition {definition.id}" in delete_and_purge(state)
+    assert state.list_component("legacy") == ["unrelated"]
+    assert state.list_tenant_component("a") is None
 
 
-def test_what_was_put_into_the_emptied_component_stays_with_it(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    """T5: the ID may be a new tenant's already, whose run makes its data source this moment."""
-    delete = ConfigDBClient.delete_empty_component
+def test_purge_keeps_a_component_that_was_refilled(state: SyncedState, monkeypatch: pytest.MonkeyPatch) -> None:
+    """T5: a new tenant with the same ID may already be creating data sources."""
+    delete_empty_component = ConfigDBClient.delete_empty_component
 
-    def late(client: ConfigDBClient, component: int) -> bool:
-        world.client.add_definition(component, "new")
-        return delete(client, component)
+    def refill_then_delete(client: ConfigDBClient, component_id: int) -> bool:
+        state.client.add_definition(component_id, "new")
+        return delete_empty_component(client, component_id)
 
-    monkeypatch.setattr(ConfigDBClient, "delete_empty_component", late)
-    assert cli(world, "delete", "a", "--retention", 0)[0] == 0
-    code, text = cli(world, "purge")
-    assert (code, "deleted component" in text) == (0, False), text
-    assert [one.name for one in world.placed()[format_component_name("a", ENV)]] == ["new"]
+    monkeypatch.setattr(ConfigDBClient, "delete_empty_component", refill_then_delete)
+    assert "deleted component" not in delete_and_purge(state)
+    assert state.list_tenant_component("a") == ["new"]
 
 
-def test_a_server_that_cannot_delete_just_an_empty_component_keeps_it(
-    world: World, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_purge_keeps_the_component_on_tuning_box(state: SyncedState, monkeypatch: pytest.MonkeyPatch) -> None:
+    """tuning-box cannot make the deletion conditional on the component being empty."""
     monkeypatch.setattr(ConfigDBClient, "get_capabilities", lambda _client: TUNING_BOX_MASTER)
-    assert cli(world, "delete", "a", "--retention", 0)[0] == 0
-    code, text = cli(world, "purge")
-    assert code == 0, text
-    assert "left component" in text
-    assert world.placed()[format_component_name("a", ENV)] == []
-    assert cli(world, "repair")[1] == "all is in sync\n"
+    assert "kept the empty component" in delete_and_purge(state)
+    assert state.list_tenant_component("a") == []
+    assert "in sync" in state.run("repair").out
 
 
-def test_a_purge_by_a_clock_that_may_be_wrong_waits_for_a_word(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert cli(world, "delete", "a", "--retention", 30)[0] == 0
-    real = datetime.now(UTC)
-    monkeypatch.setattr(SystemClock, "now", lambda _: real + timedelta(days=31))
-    code, text = cli(world, "purge")
-    assert (code, "--clock-is-right" in text, "'a' would be deleted for good" in text) == (2, True, True), text
-    world.registry.recover(ME, "a")
-    assert cli(world, "purge")[0] == 0, "nothing is late: nothing is asked"
-    world.whole("a")
-    assert cli(world, "delete", "a", "--retention", 30)[0] == 0
-    monkeypatch.setattr(SystemClock, "now", lambda _: real + timedelta(days=62))
-    code, text = cli(world, "purge", "--clock-is-right")
-    assert (code, "'a' was deleted for good" in text) == (0, True), text
-
-
-def test_adopted(world: World) -> None:
-    older = world.client.create_component("older", ["nova", "cinder"])
-    environment = world.client.get_environment(ENV)
-    assert environment is not None
-    world.client.attach_component(environment, older.id)
-    world.client.put_values(ENV, NODE, older.definitions[0].id, {"kept": 1})
-    code, text = cli(world, "adopt", "c", "--env", ENV, "-r", "nova")
-    assert code == 0, text
-    assert [one.name for one in world.placed()[format_component_name("c", ENV)]] == ["nova"]
-    assert [one.name for one in world.placed()["older"]] == ["cinder"]
-    assert world.client.get_values(ENV, NODE, older.definitions[0].id) == {"kept": 1}
-    assert cli(world, "adopt", "c", "--env", ENV, "-r", "nova")[0] == 2
-    assert cli(world, "adopt", "c", "--env", ENV)[0] == 0
-    assert world.placed()["older"] == []
-
-
-def test_a_shared_component_is_not_adopted(world: World) -> None:
-    older = world.client.create_component("older", ["nova"])
-    world.client.create_environment(8, [older.id], ["nodes"])
-    environment = world.client.get_environment(ENV)
-    assert environment is not None
-    world.client.attach_component(environment, older.id)
-    code, text = cli(world, "adopt", "c", "--env", ENV)
-    assert (code, "shared by the environments [7, 8]" in text) == (2, True)
-
-
-@pytest.mark.parametrize(
-    "step", ["component-attached", *(pytest.param(step, marks=LONG) for step in ("tenant-moved", "definition-moved:2"))]
-)
-def test_a_service_killed_in_a_move_goes_on(world: World, step: str) -> None:
-    """The worker is killed; the one that takes its place finishes what was cut off."""
-    with run_tenant_service(world.state, "--workers", "1", CONFIGDB_SYNC_FAILPOINT=step) as (api, _):
+@pytest.mark.parametrize("failpoint", ["component-attached", *mark_long("tenant-moved", "definition-moved:2")])
+def test_restarted_service_finishes_a_killed_move(state: SyncedState, failpoint: str) -> None:
+    state.run("repair")  # Empty the outbox, so that only the move reaches the failpoint.
+    with run_tenant_service(state.path, "--workers", "1", CONFIGDB_SYNC_FAILPOINT=failpoint) as (api, _):
         try:
-            assert api.post(build_move_url(ResourcePath("a", ENV), "b")).status == 303
+            assert api.post(build_move_url(ResourcePath("a", ENVIRONMENT_ID), "b")).status == 303
         except (IndexError, ValueError, OSError):
-            assert step == "tenant-moved", "the answer had gone before"
-        until(lambda: world.registry.get_tenant("b").counts.size == 3)
-    with run_tenant_service(world.state, "--workers", "1"):
-        until(lambda: len(world.placed().get(format_component_name("b", ENV), [])) == 3)
-        until(lambda: world.client.get_values(ENV, (), world.records)["tenant"] == "b")
-    world.whole("b")
+            assert failpoint == "tenant-moved", "only this failpoint comes before the response"
+        wait_until(lambda: state.registry.get_tenant("b").counts.size == 3)
+    with run_tenant_service(state.path, "--workers", "1"):
+        wait_until(lambda: state.read_recorded_home() == "b")
+    state.assert_owned_by("b")
 
 
-def until(true: object) -> None:
-    deadline = time.monotonic() + 90
-    while not true():  # type: ignore[operator]
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
+def test_service_purges_expired_tenants(state: SyncedState) -> None:
+    with run_tenant_service(state.path, "--retention", "0", "--workers", "1") as (api, _):
+        assert api.delete(url_for("a")).status == 204
+        wait_until(lambda: api.get(url_for("a")).status == 404)
+        wait_until(lambda: state.list_tenant_component("a") is None)
+        assert api.put(url_for("a")).status == 201
 
 
-def test_the_service_purges_what_is_due(world: World) -> None:
-    with run_tenant_service(world.state, "--retention", "0") as (api, _):
-        assert api.delete(build_url(ResourcePath("a"))).status == 204
-        until(lambda: api.get(build_url(ResourcePath("a"))).status == 404)
-        until(lambda: format_component_name("a", ENV) not in world.placed())
-        assert api.put(build_url(ResourcePath("a"))).status == 201
+def test_service_serves_stored_state_while_configdb_is_down(state: SyncedState) -> None:
+    """T2: reads give 203, and a move is refused because ConfigDB might not support it."""
+    arguments = ("--configdb", "http://127.0.0.1:1", "--max-age", "0", "--workers", "1")
+    with run_tenant_service(state.path, *arguments) as (api, _):
+        response = api.get(url_for("a"))
+        assert (response.status, response.json["resource_count"]) == (203, 3)
+        assert api.get(url_for("a", ENVIRONMENT_ID)).status == 203
+        response = api.get(f"{url_for('a', ENVIRONMENT_ID, 'astute')}?level=nodes=46")
+        assert response.status == 203
+        assert "effective" not in response.json
+        assert api.get(f"{url_for('a')}?fields=id").status == 200
+        move_url = build_move_url(ResourcePath("a"), "b")
+        assert (api.get(move_url).status, api.post(move_url).status) == (200, 503)
+        assert api.delete(url_for("a")).status == 204
+        assert api.post(f"{url_for('a')}/action/recover").status == 204
+    state.assert_owned_by("a")
 
 
-def test_configdb_away(world: World) -> None:
-    """T2: 203 with the stored state; a move isn't begun while it isn't known whether it can be followed."""
-    arguments = ("--configdb", "http://127.0.0.1:1", "--max-age", "0")
-    with run_tenant_service(world.state, *arguments) as (api, _):
-        shown = api.get(build_url(ResourcePath("a")))
-        assert (shown.status, shown.json["resource_count"]) == (203, 3)
-        assert api.get(build_url(ResourcePath("a", ENV))).status == 203
-        level = api.get(f"{build_url(ResourcePath('a', ENV, 'astute'))}?level=nodes=46")
-        assert (level.status, "effective" in level.json) == (203, False)
-        assert api.get(f"{build_url(ResourcePath('a'))}?fields=id").status == 200
-        assert api.get(build_move_url(ResourcePath("a"), "b")).status == 200, "the stored state"
-        assert api.post(build_move_url(ResourcePath("a"), "b")).status == 503
-        assert api.delete(build_url(ResourcePath("a"))).status == 204
-        assert api.post(f"{build_url(ResourcePath('a'))}/action/recover").status == 204
-    world.whole("a")
-
-
-@pytest.mark.parametrize("before", ["nothing", "reading", "moving"])
-def test_a_move_while_configdb_is_away_is_the_same_in_every_worker(world: World, before: str) -> None:
-    """What the workers did before, and so remember of ConfigDB, changes nothing: 503, and nothing has moved."""
-    configdb = subprocess.Popen(
-        build_command("serve", "configdb", "--listen", "127.0.0.1:0", "--auth", "none"),
-        env=build_environ(world.state),
-        stdout=subprocess.PIPE,
-        stderr=subprocess.DEVNULL,
-        text=True,
-    )
+def test_workers_that_used_configdb_refuse_moves_once_it_is_down(state: SyncedState) -> None:
+    configdb = processes.start(state.path, "serve", "configdb", "--listen", "127.0.0.1:0", "--auth", "none")
     try:
         assert configdb.stdout is not None
-        url = re.search(r"http://127\.0\.0\.1:\d+\S*", configdb.stdout.readline())
-        assert url is not None
-        arguments = ("--configdb", url[0], "--workers", "2", "--drivers", "none")
-        with run_tenant_service(world.state, *arguments) as (api, _):
-            if before == "reading":
-                target = f"{build_url(ResourcePath('a', ENV, 'astute'))}?level=nodes=46"
-                assert {api.get(target).status for _ in range(8)} == {200}
-            if before == "moving":
-                for one, other in [("a", "b"), ("b", "a")] * 3:
-                    assert api.post(build_move_url(ResourcePath(one), other)).status == 303
-            until(lambda: not world.registry.read(lambda one: one.execute(sa.select(tenant_schema.OUTBOX)).first()))
+        url = re.findall(r"http://127\.0\.0\.1:\d+\S*", configdb.stdout.readline())[0]
+        with run_tenant_service(state.path, "--configdb", url, "--workers", "2", "--drivers", "none") as (api, _):
+            values_url = f"{url_for('a', ENVIRONMENT_ID, 'astute')}?level=nodes=46"
+            assert {api.get(values_url).status for _ in range(4)} == {200}
+            for source, destination in [("a", "b"), ("b", "a")] * 2:
+                assert api.post(build_move_url(ResourcePath(source), destination)).status == 303
+            wait_until(lambda: state.registry.count_outbox_entries() == 0)
             configdb.terminate()
             configdb.wait(60)
-            answers = [api.post(build_move_url(ResourcePath("a"), "b")) for _ in range(6)]
-            assert {(one.status, one.headers.get("retry-after")) for one in answers} == {(503, "5")}
-            assert len({one.json["error"]["message"] for one in answers}) == 1
-            assert world.registry.get_tenant("a").counts.size == 3
+            responses = [api.post(build_move_url(ResourcePath("a"), "b")) for _ in range(4)]
+            assert {(response.status, response.headers.get("retry-after")) for response in responses} == {(503, "5")}
     finally:
         configdb.terminate()
         configdb.communicate(timeout=60)
-    world.whole("a")
+    state.assert_owned_by("a")

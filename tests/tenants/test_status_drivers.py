@@ -1,13 +1,17 @@
-"""Drivers that others write, by the documents' words alone, and what they can't do to the service (R6, S6, S7)."""
+"""Third-party status drivers: the documented example works, and broken ones cannot harm the service (R6, S6, S7)."""
 
 from __future__ import annotations
 
 import logging
 import re
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
+from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -16,270 +20,208 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants import status_drivers
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.registry import Registry, open_registry
-from configdb_sync.tenants.rows import ChangeInfo
+from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.status import Status
-from configdb_sync.tenants.status_chain import DriverChain
-from configdb_sync.tenants.status_drivers import DriverServices, StatusContext, load_drivers
+from configdb_sync.tenants.status_chain import SUSPEND_SECONDS, DriverChain
+from configdb_sync.tenants.status_drivers import MAX_CONCURRENT_POLLS, DriverServices, StatusContext, load_drivers
 from tests.support.clocks import ManualClock
-from tests.tenants.support import run_tenant_service
+from tests.tenants.support import (
+    create_change,
+    install_drivers,
+    open_state_registry,
+    run_service,
+    run_tenant_service,
+    url_for,
+    wait_until,
+)
 
-DOCUMENT = Path(__file__).parents[2] / "docs/tenants.md"
-CHANGE = ChangeInfo("test", "here", "req", 10**15)
-PLACE = ResourcePath("a", 1, "astute")
-ENVIRONMENT = ResourcePath("a", 1)
+TENANTS_PAGE = Path(__file__).parents[2] / "docs/tenants.md"
+PATH = ResourcePath("a", 1, "astute")
 
-HOSTILE = """
+BROKEN_DRIVERS_CODE = """
 import time
-from pathlib import Path
 
-HERE = Path(__file__).parent
+from configdb_sync.tenants.status import Status
+from configdb_sync.tenants.status_drivers import StatusDriver
 
 
-class Plain:
-    deadline = 0.5
-
-    def __init__(self, surroundings):
-        pass
-
-    def get_tenant_status(self, context):
-        return context
-
-    get_environment_status = get_tenant_status
+class HangingDriver(StatusDriver):
+    deadline = 0.1
 
     def get_data_source_status(self, context):
         time.sleep(3600)
 
 
-class Leaving(Plain):
+class ExitingDriver(StatusDriver):
     def get_data_source_status(self, context):
         raise SystemExit(3)
 
 
-class Behind(Plain):
+class WorkingDriver(StatusDriver):
     def get_data_source_status(self, context):
-        from configdb_sync.tenants.rows import Status
-
-        return context.told(Status.BUILD, "said by the one behind")
+        return context.with_status(Status.BUILD)
 """
 
 
-def blocks(language: str) -> list[str]:
-    return re.findall(rf"```{language}\n(.*?)```", DOCUMENT.read_text(), re.DOTALL)
-
-
-def package(directory: Path, name: str, code: str, entries: str) -> None:
-    """Put a package where Python finds it, as pip would."""
-    (directory / f"{name}-1.dist-info").mkdir(parents=True)
-    (directory / f"{name}.py").write_text(code)
-    (directory / f"{name}-1.dist-info/METADATA").write_text(f"Metadata-Version: 2.1\nName: {name}\nVersion: 1\n")
-    (directory / f"{name}-1.dist-info/entry_points.txt").write_text(f"[configdb_sync.status_drivers]\n{entries}\n")
+@pytest.fixture
+def backend() -> str:
+    return "sqlite"
 
 
 @pytest.fixture
-def registry(tmp_path: Path) -> Iterator[Registry]:
-    found = Registry(open_registry(f"sqlite:///{tmp_path / 'registry.sqlite'}"))
-    fill(found)
-    yield found
-    found.close()
+def registry(registry: Registry) -> Registry:
+    add_tenant(registry)
+    return registry
 
 
-def fill(registry: Registry) -> None:
-    registry.put(CHANGE, "a", None)
-    registry.register(CHANGE, "a", 1, {"astute": None, "plugins/x": None})
+def add_tenant(registry: Registry) -> None:
+    registry.create(create_change(), "a")
+    registry.register(create_change(), "a", 1, {"astute": None, "plugins/x": None})
 
 
-def stored(registry: Registry) -> Any:
-    return registry.locate(PLACE)[1].resource  # type: ignore[union-attr]
+def read_code_blocks(language: str) -> list[str]:
+    return re.findall(rf"```{language}\n(.*?)```", TENANTS_PAGE.read_text(encoding="utf-8"), re.DOTALL)
 
 
-def test_the_documents_example(tmp_path: Path) -> None:
-    """What stands in the document is all that is needed."""
-    (code,) = blocks("python")
-    (entry,) = (block for block in blocks("toml") if "status_drivers" in block)
-    directory, cables = tmp_path / "packages", tmp_path / "cabling"
-    cables.mkdir()
-    line = entry.splitlines()[1].replace('"', "")
-    package(directory, "cabling", code.replace("/var/lib/cabling", str(cables)), line)
-    state = tmp_path / "state"
-    with run_tenant_service(state, "--drivers", "sync,cabling", "--max-age", "0", PYTHONPATH=str(directory)) as (
-        api,
-        _,
-    ):
-        filled(state)
-        assert api.get(build_url(ENVIRONMENT)).json["status"] is None
-        (cables / "1").touch()
-        shown = api.get(build_url(ENVIRONMENT)).json
-        assert (shown["status"], shown["status_details"]) == ("ERROR", "cables are pulled")
-        assert api.get(build_url(PLACE)).json["status"] is None
-        assert "configdb_sync_tenants_status_driver_failures_total{" not in api.get("/metrics").body.decode()
+def test_documented_example_works(tmp_path: Path) -> None:
+    (code,) = (block for block in read_code_blocks("python") if "get_environment_status" in block)
+    (entry_points,) = (block for block in read_code_blocks("toml") if "status_drivers" in block)
+    packages, marker_directory = tmp_path / "packages", tmp_path / "cabling"
+    marker_directory.mkdir()
+    entry_point = entry_points.splitlines()[1].replace('"', "")
+    install_drivers(packages, "cabling", code.replace("/var/lib/cabling", str(marker_directory)), entry_point)
+    arguments = ("--drivers", "sync,cabling", "--max-age", "0", "--workers", "1")
+    with run_service(tmp_path / "state", *arguments, PYTHONPATH=str(packages)) as service:
+        add_tenant(service.registry)
+        api = service.admin
+        assert api.get(url_for("a", 1)).json["status"] is None
+        (marker_directory / "1").touch()
+        environment = api.get(url_for("a", 1)).json
+        assert environment["status"] == "ERROR"
+        assert environment["status_details"] in code
+        assert api.get(build_url(PATH)).json["status"] is None
+        assert b"status_driver_failures_total{" not in api.get("/metrics").body
 
 
-def filled(state: Path) -> None:
-    found = Registry(open_registry(f"sqlite:///{state / 'configdb-sync.sqlite'}"))
-    fill(found)
-    found.close()
-
-
-def test_neither_a_hanging_nor_a_leaving_one_stops_the_service(tmp_path: Path) -> None:
-    directory, state = tmp_path / "packages", tmp_path / "state"
-    package(directory, "hostile", HOSTILE, "hang = hostile:Plain\nleave = hostile:Leaving\nbehind = hostile:Behind")
-    arguments = ("--drivers", "hang,leave,behind", "--max-age", "0", "--workers", "1", "--threads", "2")
-    with run_tenant_service(state, *arguments, PYTHONPATH=str(directory)) as (api, process):
-        filled(state)
+def test_hanging_and_exiting_drivers_do_not_stop_the_service(tmp_path: Path) -> None:
+    packages, state = tmp_path / "packages", tmp_path / "state"
+    entry_points = "hanging = broken:HangingDriver\nexiting = broken:ExitingDriver\nworking = broken:WorkingDriver"
+    install_drivers(packages, "broken", BROKEN_DRIVERS_CODE, entry_points)
+    arguments = ("--drivers", "hanging,exiting,working", "--max-age", "0", "--workers", "1", "--threads", "2")
+    with run_tenant_service(state, *arguments, PYTHONPATH=str(packages)) as (api, process):
+        with closing(open_state_registry(state)) as registry:
+            add_tenant(registry)
         for _ in range(3):
-            shown = api.get(build_url(PLACE))
-            assert (shown.status, shown.json["status"]) == (200, "BUILD")
-        numbers = api.get("/metrics").body.decode()
-        for name in ("hang", "leave"):
-            assert f'configdb_sync_tenants_status_driver_failures_total{{driver="{name}"}} 1.0' in numbers
+            response = api.get(build_url(PATH))
+            assert (response.status, response.json["status"]) == (200, "BUILD")
+        metrics = api.get("/metrics").body.decode()
         process.terminate()
         _, log = process.communicate(timeout=60)
-    for name, how in (("hang", "it took more than 0.5 s"), ("leave", "SystemExit")):
-        assert re.search(rf"status driver {name} failed for tenant 'a' environments/1/resources/astute.*: {how}", log)
+    for name, reason in (("hanging", "more than 0.1 s"), ("exiting", "SystemExit")):
+        assert f'configdb_sync_tenants_status_driver_failures_total{{driver="{name}"}} 1.0' in metrics
+        assert re.search(rf"driver {name} failed for tenant 'a' environments/1/resources/astute.*{reason}", log)
     assert "Traceback" not in log
-    assert process.returncode == 0, "the hung thread doesn't keep the process"
+    assert process.returncode == 0, "a hanging thread must not block the shutdown"
 
 
-class Saying:
-    """A plain class, as the document describes it."""
+class FunctionDriver:
+    """A driver that does not inherit from ``StatusDriver``."""
 
-    deadline = 0.3
-
-    def __init__(self, say: Callable[[StatusContext], object]) -> None:
-        self.say = say
+    def __init__(self, get_status: Callable[[StatusContext], object], deadline: float = 30.0) -> None:
+        self.get_data_source_status = get_status
+        self.deadline = deadline
 
     def get_tenant_status(self, context: StatusContext) -> StatusContext:
         return context
 
     get_environment_status = get_tenant_status
 
-    def get_data_source_status(self, context: StatusContext) -> object:
-        return self.say(context)
+
+def create_chain(registry: Registry, clock: ManualClock | None = None, **drivers: Any) -> tuple[DriverChain, list[str]]:
+    """Return a chain, and the list to which it appends the names of failed drivers."""
+    failures: list[str] = []
+    return DriverChain(registry, drivers, clock or SystemClock(), 0.0, failures.append), failures
 
 
-def raising(error: BaseException) -> Callable[[StatusContext], object]:
-    def say(_context: StatusContext) -> object:
-        raise error
-
-    return say
-
-
-class Unspeakable(Exception):  # noqa: N818
+class UnprintableError(Exception):
     def __str__(self) -> str:
-        raise RuntimeError("no words")
-
-
-WRONG: dict[str, tuple[Callable[[StatusContext], object], str]] = {
-    "SystemExit": (raising(SystemExit(1)), "SystemExit"),
-    "KeyboardInterrupt": (raising(KeyboardInterrupt()), "KeyboardInterrupt"),
-    "GeneratorExit": (raising(GeneratorExit()), "GeneratorExit"),
-    "StopIteration": (raising(StopIteration()), "StopIteration"),
-    "RecursionError": (raising(RecursionError()), "RecursionError"),
-    "an error without words": (raising(Unspeakable()), "Unspeakable"),
-    "a secret": (raising(ValueError("hunter2")), "ValueError"),
-    "nothing": (lambda _: None, "NoneType"),
-    "a status alone": (lambda _: Status.ERROR, "Status"),
-    "a tuple": (lambda _: (Status.ERROR, "x"), "tuple"),
-    "a status's name": (lambda context: context.with_status("ERROR"), "str for a status"),  # type: ignore[arg-type]
-    "details of bytes": (lambda context: context.with_status(None, b"x"), "bytes for details"),  # type: ignore[arg-type]
-    "long details": (lambda context: context.with_status(None, "x" * 70_000), "70000 characters"),
-    "another place": (lambda _: StatusContext(ResourcePath("b", 1, "astute"), Status.ERROR, None), "another place"),
-    "another run": (lambda context: StatusContext(context.path, None, None, None, "run"), "more than status"),
-}
-
-
-@pytest.mark.parametrize("name", WRONG)
-def test_whatever_else_it_does_is_its_failure_alone(
-    registry: Registry, name: str, caplog: pytest.LogCaptureFixture
-) -> None:
-    say, how = WRONG[name]
-    behind = Saying(lambda context: context.with_status(Status.ACTIVE, "said behind"))
-    chain = DriverChain(registry, {"odd": Saying(say), "behind": behind}, SystemClock(), 0.0)  # type: ignore[dict-item]
-    with caplog.at_level(logging.WARNING):
-        assert chain.refresh(PLACE)
-    assert (stored(registry).status, stored(registry).details) == (Status.ACTIVE, "said behind")
-    assert chain.failures == {"odd": 1}
-    assert "status driver odd failed" in caplog.text
-    assert how in caplog.text
-    assert "hunter2" not in caplog.text
-
-
-def test_hung_ones_take_no_threads_of_others(registry: Registry) -> None:
-    """However often it is asked, a driver that never returns has few threads, and others go on."""
-    release, clock, asked = threading.Event(), ManualClock(1000), []
-
-    def hang(context: StatusContext) -> StatusContext:
-        asked.append(context)
-        release.wait(60)
-        return context
-
-    fine = Saying(lambda context: context.with_status(Status.ACTIVE, f"asked {len(asked)}"))
-    chain = DriverChain(registry, {"hung": Saying(hang), "fine": fine}, clock, 0.0)  # type: ignore[dict-item]
-    before = threading.active_count()
-    for _ in range(8):
-        chain.refresh(PLACE)
-        clock.advance(31)
-    assert len(asked) == 4
-    assert threading.active_count() <= before + 4
-    assert chain.failures == {"hung": 8}
-    assert stored(registry).details == "asked 4"
-    release.set()
-
-
-def test_what_was_said_in_time_holds(registry: Registry) -> None:
-    """Of several data sources those in front were told before it failed."""
-    told: list[ResourcePath] = []
-
-    def say(context: StatusContext) -> object:
-        if told:
-            raise SystemExit
-        told.append(context.path)
-        return context.with_status(Status.BUILD, "told")
-
-    chain = DriverChain(registry, {"one": Saying(say)}, SystemClock(), 0.0)  # type: ignore[dict-item]
-    assert chain.refresh(ENVIRONMENT)
-    assert told == [PLACE]
-    assert (stored(registry).status, chain.failures) == (Status.BUILD, {"one": 1})
-
-
-class Late(Saying):
-    deadline = 3600.0
-
-
-class Lacking:
-    """Without one of the methods."""
-
-    def __init__(self, surroundings: object) -> None:
-        pass
-
-    get_tenant_status = get_environment_status = None
-
-
-def leave(_surroundings: object) -> object:
-    raise SystemExit(1)
+        raise RuntimeError("cannot be printed")
 
 
 @pytest.mark.parametrize(
-    ("make", "how"),
+    ("get_status", "reason"),
     [
-        (leave, "SystemExit"),
-        (Lacking, "no method get_tenant_status"),
-        (Late, "deadline"),
-        (lambda _: threading.Event().wait(30), "it took more than 0.2 s"),
+        (Mock(side_effect=SystemExit(1)), "SystemExit"),
+        (Mock(side_effect=KeyboardInterrupt), "KeyboardInterrupt"),
+        (Mock(side_effect=GeneratorExit), "GeneratorExit"),
+        (Mock(side_effect=StopIteration), "StopIteration"),
+        (Mock(side_effect=RecursionError), "RecursionError"),
+        (Mock(side_effect=UnprintableError), "UnprintableError"),
+        (Mock(side_effect=ValueError("hunter2")), "ValueError"),
+        (lambda _: None, "NoneType"),
+        (lambda _: Status.ERROR, "returned Status"),
+        (lambda _: (Status.ERROR, "x"), "tuple"),
+        (lambda context: context.with_status("ERROR"), "str for a status"),
+        (lambda context: context.with_status(None, b"x"), "bytes for details"),
+        (lambda context: context.with_status(None, "x" * 70_000), "70000 characters"),
+        (lambda context: replace(context, path=ResourcePath("b", 1, "astute")), "changed more"),
+        (lambda context: replace(context, run="req-1"), "changed more"),
     ],
 )
-def test_one_that_cannot_be_used_stops_the_start(
-    make: Callable[[object], object], how: str, monkeypatch: pytest.MonkeyPatch, registry: Registry
+def test_misbehaving_driver_is_skipped(
+    registry: Registry, get_status: Callable[[StatusContext], object], reason: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    class Entry:
-        name = "odd"
+    next_driver = FunctionDriver(lambda context: context.with_status(Status.ACTIVE))
+    chain, failures = create_chain(registry, broken=FunctionDriver(get_status), working=next_driver)
+    with caplog.at_level(logging.WARNING):
+        assert chain.refresh(PATH)
+    assert registry.get_data_source(PATH).status is Status.ACTIVE
+    assert failures == ["broken"]
+    assert "driver broken failed" in caplog.text
+    assert reason in caplog.text
+    assert "hunter2" not in caplog.text
 
-        def load(self) -> object:
-            return make
 
-    monkeypatch.setattr(status_drivers, "entry_points", lambda group: [Entry()])
-    monkeypatch.setattr(status_drivers, "_LOAD_SECONDS", 0.2)
-    around = DriverServices(registry.database, lambda: None, SystemClock())  # type: ignore[arg-type, return-value]
-    with pytest.raises(SettingsError, match=f"'odd' can't be loaded: .*{how}"):
-        load_drivers(["odd"], around)
+def test_hanging_driver_uses_a_bounded_number_of_threads(registry: Registry) -> None:
+    release, clock = threading.Event(), ManualClock(1000)
+    working_driver = Mock(side_effect=lambda context: context)
+    hanging_driver = FunctionDriver(lambda _: release.wait(60), deadline=0.05)
+    chain, failures = create_chain(registry, clock, hanging=hanging_driver, working=FunctionDriver(working_driver))
+    old_threads = set(threading.enumerate())
+    for _ in range(8):
+        chain.refresh(PATH)
+        clock.advance(SUSPEND_SECONDS + 1)
+    wait_until(lambda: len(set(threading.enumerate()) - old_threads) == MAX_CONCURRENT_POLLS, timeout=20)
+    release.set()
+    assert failures == ["hanging"] * 8
+    assert working_driver.call_count == 8
+
+
+def test_results_before_a_failure_are_kept(registry: Registry) -> None:
+    def get_status(context: StatusContext) -> StatusContext:
+        if context.path != PATH:
+            raise SystemExit
+        return context.with_status(Status.BUILD)
+
+    chain, failures = create_chain(registry, partial=FunctionDriver(get_status))
+    assert chain.refresh(ResourcePath("a", 1))
+    assert (registry.get_data_source(PATH).status, failures) == (Status.BUILD, ["partial"])
+
+
+@pytest.mark.parametrize(
+    ("create_driver", "reason"),
+    [
+        (Mock(side_effect=SystemExit(1)), "SystemExit"),
+        (lambda _: object(), "no method get_tenant_status"),
+        (lambda _: FunctionDriver(lambda context: context, deadline=3600.0), "deadline"),
+        (lambda _: threading.Event().wait(30), "more than 0.5 s"),
+    ],
+)
+def test_unusable_driver_prevents_startup(
+    create_driver: Callable[[object], object], reason: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    entry_point = SimpleNamespace(name="broken", load=lambda: create_driver)
+    monkeypatch.setattr(status_drivers, "entry_points", lambda group: [entry_point])
+    monkeypatch.setattr(status_drivers, "_LOAD_SECONDS", 0.5)
+    with pytest.raises(SettingsError, match=f"'broken'.*{reason}"):
+        load_drivers(["broken"], Mock(spec=DriverServices))

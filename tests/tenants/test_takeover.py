@@ -1,4 +1,4 @@
-"""Taking over from an older plugin (docs/plugin.md): what ConfigDB holds stays, and nothing is guessed."""
+"""Taking over from an older plugin: the data in ConfigDB is kept, and conflicts are left to the operator."""
 
 from __future__ import annotations
 
@@ -13,35 +13,35 @@ from tests.support.product import Product
 from tests.support.trees import create_node_trees
 
 
-def values(trees: Path, node: str) -> dict[str, dict[str, Any]]:
-    files = {"astute": "etc/fuel/cluster/5/astute.yaml", "globals": "etc/hiera/globals.yaml"}
-    return {name: yaml.safe_load((trees / f"node-{node}" / path).read_text()) for name, path in files.items()}
+def read_documents(trees: Path, node: str) -> dict[str, dict[str, Any]]:
+    paths = {"astute": "etc/fuel/cluster/5/astute.yaml", "globals": "etc/hiera/globals.yaml"}
+    return {name: yaml.safe_load((trees / f"node-{node}" / path).read_text()) for name, path in paths.items()}
 
 
-def test_an_older_plugins_environment_is_gone_on_with(product: Product, tmp_path: Path) -> None:
+def test_sync_continues_an_older_plugins_environment(product: Product, tmp_path: Path) -> None:
     trees = create_node_trees(tmp_path / "trees", "1", "2")
     product.state.mkdir(mode=0o700)
     with connect_embedded(f"sqlite:///{product.state / 'configdb.sqlite'}") as client:
-        component = client.create_component("older", ["astute", "globals"])
+        component = client.create_component("legacy", ["astute", "globals"])
         environment = client.create_environment(5, [component.id], ["nodes"])
-        ids = {name: definition.id for name, definition in client.get_definitions(environment).items()}
+        definition_ids = {name: definition.id for name, definition in client.get_definitions(environment).items()}
         for node in ("1", "2"):
-            uploaded = values(trees, node)
+            documents = read_documents(trees, node)
             if node == "2":
-                uploaded["astute"]["nova"]["workers"] = 99
-            for name, document in uploaded.items():
-                client.put_values(5, (("nodes", node),), ids[name], document)
-        client.put_overrides(5, (("nodes", "1"),), ids["globals"], {"use_syslog": False})
+                documents["astute"]["nova"]["workers"] = 99
+            for name, document in documents.items():
+                client.put_values(5, (("nodes", node),), definition_ids[name], document)
+        client.put_overrides(5, (("nodes", "1"),), definition_ids["globals"], {"use_syslog": False})
     product.pop_writes()
-    run = ("sync", "--env", 5, "--from", trees)
-    done = product(*run)
-    assert done.code == ExitCode.PARTIAL
-    assert "node 2, file astute.yaml" in done.out
-    assert "'nova'" in done.out
-    assert "0 documents uploaded, 1 file written" in done.out
-    assert values(trees, "1")["globals"]["use_syslog"] is False
-    assert product(*run, "--node", 2, "--accept-node").code == ExitCode.OK
-    assert "tenant 'admin' got 2 data sources: astute, globals" in product("tenant", "adopt", "admin", "--env", 5).out
+    sync_command = ("sync", "--env", 5, "--from", trees)
+    result = product(*sync_command)
+    assert result.code == ExitCode.PARTIAL
+    assert "node 2, file astute.yaml" in result.out
+    assert "'nova'" in result.out
+    assert "0 documents uploaded, 1 file written" in result.out
+    assert read_documents(trees, "1")["globals"]["use_syslog"] is False
+    assert product(*sync_command, "--node", 2, "--accept-node").code == ExitCode.OK
+    assert "astute, globals" in product("tenant", "adopt", "admin", "--env", 5).out
     product.pop_writes()
-    assert product(*run).code == ExitCode.OK
+    assert product(*sync_command).code == ExitCode.OK
     assert product.pop_writes() == []

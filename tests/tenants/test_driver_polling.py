@@ -1,0 +1,147 @@
+"""When the running service polls a third-party status driver, and what it shows of the result (S6)."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.tenant_service.urls import build_move_url, build_url
+from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.status import Status
+from tests.tenants.support import Service, create_change, install_drivers, run_service, url_for
+
+DRIVER_CODE = """
+from pathlib import Path
+
+from configdb_sync.tenants.status import Status
+from configdb_sync.tenants.status_drivers import StatusDriver
+
+DIRECTORY = Path(__file__).parent
+
+
+class RecordingDriver(StatusDriver):
+    def record(self, name, context):
+        with (DIRECTORY / "polls").open("a") as file:
+            file.write(f"{name} {context.status and context.status.name}\\n")
+        return context
+
+    def get_tenant_status(self, context):
+        return self.record("tenant", context)
+
+    def get_environment_status(self, context):
+        return self.record("environment", context)
+
+    def get_data_source_status(self, context):
+        self.record(context.path.data_source, context)
+        status = (DIRECTORY / "status").read_text()
+        return context.with_status(Status[status], "x" * 5000) if status else context
+"""
+ENVIRONMENT_IDS = itertools.count(1)
+
+
+@dataclass(frozen=True)
+class DriverControl:
+    """Talks to the driver in the service's process through files."""
+
+    directory: Path
+
+    def report_status(self, status: str) -> None:
+        """Make the driver report a status for all data sources, or none if ``status`` is empty."""
+        (self.directory / "status").write_text(status)
+
+    def pop_polls(self) -> list[str]:
+        path = self.directory / "polls"
+        polls = path.read_text().splitlines() if path.exists() else []
+        path.write_text("")
+        return polls
+
+
+@pytest.fixture(scope="module")
+def driver(tmp_path_factory: pytest.TempPathFactory) -> DriverControl:
+    directory = tmp_path_factory.mktemp("drivers")
+    install_drivers(directory, "recording", DRIVER_CODE, "recording = recording:RecordingDriver")
+    return DriverControl(directory)
+
+
+@pytest.fixture(scope="module")
+def service(driver: DriverControl, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
+    state = tmp_path_factory.mktemp("polling") / "state"
+    arguments = ("--drivers", "sync, recording", "--max-age", "0", "--workers", "1")
+    with run_service(state, *arguments, PYTHONPATH=str(driver.directory)) as service:
+        service.registry.create(create_change(), "destination")
+        yield service
+
+
+@pytest.fixture
+def path(service: Service, driver: DriverControl) -> ResourcePath:
+    """The first of two data sources of a new tenant."""
+    environment = next(ENVIRONMENT_IDS)
+    tenant = service.registry.create(create_change(), f"tenant {environment}")
+    service.registry.register(create_change(), tenant.id, environment, {"astute": None, "plugins/x": None})
+    driver.report_status("")
+    driver.pop_polls()
+    return ResourcePath(tenant.id, environment, "astute")
+
+
+def test_get_polls_the_driver_and_stores_its_status(
+    service: Service, driver: DriverControl, path: ResourcePath
+) -> None:
+    """S3, S6, S7."""
+    api, url = service.admin, build_url(path)
+    assert api.get(url).json["status"] is None
+    assert driver.pop_polls() == ["astute None"]
+    for status in ("BUILD", "ERROR", "ACTIVE"):
+        driver.report_status(status)
+        response = api.get(url)
+        assert (response.status, response.json["status"], len(response.json["status_details"])) == (200, status, 4096)
+        assert response.json["status_details"].endswith("(truncated)")
+        assert response.headers["x-resource-status"] == status
+    assert api.get(url).etag == api.get(url).etag, "an unchanged status must not be written again"
+
+    driver.report_status("")
+    driver.pop_polls()
+    assert api.get(url_for(path.tenant)).json["status"] == "ACTIVE"
+    assert driver.pop_polls() == ["astute ACTIVE", "plugins/x None", "tenant ACTIVE"]
+
+
+def test_parents_show_the_aggregate_status(service: Service, path: ResourcePath) -> None:
+    """S1."""
+    assert path.environment is not None
+    for name, status in (("plugins/x", Status.BUILD), ("astute", Status.ERROR)):
+        service.registry.set_status(create_change(), path.environment, {name: (status, None)})
+        for url in (url_for(path.tenant), url_for(path.tenant, path.environment)):
+            body = service.admin.get(url).json
+            assert (body["status"], body["status_details"]) == (status.name, f"1 of 2 data sources: {status.name}")
+
+
+def test_only_requests_for_the_status_poll(service: Service, driver: DriverControl, path: ResourcePath) -> None:
+    """S6, T10."""
+    api, tenant_url = service.admin, url_for(path.tenant)
+    for resource in (ResourcePath(path.tenant), ResourcePath(path.tenant, path.environment), path):
+        for query in ("?fields=id", "?fields=metadata,created_at", "?fields="):
+            assert api.get(build_url(resource) + query).status == 200
+        assert api.get(build_move_url(resource, "destination")).status == 200
+    for url in ("/v1.0", f"{tenant_url}/environments", f"{tenant_url}/resources", "/audit", "/healthz"):
+        assert api.get(url).status == 200
+    assert driver.pop_polls() == []
+
+    for query in ("?fields=id,status", "?fields=status_details", ""):
+        assert api.get(build_url(path) + query).status == 200
+        assert len(driver.pop_polls()) == 1
+    assert api("HEAD", build_url(path)).status == 204
+    assert len(driver.pop_polls()) == 1, "the headers contain the status"
+
+
+def test_moves_use_the_stored_status(service: Service, driver: DriverControl, path: ResourcePath) -> None:
+    """T10, T11."""
+    api, move_url = service.admin, build_move_url(path, "destination")
+    etag = api.get(move_url).etag
+    driver.report_status("BUILD")
+    assert api.get(move_url).etag == etag
+    assert api.get(build_url(path)).json["status"] == "BUILD"
+    assert api.post(move_url, f"If-Match: {etag}").status == 412
+    assert api.post(move_url).status == 409

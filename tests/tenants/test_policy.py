@@ -1,0 +1,236 @@
+"""The policy (T12): its defaults, the operator's file, and the validation of that file."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.errors import SettingsError
+from configdb_sync.tenant_service.policy import (
+    METRICS_ROLE,
+    NAMESPACE,
+    OPERATOR_RULE,
+    RELOAD_SECONDS,
+    Policy,
+    build_default_rules,
+)
+from configdb_sync.tenant_service.routes import ROUTES
+from configdb_sync.web.access import Caller
+from tests.support.clocks import ManualClock
+from tests.tenants.support import run_cli_command
+
+OPERATOR = Caller("ann", admin=False, roles=frozenset({"Admin"}))
+USER = Caller("bob", admin=False, project="p", roles=frozenset({"member"}))
+NOBODY = Caller("eve", admin=False)
+TENANTS_PAGE = Path(__file__).parents[2] / "docs/tenants.md"
+ONE_PROJECT_EXAMPLE = Path(__file__).parents[2] / "examples/policy-one-project.yaml"
+
+
+def write_policy(tmp_path: Path, text: str, mode: int = 0o600) -> Path:
+    path = tmp_path / "policy.yaml"
+    path.write_text(text)
+    path.chmod(mode)
+    return path
+
+
+def create_policy(path: Path | None = None, clock: ManualClock | None = None, role: str = "admin") -> Policy:
+    return Policy(clock or ManualClock(), path, role)
+
+
+def list_rule_names(prefix: str = "") -> list[str]:
+    return [rule.name for rule in build_default_rules() if rule.name.startswith(prefix)]
+
+
+def test_only_operators_may_use_the_admin_endpoint() -> None:
+    policy = create_policy()
+    for rule in list_rule_names("admin:"):
+        assert policy.is_allowed(rule, OPERATOR, is_owner=False), "roles are case-insensitive"
+        for caller in (USER, NOBODY):
+            assert not policy.is_allowed(rule, caller, is_owner=False)
+            assert not policy.is_allowed(rule, caller, is_owner=True)
+
+
+def test_public_endpoint_requires_ownership_even_for_operators() -> None:
+    policy = create_policy()
+    for rule in ("public:get", "public:get_values"):
+        assert policy.needs_ownership(rule)
+        for caller in (OPERATOR, USER, NOBODY):
+            assert policy.is_allowed(rule, caller, is_owner=True)
+            assert not policy.is_allowed(rule, caller, is_owner=False)
+
+
+def test_admin_role_can_be_changed() -> None:
+    policy = create_policy(role="cloud-admin")
+    assert policy.is_allowed("admin:move", Caller("x", admin=False, roles=frozenset({"cloud-admin"})), is_owner=False)
+    assert not policy.is_allowed("admin:move", OPERATOR, is_owner=False)
+
+
+def test_metrics_role_may_only_read_metrics() -> None:
+    reader = Caller("metrics", admin=False, roles=frozenset({METRICS_ROLE}))
+    policy = create_policy()
+    assert [rule for rule in list_rule_names() if policy.is_allowed(rule, reader, is_owner=False)] == ["admin:metrics"]
+
+
+def test_file_overrides_the_defaults(tmp_path: Path) -> None:
+    text = '"auditor": "role:auditor"\n"admin:audit": "rule:operator or rule:auditor"\n"admin:delete_tenant": "!"\n'
+    policy = create_policy(write_policy(tmp_path, text))
+    auditor = Caller("al", admin=False, roles=frozenset({"auditor"}))
+    assert policy.is_allowed("admin:audit", auditor, is_owner=False)
+    assert not policy.is_allowed("admin:list_tenants", auditor, is_owner=False)
+    assert not policy.is_allowed("admin:delete_tenant", OPERATOR, is_owner=False)
+    assert policy.is_allowed("admin:put_tenant", OPERATOR, is_owner=False)
+    assert not policy.needs_ownership("admin:audit")
+
+
+def test_indirect_reference_to_own_tenant_needs_ownership(tmp_path: Path) -> None:
+    policy = create_policy(
+        write_policy(tmp_path, '"mine": "rule:own_tenant"\n"admin:get": "rule:operator or rule:mine"\n')
+    )
+    assert policy.needs_ownership("admin:get")
+    assert policy.is_allowed("admin:get", USER, is_owner=True)
+    assert not policy.is_allowed("admin:get", USER, is_owner=False)
+
+
+@pytest.mark.parametrize(
+    ("text", "line", "problem"),
+    [
+        ("a: b: c\n", 1, "invalid YAML"),
+        ('"x": "@"\n\ty: "@"\n', 2, "invalid YAML"),
+        ("- role:admin\n", 1, "expected a mapping"),
+        ('"x": "@"\n"admin:mov": "@"\n', 2, "unknown rule 'admin:mov'"),
+        ('"admin:move": ""\n', 1, "is empty"),
+        ('\n\n"admin:move":\n', 3, "must be strings"),
+        ('"admin:move": []\n', 1, "must be strings"),
+        ('"admin:move": "role:admin or"\n', 1, "cannot be parsed"),
+        ('"admin:move": "role:admin or nonsense"\n', 1, "cannot be parsed"),
+        ('"admin:move": "(role:admin"\n', 1, "cannot be parsed"),
+        ('"x": "@"\n"admin:move": "rule:nobody"\n', 2, "'nobody'"),
+        ('"operator": "rule:admin:move"\n', 1, "refers to itself"),
+        ('"x": "rule:y"\n"y": "rule:x"\n', 1, "refers to itself"),
+        ('"x": "@"\n"x": "!"\n', 2, "already defined on line 1"),
+        ('"x": "@"\n"admin:get": "https://elsewhere/"\n', 2, "HTTP check"),
+        ('"admin:get": "project_id:%(tenant_id)s"\n', 1, "'tenant_id'"),
+        ('"admin:get": "role:100%"\n', 1, "has a %"),
+        ('"admin:get": "role:%d"\n', 1, "has a %"),
+        ('"admin:get": "role:%(own)d"\n', 1, "has a %"),
+        ("[" * 1000, 1, "nested too deeply"),
+        (f'"admin:get": "{"(role:a or " * 3000}role:x{")" * 3000}"\n', 1, "more than 50 parentheses"),
+        ("".join(f'r{index}: "rule:r{index + 1}"\n' for index in range(60)) + 'r60: "@"\n', 1, "more than 50 other"),
+    ],
+    ids=lambda value: ascii(value)[:30],
+)
+def test_invalid_file_is_rejected_with_its_line(tmp_path: Path, text: str, line: int, problem: str) -> None:
+    path = write_policy(tmp_path, text)
+    with pytest.raises(SettingsError) as raised:
+        create_policy(path)
+    assert f"{path}, line {line}: " in raised.value.message
+    assert problem in raised.value.message
+
+
+def test_command_rejects_an_invalid_file(tmp_path: Path) -> None:
+    result = run_cli_command("tenant", "policy", write_policy(tmp_path, '"x": "@"\n"x": "!"\n'))
+    assert result.code == 2
+    assert "line 2: " in result.err
+
+
+@pytest.mark.parametrize("mode", [0o602, 0o620, 0o666])
+def test_file_writable_by_others_is_rejected(tmp_path: Path, mode: int) -> None:
+    with pytest.raises(SettingsError, match="writable by other users"):
+        create_policy(write_policy(tmp_path, "{}", mode))
+
+
+@pytest.mark.parametrize("name", ["missing.yaml", "."])
+def test_unreadable_file_is_rejected(tmp_path: Path, name: str) -> None:
+    with pytest.raises(SettingsError, match="cannot read"):
+        create_policy(tmp_path / name)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_file_of_another_user_is_rejected(tmp_path: Path) -> None:
+    path = write_policy(tmp_path, "{}")
+    os.chown(path, 12345, 12345)
+    with pytest.raises(SettingsError, match="belongs to user 12345"):
+        create_policy(path)
+
+
+def test_changed_file_is_reloaded_unless_it_is_invalid(tmp_path: Path) -> None:
+    clock, path = ManualClock(), write_policy(tmp_path, '"admin:get": "@"\n')
+    policy = create_policy(path, clock)
+    assert policy.is_allowed("admin:get", USER, is_owner=False)
+    write_policy(tmp_path, '"admin:get": "!" \n')
+    clock.advance(RELOAD_SECONDS / 2)
+    assert policy.is_allowed("admin:get", USER, is_owner=False), "the file is not checked again so soon"
+    clock.advance(RELOAD_SECONDS)
+    assert not policy.is_allowed("admin:get", OPERATOR, is_owner=False)
+    write_policy(tmp_path, '"admin:get": "role:x or"\n')
+    clock.advance(RELOAD_SECONDS)
+    assert not policy.is_allowed("admin:get", OPERATOR, is_owner=False), "the previous rules still apply"
+    write_policy(tmp_path, "{}", 0o666)
+    clock.advance(RELOAD_SECONDS)
+    assert not policy.is_allowed("admin:get", OPERATOR, is_owner=False)
+    write_policy(tmp_path, "{}")
+    clock.advance(RELOAD_SECONDS)
+    assert policy.is_allowed("admin:get", OPERATOR, is_owner=False)
+
+
+def test_decision_cache_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("configdb_sync.tenant_service.policy._MAX_CACHED_DECISIONS", 10)
+    policy = create_policy()
+    for number in range(100):
+        assert not policy.is_allowed("admin:get", Caller(f"user {number}", admin=False), is_owner=False)
+    assert len(policy._rules.decisions) <= 10
+
+
+def test_every_rule_of_a_route_has_a_default_that_lists_the_route() -> None:
+    documented_operations = {
+        (rule.name, operation["method"], operation["path"])
+        for rule in build_default_rules()
+        for operation in getattr(rule, "operations", ())
+    }
+    assert documented_operations == {
+        (route.select_rule(parameter_names, public=public), route.method, route.path)
+        for route in ROUTES
+        for parameter_names in ((), ("level",))
+        for public in (False, True)
+        if route.rules is not None and (route.is_public or not public)
+    }
+
+
+def test_sample_matches_oslo_policys_generator_and_is_valid(tmp_path: Path) -> None:
+    command = [str(Path(sys.executable).with_name("oslopolicy-sample-generator")), "--namespace", NAMESPACE]
+    sample = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout
+    result = run_cli_command("tenant", "policy")
+    assert (result.code, result.out) == (0, sample)
+    path = write_policy(tmp_path, sample.replace('#"', '"'))
+    assert f"{len(list_rule_names())} rules" in run_cli_command("tenant", "policy", path).out
+
+
+def test_documented_example_is_valid(tmp_path: Path) -> None:
+    example = re.findall(r"```yaml\n(.*?)```", TENANTS_PAGE.read_text(encoding="utf-8"), re.DOTALL)[0]
+    assert run_cli_command("tenant", "policy", write_policy(tmp_path, example)).code == 0
+
+
+def test_one_project_example_limits_operators_to_that_project(tmp_path: Path) -> None:
+    text = ONE_PROJECT_EXAMPLE.read_text()
+    (project,) = re.findall(r"project_id:(\w+)", text)
+    policy = create_policy(write_policy(tmp_path, text))
+    operator = Caller("ann", admin=False, project=project, roles=frozenset({"admin"}))
+    foreign_admin = replace(operator, project="other")
+    other_callers = (foreign_admin, replace(operator, project=None), replace(operator, roles=frozenset({"member"})))
+    for rule in (OPERATOR_RULE, *list_rule_names("admin:")):
+        assert policy.is_allowed(rule, operator, is_owner=False)
+        for caller in other_callers:
+            assert not policy.is_allowed(rule, caller, is_owner=False), (rule, caller)
+    assert create_policy().is_allowed(OPERATOR_RULE, foreign_admin, is_owner=False), "by default any project counts"
+    assert policy.is_allowed("public:get", foreign_admin, is_owner=True), "the public endpoint is unaffected"
+
+
+def test_documentation_shows_the_one_project_example() -> None:
+    (rule,) = [line for line in ONE_PROJECT_EXAMPLE.read_text().splitlines() if line.startswith('"')]
+    assert rule in TENANTS_PAGE.read_text(encoding="utf-8")

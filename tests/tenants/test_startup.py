@@ -1,0 +1,91 @@
+"""The checks before the service listens (T1, T12), its self-check, and its shutdown."""
+
+from __future__ import annotations
+
+import socket
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.errors import SettingsError
+from configdb_sync.tenant_service.service import TenantsService, check_listeners
+from configdb_sync.web.access import OpenAccess
+from configdb_sync.web.service import GunicornOptions, ListenAddress
+from tests.tenants.support import run_cli_command, run_tenant_service
+
+
+@pytest.mark.parametrize(
+    ("admin_host", "options", "expected_flag"),
+    [
+        ("0.0.0.0", {}, "--tls-cert"),
+        ("127.0.0.1", {"public": ListenAddress("10.0.0.1", 2)}, "--tls-cert"),
+        ("127.0.0.1", {"public": ListenAddress("127.0.0.2", 1)}, "--public"),
+        ("127.0.0.1", {"unauthenticated": True, "transport": GunicornOptions(behind_proxy=True)}, "--auth"),
+        ("127.0.0.1", {"transport": GunicornOptions(certificate=Path("x"))}, "--tls-key"),
+    ],
+)
+def test_unsafe_listener_is_rejected(admin_host: str, options: dict[str, Any], expected_flag: str) -> None:
+    with pytest.raises(SettingsError, match=expected_flag):
+        check_listeners(TenantsService(ListenAddress(admin_host, 1), OpenAccess, "sqlite:///x", **options))
+
+
+@contextmanager
+def serve_once(response: bytes) -> Iterator[int]:
+    """Yield the port of a server that sends a fixed response to one request."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+
+        def respond() -> None:
+            connection, _ = server.accept()
+            with connection:
+                connection.recv(65536)
+                connection.sendall(response)
+
+        thread = threading.Thread(target=respond)
+        thread.start()
+        yield server.getsockname()[1]
+        thread.join(20)
+
+
+@pytest.mark.parametrize(
+    "response",
+    [
+        b"HTTP/1.1 404 Not Found\r\n\r\n",
+        b"HTTP/1.1 400 Bad Request\r\n\r\n<html>nginx</html>",
+        b"HTTP/1.1 200 OK\r\n\r\n{}",
+        b"",
+    ],
+)
+def test_check_fails_without_the_services_own_400(response: bytes) -> None:
+    """Only that response proves that an encoded slash reached the service intact."""
+    with serve_once(response) as port:
+        result = run_cli_command("tenant", "check", f"http://127.0.0.1:{port}")
+    assert result.code == ExitCode.USAGE
+    assert "/v1.0/%2F" in result.err
+
+
+@pytest.mark.parametrize("url", ["example.com", "http://", "http://host:port", "http://[", "http://host/path"])
+def test_check_rejects_an_invalid_url(url: str) -> None:
+    assert run_cli_command("tenant", "check", url).code == ExitCode.USAGE
+
+
+def test_service_passes_the_check_and_stops_cleanly(tmp_path: Path) -> None:
+    temporary_directory = tmp_path / "temporary"
+    temporary_directory.mkdir()
+    with run_tenant_service(tmp_path / "state", TMPDIR=str(temporary_directory)) as (api, process):
+        assert run_cli_command("tenant", "check", f"http://127.0.0.1:{api.port}").code == ExitCode.OK
+        assert api.get("/healthz", "X-Auth-Token: ").json == {"status": "ok"}
+        assert api.get("/openapi.json", "X-Auth-Token: ").json["openapi"] == "3.1.0"
+        assert b"TenantID" in api.get("/application.wadl", "X-Auth-Token: ").body
+        assert (tmp_path / "state/tenants.token").stat().st_mode & 0o777 == 0o600
+        (metrics_directory,) = temporary_directory.iterdir()
+        assert metrics_directory.stat().st_mode & 0o777 == 0o700
+        process.terminate()
+        stdout, stderr = process.communicate(timeout=30)
+    assert (process.returncode, stderr) == (0, "")
+    assert api.token not in stdout
+    assert not metrics_directory.exists()

@@ -1,0 +1,94 @@
+"""Summing the usage log for charge-back (T14)."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.tenant_service.usage import TenantUsage, summarize_usage
+from tests.tenants.support import run_cli_command
+
+
+def build_line(tenant: str | None, method: str = "GET", status: int = 200, day: int = 1, size: int = 10) -> bytes:
+    record = {"time": f"2026-11-{day:02}T12:00:00.000000Z", "tenant": tenant, "method": method, "status": status}
+    return json.dumps({**record, "bytes": size, "seconds": 0.25}).encode() + b"\n"
+
+
+LOG_CONTENT = b"".join(
+    [
+        build_line("a"),
+        build_line("a", "HEAD", 204, day=2, size=0),
+        build_line("a", "PUT", 202, day=3),
+        build_line("\u2211", "DELETE", 410, day=30),
+        build_line(None, status=400),
+    ]
+)
+
+
+@pytest.fixture
+def log_path(tmp_path: Path) -> Path:
+    path = tmp_path / "usage.log"
+    path.write_bytes(LOG_CONTENT)
+    return path
+
+
+def test_requests_are_summed_by_tenant(log_path: Path) -> None:
+    assert summarize_usage([log_path]).tenants == [
+        TenantUsage("a", 3, changes=1, rejected=0, bytes=20, seconds=0.75),
+        TenantUsage("\u2211", 1, changes=1, rejected=1, bytes=10, seconds=0.25),
+        TenantUsage(None, 1, changes=0, rejected=1, bytes=10, seconds=0.25),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("since", "until", "requests"),
+    [("2026-11", "2026-12", 3), ("2026-11-02", None, 2), (None, "2026-11-03", 2), ("2026-12", None, 0)],
+)
+def test_period_includes_start_and_excludes_end(
+    log_path: Path, since: str | None, until: str | None, requests: int
+) -> None:
+    report = summarize_usage([log_path], since, until)
+    assert sum(usage.requests for usage in report.tenants if usage.tenant == "a") == requests
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        b"",
+        b'{"time": "2026',
+        b"[]",
+        b"null",
+        b"\xff",
+        build_line("a").replace(b'"a"', b'"\xff"'),
+        build_line("a").replace(b'"a"', b'["a"]'),
+        build_line("a").replace(b'"status": 200', b'"status": "x"'),
+        build_line("a").replace(b'"bytes"', b'"octets"'),
+        b'{"unknown": ' + b"[" * 100_000,
+    ],
+    ids=lambda line: ascii(line[-30:]),
+)
+def test_invalid_line_is_counted_and_skipped(log_path: Path, line: bytes) -> None:
+    log_path.write_bytes(line.rstrip() + b"\n" + LOG_CONTENT)
+    report = summarize_usage([log_path])
+    assert (report.invalid_lines, report.tenants[0].requests) == (1, 3)
+
+
+def test_command_sums_several_files(log_path: Path) -> None:
+    result = run_cli_command("tenant", "usage", log_path, log_path, "--since", "2026-11", "--format", "json")
+    assert result.code == ExitCode.OK
+    expected_row = {"tenant": "a", "requests": 6, "changes": 2, "rejected": 0, "bytes": 40, "seconds": 1.5}
+    assert result.json["tenants"][0] == expected_row
+    first_row = run_cli_command("tenant", "usage", log_path).out.splitlines()[1]
+    assert first_row.split() == ["a", "3", "1", "0", "20", "0.75"]
+
+
+def test_command_reports_bad_input(log_path: Path) -> None:
+    assert run_cli_command("tenant", "usage", log_path, "--since", "yesterday").code == ExitCode.USAGE
+    assert run_cli_command("tenant", "usage", log_path.with_name("missing")).code == ExitCode.USAGE
+    log_path.write_bytes(LOG_CONTENT[:-5])
+    result = run_cli_command("tenant", "usage", log_path)
+    assert result.code == ExitCode.PARTIAL
+    assert "1 invalid line" in result.err
