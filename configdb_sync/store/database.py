@@ -12,7 +12,6 @@ import contextlib
 import functools
 import itertools
 import weakref
-from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Generic, TypeVar
@@ -22,11 +21,10 @@ from sqlalchemy import Connection
 from sqlalchemy.dialects import sqlite
 from sqlalchemy.exc import DBAPIError, IntegrityError
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
-from sqlalchemy.sql.compiler import SQLCompiler
 
 from configdb_sync.common.clock import Clock, SystemClock, generate_request_id
 from configdb_sync.errors import StateError
-from configdb_sync.store.encryption import ColumnCipher, EncryptedBytes, EncryptedText, is_trigger_error
+from configdb_sync.store.encryption import ColumnCipher, is_trigger_error
 from configdb_sync.store.engine import (
     OutageTracker,
     create_engine,
@@ -38,7 +36,6 @@ from configdb_sync.store.engine import (
 from configdb_sync.store.keyring import Keyring
 
 Result = TypeVar("Result")
-Rows = list[tuple[Any, ...]]
 
 _MAX_ATTEMPTS = 8
 _OUTAGE_TIMEOUT_SECONDS = 20.0
@@ -149,8 +146,6 @@ class Database:
             clock or SystemClock(), outage_timeout, wait_at_startup=has_multiple_hosts(self.url)
         )
         self._write_counter = itertools.count(1)
-        self._cursors: deque[Any] = deque()
-        self._driver_error: type[Exception] = self._engine.dialect.loaded_dbapi.Error
         self._read_engine = self._snapshot_engine = self._engine
         if self.is_postgresql:
             self._read_engine = self._engine.execution_options(isolation_level="AUTOCOMMIT")
@@ -161,9 +156,6 @@ class Database:
 
     def close(self) -> None:
         """Close the idle connections."""
-        with contextlib.suppress(IndexError):
-            while True:
-                self._cursors.pop().connection.close()
         self._engine.dispose()
 
     def insert(self, table: sa.Table) -> Any:
@@ -266,37 +258,6 @@ class Database:
         with self._read_engine.connect() as connection:
             yield connection
 
-    def compiled(self, statement: sa.Select[Any]) -> SQLCompiler:
-        """Return a statement in the words of this database's driver."""
-        made = statement.compile(dialect=self._engine.dialect)
-        assert isinstance(made, SQLCompiler)
-        return made
-
-    def fetch(self, text: str, values: Any) -> Rows | None:
-        """Return the rows of one SELECT in the driver's own words, None if the driver fails. See ``Lookup``."""
-        cursor: Any = None
-        try:
-            # Not from the pool, which costs as much as the query. Both calls are atomic.
-            cursor = self._cursors.pop() if self._cursors else self._cursor()
-            cursor.execute(text, values)
-            rows: Rows = cursor.fetchall()
-        except (IndexError, DBAPIError, PoolTimeoutError):
-            return None  # another thread was quicker, or there is no free connection
-        except self._driver_error:
-            cursor.connection.close()
-            return None
-        self._cursors.append(cursor)
-        return rows
-
-    def _cursor(self) -> Any:
-        """Return a cursor on a connection of the driver's own, outside of the pool and without transactions."""
-        lent = self._engine.raw_connection()
-        driver: Any = lent.driver_connection
-        lent.detach()
-        if self.is_postgresql:
-            driver.autocommit = True  # BEGIN and ROLLBACK take as long as the query
-        return driver.cursor()
-
     def retry_during_outage(self, operation: Callable[[], Result]) -> Result:
         """Call ``operation``, retrying while PostgreSQL is temporarily unavailable. Other errors propagate."""
         for attempt in itertools.count():
@@ -347,49 +308,3 @@ def _close_all() -> None:
     """Close all databases at exit, which makes SQLite move its last changes from the log to the main file."""
     for database in list(_DATABASES):
         database.close()
-
-
-@dataclass(frozen=True)
-class _Compiled:
-    """A statement in a driver's own words: ``known`` are the values of all its parameters, ``order`` their order where
-    the driver takes no names."""
-
-    text: str
-    known: dict[str, Any]
-    order: tuple[str, ...] | None
-
-    def given(self, values: dict[str, Any]) -> tuple[Any, ...] | dict[str, Any]:
-        merged = self.known | values
-        return merged if self.order is None else tuple(map(merged.__getitem__, self.order))
-
-
-@dataclass(frozen=True)
-class Lookup:
-    """A SELECT that nearly every request makes: compiled once, then given to the driver itself.
-
-    SQLAlchemy's work around one statement takes several times as long as SQLite's search for a row by its key, and was
-    most of a request. Only the statement's text is kept between two calls: each sees what is committed. Values come as
-    the driver has them: texts for enumerations, SQLite's numbers for booleans.
-    """
-
-    statement: sa.Select[Any]
-    _compiled: dict[str, _Compiled] = field(default_factory=dict, init=False, repr=False, compare=False)
-
-    def __post_init__(self) -> None:
-        # The driver returns encrypted values as they are stored.
-        assert not any(isinstance(one.type, (EncryptedBytes, EncryptedText)) for one in self.statement.selected_columns)
-
-    def rows(self, database: Database, **values: Any) -> Rows:
-        """Return all rows; ``values`` are the statement's parameters. Raises as ``Database.read``."""
-        compiled = self._compiled.get(database.dialect) or self._compile(database)
-        found = database.fetch(compiled.text, compiled.given(values))
-        if found is not None:
-            return found
-        # The driver failed. The usual way tells a lost connection from a fault, with the usual errors.
-        return database.read(lambda one: [tuple(row) for row in one.execute(self.statement, values)])
-
-    def _compile(self, database: Database) -> _Compiled:
-        made = database.compiled(self.statement)
-        order = tuple(made.positiontup or ()) if made.positional else None
-        self._compiled[database.dialect] = _Compiled(str(made), dict(made.params), order)
-        return self._compiled[database.dialect]

@@ -6,9 +6,8 @@ from pathlib import Path
 
 from tests.peers import keystone as peer
 from tests.status_page.test_pages import bare, cookie_of, sign_in
-from tests.tenants.support import Api, read_public_port, run_tenant_service
+from tests.tenants.support import Api, read_public_port, run_tenant_service, wait_until
 from tests.tenants.test_keystone import get_admin_project_id
-from tests.tenants.support import wait_until
 
 MEMBER = {"username": "onlooker", "password": "member-password", "project": "admin", "domain": "Default"}
 ADMIN = {"username": "admin", "password": peer.PASSWORD, "project": "admin", "domain": ""}

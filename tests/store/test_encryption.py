@@ -16,11 +16,10 @@ from configdb_sync.configdb_server.app import create_app
 from configdb_sync.configdb_server.schema import SCHEMA, open_configdb
 from configdb_sync.errors import StateError
 from configdb_sync.store import bootstrap, conversion, keyring
-from configdb_sync.store.database import Database, Lookup
+from configdb_sync.store.database import Database
 from configdb_sync.store.encryption import TRIGGER_MESSAGE
 from configdb_sync.store.engine import with_key_file
 from configdb_sync.store.keyring import EncryptionKeyError
-from configdb_sync.store.schema import RECORDS
 from configdb_sync.tenants.registry import open_registry
 from tests.peers.postgresql import Cluster
 from tests.support.configdb_server import CLUSTER, NODE, ROOT, Api, TickingClock
@@ -255,11 +254,6 @@ def test_sqlite_files_keep_no_plaintext(url: str, key_file: Path, server: Api, d
     server.put(f"{NODE}/values", {"same": f"{CANARY}-5"})
     assert server.get(f"{NODE}/values").headers["ETag"].strip('"').encode() not in read_files()
     assert zlib.compress(f'{{"same":"{CANARY}-5"}}'.encode(), 1) not in read_files()
-
-
-def test_a_lookup_of_sealed_columns_is_refused() -> None:
-    with pytest.raises(AssertionError):
-        Lookup(sa.select(RECORDS.c.body))
 
 
 def test_convert_without_a_key_file_suggests_creating_one(tmp_path: Path) -> None:
