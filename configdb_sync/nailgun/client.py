@@ -325,7 +325,7 @@ class NailgunClient:
         if isinstance(error, AccessError):
             return AccessError(
                 f"Nailgun denied access: {error.message}",
-                hint="Nailgun rejected the token from Keystone; check that OS_AUTH_URL points to this master's Keystone",
+                hint="Nailgun rejected the token from Keystone; check that OS_AUTH_URL is this master's Keystone",
                 request_id=error.request_id,
             )
         if isinstance(error, TLSError):
