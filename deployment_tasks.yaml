@@ -1,4 +1,4 @@
-# Astute runs three tasks on the master. docs/decisions/tasks-in-the-graph.md explains their position in the graph.
+# Astute runs three tasks on the master. docs/design/plugin.md explains their position in the graph.
 # `cmd` must contain no braces except {CLUSTER_ID}, or Nailgun expands nothing in it.
 # `requires` and `required_for` must name tasks that exist in every release, or Nailgun cannot draw the graph.
 # Only the cross relations accept regular expressions.
@@ -48,7 +48,7 @@
     retries: 2
     timeout: 1800
 
-# The optional Hiera backend (docs/hiera.md). Nodes read their files while a deployment writes and uploads the
+# The optional Hiera backend (docs/how-to/hiera-backend.md). Nodes read their files while a deployment writes and uploads the
 # settings, and query ConfigDB once `upload_data_to_configdb` has finished.
 #
 # This task precedes `plugins_rsync`, which would otherwise get the previous deployment's plugins from ConfigDB.

@@ -1,4 +1,4 @@
-# The plugin's settings in the Fuel UI (docs/plugin.md).
+# The plugin's settings in the Fuel UI (docs/reference/plugin.md).
 # Fuel 9.0 fails on braces, so neither this file nor any value that its patterns accept may contain one.
 # Fields that do not apply are hidden. Fuel does not validate hidden fields.
 # Patterns end in (?![\s\S]) because they run in both JavaScript and Python: in Python $ accepts a trailing newline, and

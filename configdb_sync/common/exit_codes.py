@@ -1,4 +1,4 @@
-"""Exit codes of ``configdb-sync`` and the table that maps errors to them (documented in ``docs/operations.md``)."""
+"""Exit codes of ``configdb-sync`` and the table that maps errors to them (``docs/reference/commands.md``)."""
 
 from __future__ import annotations
 

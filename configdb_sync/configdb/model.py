@@ -1,4 +1,4 @@
-"""The objects of the ConfigDB API (``docs/configdb-api.md``).
+"""The objects of the ConfigDB API (``docs/reference/configdb-api.md``).
 
 The msgspec types also describe the server's responses. Unknown fields are ignored.
 """

@@ -1,7 +1,7 @@
 """Build the values that Ruby would load from libyaml's events.
 
 Psych and PyYAML both use libyaml, so they accept the same syntax. The meaning of scalars, tags, merge keys, aliases
-and duplicate keys follows Psych (``docs/decisions/own-yaml-builder.md``).
+and duplicate keys follows Psych (``docs/design/files.md``).
 """
 
 from __future__ import annotations

@@ -46,7 +46,7 @@ DEFAULT_DATA_SOURCES: Mapping[Layout, tuple[DataSource, ...]] = {
 """The data sources of each layout, in Hiera's order.
 
 Two of them come from the ConfigDB design rather than from ``hiera.yaml``: ``override/configuration``, which is a
-directory on nodes, and ``override/hostname``. See ``docs/decisions/which-files-are-data-sources.md``.
+directory on nodes, and ``override/hostname``. See ``docs/design/files.md``.
 """
 
 _SYNTAX_HINT = 'an entry is a name, "name=path", {"name": ..., "path": ...}, a family "directory/*", or "-name"'

@@ -2,7 +2,7 @@
 
 A *boundary* is a line that starts with a simple plain key, or with ``- `` in a list, in the same column as its
 siblings. Nothing is parsed here, so a boundary may lie inside a quoted string or flow collection. The chunk then fails
-to parse, and the caller must fall back to the entire text. See ``docs/decisions/parsing-by-blocks.md``.
+to parse, and the caller must fall back to the entire text. See ``docs/design/files.md``.
 """
 
 from __future__ import annotations

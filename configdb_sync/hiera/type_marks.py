@@ -1,6 +1,6 @@
 """Convert Ruby values to JSON and back (U19).
 
-JSON has no Symbols, integer keys, dates or times (``docs/decisions/json-form.md``). They are stored as strings
+JSON has no Symbols, integer keys, dates or times (``docs/design/files.md``). They are stored as strings
 (``RubyScalar.text``), and separate *type marks* record their positions:
 
 * ``"symbol"``, ``"date"`` or ``"time"``: the value has that type.

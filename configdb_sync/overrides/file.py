@@ -1,4 +1,4 @@
-"""Parse and format the overrides file (U28, docs/overrides-file.md). No I/O."""
+"""Parse and format the overrides file (U28, docs/reference/overrides.md). No I/O."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _MAX_ALIASED_VALUES = 100_000
 class InvalidFileError(SettingsError):
     """The text is not a valid overrides file."""
 
-    hint: str = "docs/overrides-file.md describes the format"
+    hint: str = "docs/reference/overrides.md describes the format"
 
 
 class Reference(msgspec.Struct, frozen=True, omit_defaults=True):

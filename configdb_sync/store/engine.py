@@ -2,7 +2,7 @@
 
 A PostgreSQL URL may list several servers, one of which is the primary. Both libpq's syntax,
 ``postgresql://user@one:5432,two:5432/name``, and SQLAlchemy's, ``?host=one:5432&host=two:5432``, are accepted. See
-``docs/decisions/failover.md``.
+``docs/design/storage.md``.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The file of Fernet keys that encrypt stored data. It is kept outside the databases (U30).
 
 The file has one key per line. The first key encrypts, and any key can decrypt. Each ciphertext starts with the ID of
-its key, so an error can name a missing key. See ``docs/decisions/secrets-at-rest.md``.
+its key, so an error can name a missing key. See ``docs/design/storage.md``.
 """
 
 from __future__ import annotations

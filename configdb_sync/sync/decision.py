@@ -1,6 +1,6 @@
 """Pure functions that decide what a run does with one document of one node.
 
-``planner`` fetches the inputs and ``apply`` carries out the decision. See ``docs/lifecycle.md`` for an example.
+``planner`` fetches the inputs and ``apply`` carries out the decision. See ``docs/design/sync.md`` for an example.
 """
 
 from __future__ import annotations

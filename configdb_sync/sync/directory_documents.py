@@ -2,7 +2,7 @@
 
 That uploader creates a data source for each file directly in ``/etc/hiera``, and one for each subdirectory. In a
 directory document, each key is a file's name without ``.yaml`` (its stem) and each value is the file's content. See
-``docs/decisions/directory-documents.md`` for how these documents are distinguished from those of single files.
+``docs/design/files.md`` for how these documents are distinguished from those of single files.
 """
 
 from __future__ import annotations

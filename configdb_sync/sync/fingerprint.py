@@ -2,7 +2,7 @@
 
 A node's state is one digest of all inputs to its decisions: its files, the ETags at its level and above, the settings
 and the package version. While the state equals the one in which a run left the node in sync, there is nothing to do.
-See ``docs/decisions/unchanged-nodes.md``.
+See ``docs/design/sync.md``.
 """
 
 from __future__ import annotations

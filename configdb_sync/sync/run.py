@@ -1,4 +1,4 @@
-"""The flow of a run: lock, read, plan, apply, report and record. See ``docs/lifecycle.md``.
+"""The flow of a run: lock, read, plan, apply, report and record. See ``docs/design/sync.md``.
 
 Nodes are read in sequence and processed in parallel, so only a few are in memory at a time (U13).
 """

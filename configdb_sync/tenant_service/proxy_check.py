@@ -56,7 +56,7 @@ def check_service_url(url: str) -> None:
     except OSError as error:
         raise SettingsError(f"cannot connect to {url}: {error}", hint="check the address") from None
     if problem is not None:
-        raise SettingsError(problem, hint="see docs/tenants.md for working proxy settings")
+        raise SettingsError(problem, hint="see docs/how-to/services.md for working proxy settings")
 
 
 def probe(host: str, port: int, *, tls: bool, check_proxy: bool = True) -> str | None:

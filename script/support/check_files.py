@@ -21,7 +21,7 @@ MACHINE_PATH = re.compile(r"(?<![\w./~>)}*-])/(?:wor[k]|hom[e]/[a-z][\w-]*|User[
 CONFLICT = re.compile(r"^(?:<{7}|>{7}) ", flags=re.MULTILINE)
 PAGE = re.compile(r"(?<![\w./:*{}<>-])(?:[\w-]+/|\.\./)*[\w-]+\.md\b")
 """A reference to a Markdown page. Parts of URLs and glob patterns do not match."""
-PAGE_DIRECTORIES = ("", "docs", "docs/decisions")
+PAGE_DIRECTORIES = ("", "docs", "docs/design", "docs/how-to", "docs/reference")
 EXTERNAL_CITATION = re.compile(
     r"\b[Ii]ssue[s]? (?:\d|\"[\w ])|\bfact[s] \d|\(fact[s](?::|/| of )|\bfact[s]/\w|``fact[s]``"
 )

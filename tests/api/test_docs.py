@@ -1,4 +1,4 @@
-"""U35: the examples of ``docs/python-api.md`` run as printed."""
+"""U35: the examples of ``docs/reference/python-api.md`` run as printed."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.support.fixtures import ROOT
 
 
 def test_python_examples_run_in_order(tmp_path: Path) -> None:
-    page = (ROOT / "docs/python-api.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/reference/python-api.md").read_text(encoding="utf-8")
     examples = re.findall(r"^```python\n(.*?)^```$", page, flags=re.MULTILINE | re.DOTALL)
     cloud = shutil.copytree(ROOT / "examples/small-cloud", tmp_path / "my-cloud", symlinks=True)
     output = ""

@@ -1,4 +1,4 @@
-"""U28: the GitLab pipeline in docs/overrides-file.md, run against a real repository and server."""
+"""U28: the GitLab pipeline in docs/how-to/version-control.md, run against a real repository and server."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from tests.support import processes, service
 
 ROOT = Path(__file__).resolve().parents[2]
-DOCUMENT = ROOT / "docs/overrides-file.md"
+DOCUMENT = ROOT / "docs/how-to/version-control.md"
 TOKEN = "token-of-the-pipeline"
 AUTHOR = ("-c", "user.name=ann", "-c", "user.email=ann@example.com")
 

@@ -209,7 +209,7 @@ def test_invalid_settings_change_nothing(machine: Machine, text: str, expected: 
 
 
 def test_documented_example_works(machine: Machine) -> None:
-    text = (Path(__file__).resolve().parents[2] / "docs/operations.md").read_text(encoding="utf-8")
+    text = (Path(__file__).resolve().parents[2] / "docs/how-to/services.md").read_text(encoding="utf-8")
     (example,) = re.findall(r"^```yaml\n(services:\n.*?)^```$", text, flags=re.MULTILINE | re.DOTALL)
     machine.write_settings(example)
     assert run("apply").count("started") == 2

@@ -1,4 +1,4 @@
-"""Base URLs and paths of the ConfigDB API (``docs/configdb-api.md``, Documents' URLs)."""
+"""Base URLs and paths of the ConfigDB API (``docs/reference/configdb-api.md``, Document URLs)."""
 
 from __future__ import annotations
 

@@ -1,14 +1,13 @@
-"""Every endpoint, header and option of the server is documented."""
+"""Every endpoint and header of the server is documented."""
 
 from __future__ import annotations
 
 import re
 from pathlib import Path
 
-from configdb_sync.cli.serve.configdb import serve_configdb
 from configdb_sync.configdb_server import messages, routes
 
-DOCS = Path(__file__).resolve().parents[2] / "docs"
+DOCS = Path(__file__).resolve().parents[2] / "docs/reference"
 
 
 def test_every_endpoint_is_documented() -> None:
@@ -35,9 +34,3 @@ def test_every_header_is_documented() -> None:
         "Server-Product",
     ):
         assert name in text
-
-
-def test_every_option_is_documented() -> None:
-    text = (DOCS / "operations.md").read_text("utf-8")
-    for option in serve_configdb.params:
-        assert any(f"`{name}" in text for name in option.opts), option.opts

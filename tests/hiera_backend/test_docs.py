@@ -12,12 +12,13 @@ import yaml
 import configdb_sync
 from tests.hiera_backend.backend import MODULES, ROOT, Driver, write_private_file
 
-PAGE = (ROOT / "docs/hiera.md").read_text(encoding="utf-8")
-NO_DEFAULT = {"none", "must be given", "the system's"}
+PAGE = (ROOT / "docs/how-to/hiera-backend.md").read_text(encoding="utf-8")
+REFERENCE = (ROOT / "docs/reference/hiera-backend.md").read_text(encoding="utf-8")
+NO_DEFAULT = {"none", "required"}
 
 
 def test_every_setting_is_in_the_table_with_its_default(ruby: Driver) -> None:
-    rows = re.findall(r"^\| `(\w+)` \| (.+?) \| .+ \|$", PAGE.split("\n## Settings\n")[1], flags=re.MULTILINE)
+    rows = re.findall(r"^\| `(\w+)` \| (.+?) \| .+ \|$", REFERENCE.split("\n## Settings\n")[1], flags=re.MULTILINE)
     defaults = ruby.ok("defaults")
     assert [name for name, _ in rows] == list(defaults)
     for name, documented_default in rows:

@@ -152,8 +152,8 @@ def test_setting_help_and_docs_mention_the_command(product: Product) -> None:
     help_text = yaml.safe_load((ROOT / "environment_config.yaml").read_text())["attributes"]["hiera_backend"][
         "description"
     ]
-    removal = (ROOT / "docs/plugin.md").read_text().split("## Remove it")[1].split("## Limits")[0]
-    for text in (help_text, removal, (ROOT / "docs/hiera.md").read_text()):
+    removal = (ROOT / "docs/how-to/install.md").read_text().split("## Remove it")[1]
+    for text in (help_text, removal, (ROOT / "docs/how-to/hiera-backend.md").read_text()):
         assert "configdb-sync admin hiera-backend remove" in text
     assert removal.index("hiera-backend remove --env 5") < removal.index("fuel plugins --remove")
     assert product("admin", "hiera-backend", "remove", "--help").code == 0

@@ -17,7 +17,7 @@ from pathlib import Path
 from tests.lab.certificates import create_authority
 from tests.support.ports import find_free_port
 
-DOCUMENT = Path(__file__).resolve().parents[2] / "docs/tenants.md"
+DOCUMENT = Path(__file__).resolve().parents[2] / "docs/how-to/services.md"
 START_TIMEOUT_SECONDS = 30.0
 KINDS = ("nginx", "haproxy")
 

@@ -35,7 +35,7 @@ from tests.tenants.support import (
     wait_until,
 )
 
-TENANTS_PAGE = Path(__file__).parents[2] / "docs/tenants.md"
+TENANTS_PAGE = Path(__file__).parents[2] / "docs/how-to/tenants.md"
 PATH = ResourcePath("a", 1, "astute")
 
 BROKEN_DRIVERS_CODE = """

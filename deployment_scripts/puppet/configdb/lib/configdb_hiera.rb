@@ -1,5 +1,5 @@
 # encoding: utf-8
-# The ConfigDB client that the Hiera 1-3 backend and the Hiera 5 function share. See docs/hiera.md.
+# The ConfigDB client that the Hiera 1-3 backend and the Hiera 5 function share. See docs/how-to/hiera-backend.md.
 #
 # It runs on Ruby 1.9.3 to 3.3 and uses only the standard library.
 module ConfigdbHiera

@@ -8,7 +8,7 @@ module ConfigdbHiera
   class Api
     SERVICE = 'ConfigDB'
     EMBEDDED_SERVER = %r{\Aconfigdb-sync/}
-    # The digest of a document without keys (docs/configdb-api.md, ETags).
+    # The digest of a document without keys (docs/reference/configdb-api.md, ETags).
     EMPTY_DIGEST = Digest::SHA256.hexdigest('')
 
     Resource = Struct.new(:etag, :value, :supports_digests)

@@ -1,6 +1,6 @@
 # encoding: utf-8
 module ConfigdbHiera
-  # Maps the paths of Hiera's hierarchy to ConfigDB data sources (docs/decisions/which-files-are-data-sources.md).
+  # Maps the paths of Hiera's hierarchy to ConfigDB data sources (docs/design/files.md).
   #
   # A data source is named after its path, unless the path contains the node's name. Hiera has already interpolated
   # the paths, so they are matched against patterns with `*` instead of each placeholder.

@@ -15,7 +15,7 @@ module ConfigdbHiera
       # also cleans up after an interrupted run.
       SCRIPT_LINK = '/etc/configdb-sync/hiera_backend'
       # Distinguishes a generated settings file from one that the operator wrote.
-      GENERATED_HEADER = "# Written by configdb-sync's task; what you write instead stays. See docs/hiera.md.\n"
+      GENERATED_MARKER = "# Written by configdb-sync's task"
       HIERA_YAML_PATHS = %w[/etc/hiera.yaml /etc/puppet/hiera.yaml /etc/puppetlabs/puppet/hiera.yaml].freeze
       # Removal searches all of these, because the code may have been installed for a different Ruby.
       RUBY_LIB_DIRS = %w[/usr/local/lib /usr/local/lib/ruby /usr/local/share/ruby /usr/lib/ruby /usr/share/ruby].freeze
@@ -61,13 +61,13 @@ module ConfigdbHiera
       def write_settings(values)
         return if operator_settings?
         PrivateFiles.ensure_directory(File.dirname(@settings_file), 'the settings directory')
-        content = GENERATED_HEADER + YAML.dump(values)
+        content = "#{GENERATED_MARKER}. Delete this line to manage the file yourself.\n#{YAML.dump(values)}"
         PrivateFiles.write(@settings_file, content) unless read_settings == content.dup.force_encoding('BINARY')
       end
 
       # Whether the operator wrote the settings file.
       def operator_settings?
-        File.exist?(@settings_file) && !File.binread(@settings_file).start_with?(GENERATED_HEADER)
+        File.exist?(@settings_file) && !File.binread(@settings_file).start_with?(GENERATED_MARKER)
       end
 
       # Returns [path, new text] for each hiera.yaml, without writing anything. Raises SettingsError.

@@ -3,7 +3,7 @@ require 'date'
 require File.expand_path('../../../../configdb_hiera', __FILE__)
 
 # A Hiera 5 `data_hash` function. It returns ConfigDB's data for the level that `uri` names, in the same form as
-# `yaml_data` would return it from the node's file. See docs/hiera.md for an example hiera.yaml.
+# `yaml_data` would return it from the node's file. See docs/how-to/hiera-backend.md for an example hiera.yaml.
 Puppet::Functions.create_function(:'configdb::data') do
   dispatch :data do
     param 'Struct[{

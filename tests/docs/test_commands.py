@@ -1,0 +1,70 @@
+"""Every command in the documentation runs as printed (U24-U28)."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from collections.abc import Mapping
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.common.clock import SystemClock
+from tests.support import packages, processes
+from tests.support.documents import Command, find_missing_line, parse_commands
+from tests.support.fixtures import ROOT
+from tests.support.product import Product, Result
+
+PAGES = [path for path in sorted((ROOT / "docs").rglob("*.md")) if parse_commands(path.read_text(encoding="utf-8"))]
+TIMEOUT_SECONDS = 600
+
+
+def run_in_shell(command: str, environ: Mapping[str, str]) -> Result:
+    process = subprocess.run(
+        ["bash", "-c", command], env=environ, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS
+    )
+    return Result(process.returncode, process.stdout, process.stderr)
+
+
+def check_result(command: Command, result: Result) -> None:
+    location = f"line {command.line}: {command.text}"
+    assert result.code == 0, f"{location}\n{result.out}\n{result.err}"
+    assert find_missing_line(command.output, result.out) is None, f"{location}\n{result.out}"
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda path: str(path.relative_to(ROOT)))
+def test_page_runs_as_printed(page: Path, product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Plain commands run in this process, so that a page can advance their clock."""
+    shutil.copytree(ROOT / "examples", tmp_path / "examples", symlinks=True)
+    monkeypatch.chdir(tmp_path)
+    environ = processes.build_environ(product.state, PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
+    hours = 0
+    for command in parse_commands(page.read_text(encoding="utf-8")):
+        if not command.text.startswith("configdb-sync ") or re.search(r"[|&;<>()$`]", command.text):
+            check_result(command, run_in_shell(command.text, environ))
+            continue
+        with monkeypatch.context() as patch:
+            if hours := command.hours or hours:
+                now = datetime.now(UTC) + timedelta(hours=hours)
+                patch.setattr(SystemClock, "now", lambda _, now=now: now)
+            check_result(command, product(*shlex.split(command.text)[1:]))
+
+
+@pytest.mark.needs("package-index")
+def test_readme_runs_as_printed_in_a_fresh_copy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The copy has no virtual environment, so the first command must install everything."""
+    project = tmp_path / "configdb-sync"
+    shutil.copytree(
+        ROOT, project, symlinks=True, ignore=shutil.ignore_patterns(".*", "__pycache__", "*.egg-info", "tests")
+    )
+    wheels = packages.download(ROOT / "requirements.txt", tmp_path / "wheels")
+    variables = {"HOME": str(tmp_path), "CONFIGDB_SYNC_STATE": str(tmp_path / "state")}
+    environ = packages.build_environ(wheels, PATH=f"{project}/.venv/bin:{os.environ['PATH']}", **variables)
+    monkeypatch.chdir(project)
+    for command in parse_commands((ROOT / "README.md").read_text(encoding="utf-8")):
+        check_result(command, run_in_shell(command.text, environ))

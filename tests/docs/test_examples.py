@@ -1,0 +1,141 @@
+"""F4: the example cloud, and the keys that documents and help use as examples, are those of real Fuel nodes."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from configdb_sync.hiera.documents import HieraReader
+from tests.support.fixtures import require_data
+
+ROOT = Path(__file__).resolve().parents[2]
+CLOUD = ROOT / "examples/small-cloud"
+# Each node of the example, and the recorded 9.2 node that has its role.
+COUNTERPARTS = {"node-1": "node-8", "node-2": "node-7", "node-3": "node-7"}
+ASTUTE, GLOBALS = "etc/astute.yaml", "etc/hiera/globals.yaml"
+USER_TEXTS = ("*.md", "docs/**/*.md", "examples/*.yaml", "configdb_sync/**/*.py", "configdb_sync/**/*.html")
+# Lookups were recorded on a compute node. These keys are read by the task openstack-controller instead.
+CONTROLLER_KEYS = {"max_pool_size"}
+
+KEY = r"([a-z]\w*(?:\.\w+)*)"
+KEY_PATTERNS = (
+    rf"configdb-sync (?!.*-r \{{?(?i:records)).* (?:--key|-k) {KEY}",
+    rf"--set {KEY}=",
+    rf"(?:configdb-sync (?:lookup|find)|\$ hiera) {KEY}",
+    rf"^  key: {KEY}$",
+    rf"&key={KEY}",
+    r"(?<![\w./])((?:nova|rabbit|cinder|glance|public_ssl)(?:\.\w+)+)(?<!\.conf)\b",
+)
+
+
+def load(path: Path) -> dict[str, Any]:
+    return dict(HieraReader().read(path.read_bytes()).values)
+
+
+def load_counterpart(node: str, path: str) -> dict[str, Any]:
+    return load(require_data() / "recorded/fuel-9.2" / COUNTERPARTS[node] / path)
+
+
+def load_compute_lookups() -> set[str]:
+    """Return the top-level keys that Puppet's tasks read on a compute node. The task ``globals`` only copies keys."""
+    tasks = json.loads((require_data() / "recorded/lookups-9.2-node-7.json").read_bytes())
+    return {key for task, lookups in tasks.items() if task != "globals" for key, _ in lookups}
+
+
+def describe_shape(value: Any, path: str = "") -> set[tuple[str, type]]:
+    """Return the path and type of everything in ``value``, without list indexes and node numbers."""
+    shape: set[tuple[str, type]] = {(path.removeprefix("."), type(value))}
+    if isinstance(value, dict):
+        for key, child in value.items():
+            shape |= describe_shape(child, path + "." + re.sub(r"^node-\d+$", "node-N", key))
+    elif isinstance(value, list):
+        for child in value:
+            shape |= describe_shape(child, f"{path}[]")
+    return shape
+
+
+def read_lines(*globs: str) -> Iterator[tuple[str, str]]:
+    """Yield the location and text of each line in the project's files that match."""
+    for path in sorted({path for pattern in globs for path in ROOT.glob(pattern)}):
+        for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
+            yield f"{path.relative_to(ROOT)}:{number}", line
+
+
+@pytest.mark.parametrize("path", [ASTUTE, GLOBALS])
+@pytest.mark.parametrize("node", COUNTERPARTS)
+def test_every_key_has_the_path_and_type_of_a_real_one(node: str, path: str) -> None:
+    recorded = load_counterpart(node, path)
+    if path == ASTUTE:
+        # The recorded nodes have no plugin; the recorded master has.
+        recorded["plugins"] = load(require_data() / "recorded/master/9.2-astute.yaml")["plugins"]
+    assert describe_shape(load(CLOUD / node / path)) - describe_shape(recorded) == set()
+
+
+@pytest.mark.parametrize("node", COUNTERPARTS)
+def test_globals_repeats_the_keys_that_fuel_repeats(node: str) -> None:
+    astute, derived = load(CLOUD / node / ASTUTE), load(CLOUD / node / GLOBALS)
+    repeated = load_counterpart(node, ASTUTE).keys() & load_counterpart(node, GLOBALS).keys()
+    repeated &= astute.keys() | derived.keys()
+    assert astute.keys() & derived.keys() == repeated >= {"debug", "nova", "rabbit", "roles"}
+    for key in repeated:
+        assert derived[key] == (derived[key] | astute[key] if isinstance(astute[key], dict) else astute[key])
+
+
+@pytest.mark.parametrize("node", COUNTERPARTS)
+def test_the_hierarchy_is_that_of_9_2_below_the_plugins(node: str) -> None:
+    expected = load_counterpart(node, "etc/hiera.yaml")
+    plugins = [
+        f"plugins/{plugin['name']}%{{disable_globals_yaml}}" for plugin in load(CLOUD / node / ASTUTE)["plugins"]
+    ]
+    expected[":hierarchy"] = [*plugins, *expected[":hierarchy"]]
+    assert load(CLOUD / node / "etc/hiera.yaml") == expected
+
+
+@pytest.mark.parametrize("node", COUNTERPARTS)
+def test_all_files_describe_a_node_as_fuel_does(node: str) -> None:
+    recorded = load_counterpart(node, ASTUTE)
+    derived = load(CLOUD / node / GLOBALS)
+    assert derived["roles"] == derived["node"]["node_roles"] == sorted(recorded["roles"])
+    assert derived["node"].keys() == recorded["network_metadata"]["nodes"][COUNTERPARTS[node]].keys()
+    fields = next(entry.keys() for entry in recorded["nodes"] if entry["name"] == COUNTERPARTS[node])
+    for directory in CLOUD.iterdir():
+        astute = load(directory / ASTUTE)
+        assert astute["network_metadata"]["nodes"][node] == derived["node"]
+        entries = [(entry["role"], entry.keys()) for entry in astute["nodes"] if entry["name"] == node]
+        assert entries == [(role, fields) for role in derived["roles"]]
+
+
+def test_puppet_reads_the_keys_of_the_override_files() -> None:
+    keys = {key for path in CLOUD.glob("*/etc/hiera/override/**/*.yaml") for key in load(path)}
+    assert keys
+    assert keys <= load_compute_lookups()
+
+
+def test_keys_in_documents_and_help_exist_and_are_read() -> None:
+    existing = {key for path in (ASTUTE, GLOBALS) for key, _ in describe_shape(load_counterpart("node-2", path))}
+    compute_keys = load_compute_lookups()
+    used_keys, problems = set(), []
+    for location, line in read_lines(*USER_TEXTS):
+        for key in (key for pattern in KEY_PATTERNS for key in re.findall(pattern, line)):
+            used_keys.add(key)
+            is_controller = re.search(r"(--node |nodes=)1 ", line)
+            read_keys = compute_keys | CONTROLLER_KEYS if is_controller else compute_keys
+            if key not in existing or key.partition(".")[0] not in read_keys:
+                problems.append(f"{location}: {key}")
+    assert problems == []
+    assert used_keys >= {"debug", "rabbit.password", "nova.state_path", *CONTROLLER_KEYS}
+
+
+def test_no_key_from_before_fuel_9_is_used() -> None:
+    """Fuel 9.0 dropped the suffix ``_hash`` from the blocks in ``globals``, except for Aodh's."""
+    blocks = (
+        "access|ceilometer|cinder|glance|heat|keystone|murano|mysql|nova|rabbit|sahara|storage|swift|syslog|vcenter"
+    )
+    obsolete = re.compile(rf"(?:{blocks})_hash\b")
+    lines = read_lines(*USER_TEXTS, "examples/**/*.yaml", "tests/**/*.py", "tests/**/*.rb", "benchmarks/*.py")
+    assert [location for location, line in lines if "_hash" in line and obsolete.search(line)] == []

@@ -1,0 +1,88 @@
+"""The reference pages match the code, and every link leads somewhere."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import MISSING, fields
+from pathlib import Path
+
+import click
+import pytest
+
+from configdb_sync.cli.main import cli
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.settings.loader import PARSERS, Settings
+from configdb_sync.store.findings import FindingKind
+from tests.support.fixtures import ROOT
+
+DOCS = ROOT / "docs"
+PAGES = sorted(DOCS.rglob("*.md"))
+MAX_WORDS = 30_000
+
+
+def read_table(page: str, heading: str) -> list[list[str]]:
+    """Return the cells of the first table below a heading of a reference page."""
+    section = (DOCS / f"reference/{page}.md").read_text(encoding="utf-8").split(f"# {heading}\n")[1]
+    table = re.search(r"(?m)(^\|.*\n)+", section)
+    assert table
+    return [[cell.strip(" `") for cell in line.strip("|").split("|")] for line in table[0].splitlines()[2:]]
+
+
+def list_anchors(page: Path) -> set[str]:
+    headings = re.findall(r"(?m)^#+ (.+)$", page.read_text(encoding="utf-8"))
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def test_exit_codes_are_documented() -> None:
+    rows = read_table("commands", "Exit codes")
+    assert [(int(code), name) for code, name, _ in rows] == [(code.value, code.name) for code in ExitCode]
+
+
+def test_commands_are_documented() -> None:
+    descriptions = dict(read_table("commands", "Commands"))
+    context = click.Context(cli)
+    assert sorted(descriptions) == sorted(cli.list_commands(context))
+    for name, description in descriptions.items():
+        if isinstance(group := cli.get_command(context, name), click.Group):
+            assert set(group.list_commands(context)) <= set(re.findall(r"[\w-]+", description)), name
+
+
+def test_settings_are_documented_with_their_defaults() -> None:
+    defaults = {name: default for name, default, _ in read_table("settings", "All settings")}
+    assert defaults.keys() == PARSERS.keys()
+    for field in fields(Settings):
+        if field.name in PARSERS and field.default not in {None, MISSING, ()}:
+            assert PARSERS[field.name](defaults[field.name]) == field.default, field.name
+
+
+def test_findings_are_documented() -> None:
+    assert {kind for kind, *_ in read_table("monitoring", "Findings")} == {kind.value for kind in FindingKind}
+
+
+@pytest.mark.parametrize("page", [*ROOT.glob("*.md"), *PAGES], ids=lambda path: str(path.relative_to(ROOT)))
+def test_links_and_anchors_exist(page: Path) -> None:
+    for path, anchor in re.findall(r"\]\((?!https?://)([^)#\s]*)#?([^)\s]*)\)", page.read_text(encoding="utf-8")):
+        target = page.parent / path if path else page
+        assert target.exists(), path
+        assert not anchor or anchor in list_anchors(target), f"{path}#{anchor}"
+
+
+def test_index_links_to_every_page() -> None:
+    links = re.findall(r"\]\((.+?)\)", (DOCS / "README.md").read_text(encoding="utf-8"))
+    assert {DOCS / link for link in links} == set(PAGES) - {DOCS / "README.md"}
+
+
+def test_modules_in_the_design_pages_exist() -> None:
+    text = "".join(page.read_text(encoding="utf-8") for page in (DOCS / "design").glob("*.md"))
+    paths = re.findall(r"`([\w/]+\.py)`", text)
+    assert [path for path in paths if not any((root / path).exists() for root in (ROOT, ROOT / "configdb_sync"))] == []
+
+
+def test_architecture_page_names_every_package() -> None:
+    text = (DOCS / "design" / "architecture.md").read_text(encoding="utf-8")
+    packages = [path.parent.name for path in (ROOT / "configdb_sync").glob("*/__init__.py")]
+    assert [package for package in packages if f"`{package}`" not in text] == []
+
+
+def test_documentation_stays_short() -> None:
+    assert sum(len(page.read_text(encoding="utf-8").split()) for page in PAGES) <= MAX_WORDS
