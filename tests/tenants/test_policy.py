@@ -28,7 +28,7 @@ from tests.tenants.support import run_cli_command
 OPERATOR = Caller("ann", admin=False, roles=frozenset({"Admin"}))
 USER = Caller("bob", admin=False, project="p", roles=frozenset({"member"}))
 NOBODY = Caller("eve", admin=False)
-TENANTS_PAGE = Path(__file__).parents[2] / "docs/how-to/services.md"
+TENANTS_PAGE = Path(__file__).parents[2] / "docs/how-to/tenants.md"
 ONE_PROJECT_EXAMPLE = Path(__file__).parents[2] / "examples/policy-one-project.yaml"
 
 
