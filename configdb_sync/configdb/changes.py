@@ -146,7 +146,7 @@ def parse_levels(texts: Sequence[str]) -> LevelPath:
         name, equals, value = assignment.partition("=")
         if not equals or not name or not value:
             raise SettingsError(
-                f"level {assignment!r} does not have the form NAME=VALUE", hint="for example, --level nodes=46"
+                f"level {assignment!r} does not have the form NAME=VALUE", hint="use a value like nodes=46"
             )
         if name in levels:
             raise SettingsError(f"level {name} is given twice", hint="give each level only once")

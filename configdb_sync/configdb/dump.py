@@ -86,14 +86,14 @@ class EnvironmentExport:
         if capabilities.supports_level_listing:
             if level_paths:
                 raise SettingsError(
-                    f"--level is only needed for tuning-box 0.1.0; {client.base_url} lists its nodes itself",
-                    hint="omit --level",
+                    f"`levels` is only needed for tuning-box 0.1.0; {client.base_url} lists its nodes itself",
+                    hint="omit `levels`",
                 )
             level_paths = list(_iter_level_paths(client, self._environment))
         elif not level_paths:
             raise SettingsError(
                 f"{client.base_url} is {capabilities.server_name}, which cannot list its nodes",
-                hint="list them with --level nodes=1 --level nodes=2 ...",
+                hint="list them with `levels`, like nodes=1",
             )
         self._level_paths = [(), *level_paths]
 

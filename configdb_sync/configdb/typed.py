@@ -52,7 +52,7 @@ class _UniqueKeyLoader(yaml.CSafeLoader):
             return super().construct_object(node, deep=deep)
         except (ValueError, LookupError, AttributeError):
             # PyYAML's own error for a scalar such as `!!int x` quotes it, and it may be a secret.
-            raise ValueError(f"an invalid value, line {node.start_mark.line + 1}") from None
+            raise ValueError(f"invalid value, line {node.start_mark.line + 1}") from None
 
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Hashable, Any]:
         seen_keys = set()
@@ -78,7 +78,7 @@ def load_yaml(text: str) -> Any:
         return yaml.load(text, Loader=_UniqueKeyLoader)  # noqa: S506  # derived from the safe loader
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
-        raise ValueError(f"not YAML{f', line {mark.line + 1}' if mark else ''}") from None
+        raise ValueError(f"invalid YAML{f', line {mark.line + 1}' if mark else ''}") from None
     except RecursionError:
         raise ValueError("nested too deeply") from None
 
@@ -139,7 +139,9 @@ def parse(text: str, type_name: str, label: str = "the value") -> Json:
         reason = f"not JSON, line {error.lineno}, column {error.colno}"
     except ValueError as error:
         reason = str(error)
-    raise SettingsError(f"cannot parse {label} as {type_name}: {reason}", hint=f"{_TYPE_HINTS[type_name]}; see --type")
+    raise SettingsError(
+        f"cannot parse {label} as {type_name}: {reason}", hint=f"{_TYPE_HINTS[type_name]}; or choose another `type`"
+    )
 
 
 def check_strings(value: Json) -> None:

@@ -186,7 +186,7 @@ def format_lease_name(environment: int) -> str:
 def lock_environment(
     database: Database, directory: Path, environment: int, *, holder: str, host: str, wait: float, clock: Clock
 ) -> Iterator[Lease]:
-    """Hold an environment's file lock in the state ``directory``, and its lease. Everything that changes it must.
+    """Hold an environment's file lock and lease. Every operation that changes the environment must do this.
 
     Waits up to ``wait`` seconds for both together, then raises ``BusyError``.
     """

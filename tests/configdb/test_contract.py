@@ -109,7 +109,7 @@ def test_levels_are_merged_from_the_root_down(client: ConfigDBClient) -> None:
     }
 
 
-def test_a_missing_environment_is_none(client: ConfigDBClient) -> None:
+def test_missing_environment_returns_none(client: ConfigDBClient) -> None:
     assert client.get_environment(99_999_999) is None
 
 

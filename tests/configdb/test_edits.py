@@ -120,7 +120,7 @@ def test_nested_overrides_are_removed_one_at_a_time() -> None:
     assert edits.remove_override(overrides, values, ("block", "x")) == {}
 
 
-def test_an_override_that_changes_nothing_is_removed_by_the_key_it_was_set_with() -> None:
+def test_override_without_effect_can_be_removed() -> None:
     values = {"block": {"x": 1, "y": 2}}
     overrides = edits.put({}, values, ("block", "x"), 1)
     assert edits.remove_override(overrides, values, ("block", "x")) == {}
