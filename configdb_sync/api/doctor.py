@@ -286,7 +286,9 @@ def _summarize_nodes(all_nodes: Sequence[NodeHealth]) -> str:
         details = [f"node {node.node}: {node.message}" for node in failures[:_MAX_LISTED_NODES]]
         if len(failures) > _MAX_LISTED_NODES:
             details.append(f"and {len(failures) - _MAX_LISTED_NODES} more")
-        raise NodeError(f"{len(failures)} of {len(nodes)} can't be synced: {'; '.join(details)}", hint=failures[0].hint)
+        raise NodeError(
+            f"{len(failures)} of {len(nodes)} cannot be synced: {'; '.join(details)}", hint=failures[0].hint
+        )
     parts = [f"{len(nodes)} replied, both agents work, {sum(node.file_count for node in nodes)} settings files"]
     if undeployed_count := sum(node.result == "not-deployed" for node in nodes):
         parts.append(f"{undeployed_count} not deployed yet")

@@ -172,7 +172,7 @@ class _Service:
         try:
             write_file_atomically(path, json.dumps(self._load_fingerprints() | {self.name: fingerprint}) + "\n")
         except OSError as error:
-            raise ServiceError(f"{path} can't be written: {error.strerror}") from None
+            raise ServiceError(f"{path} cannot be written: {error.strerror}") from None
 
 
 def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[_Service]:

@@ -140,7 +140,7 @@ def write(path: Path, manifest: Manifest, files: Mapping[str, Path]) -> None:
         os.link(temporary, path)
     except OSError as error:
         raise StateError(
-            f"the backup {path} can't be written: {error.strerror or error}", hint="choose another file name"
+            f"the backup {path} cannot be written: {error.strerror or error}", hint="choose another file name"
         ) from None
     finally:
         with contextlib.suppress(OSError):
@@ -182,7 +182,7 @@ def unpack(path: Path, directory: Path) -> Manifest:
         raise StateError(f"{path} is damaged or not a backup: {type(error).__name__}", hint=_BAD_BACKUP_HINT) from None
     except OSError as error:
         raise StateError(
-            f"the backup {path} can't be read: {error.strerror or 'not an archive'}", hint=_BAD_BACKUP_HINT
+            f"the backup {path} cannot be read: {error.strerror or 'not an archive'}", hint=_BAD_BACKUP_HINT
         ) from None
     if pending_parts:
         raise StateError(f"{path} is incomplete: missing {', '.join(sorted(pending_parts))}", hint=_BAD_BACKUP_HINT)

@@ -83,7 +83,7 @@ def create_backup(path: Path, files: StateFiles, now: datetime) -> Manifest:
             archive.write(path, manifest, members)
     except OSError as error:
         raise StateError(
-            f"the backup {path} can't be written: {error.strerror}", hint="choose another file name"
+            f"the backup {path} cannot be written: {error.strerror}", hint="choose another file name"
         ) from None
     return manifest
 
@@ -224,10 +224,10 @@ def _translate_errors(action: str) -> Iterator[None]:
     try:
         yield
     except sqlite3.Error as error:
-        raise StateError(f"a database can't be {action} now: {error}", hint="try again later") from None
+        raise StateError(f"a database cannot be {action} now: {error}", hint="try again later") from None
     except OSError as error:
         raise StateError(
-            f"a database can't be {action}: {error.strerror}", hint="check that the disk is not full"
+            f"a database cannot be {action}: {error.strerror}", hint="check that the disk is not full"
         ) from None
 
 

@@ -18,28 +18,28 @@ from configdb_sync.common.package import __version__
 from configdb_sync.errors import ConfigDBSyncError
 
 COMMANDS: CommandTable = {
-    "Runs": {
+    "Sync": {
         "plan": ("runs.plan", "Show what `sync` would change."),
         "sync": ("runs.sync", "Upload the nodes' settings and write their files."),
+        "approve": ("runs.approve", "Approve unsafe changes by their digest."),
+    },
+    "Monitor": {
         "status": ("status.status", "Show the status and the last run of environments."),
         "watch": ("watch.watch", "Check for drift and other problems."),
-        "approve": ("runs.approve", "Approve unsafe changes by their digest."),
         "doctor": ("doctor.doctor", "Show all settings and test every connection."),
     },
-    "Values": {
+    "Inspect": {
         "lookup": ("queries.lookup_key", "Print what Puppet on a node reads for a key."),
         "find": ("queries.find_keys", "Find keys and values on all nodes."),
         "diff": ("diff.diff", "Compare nodes, environments or versions."),
     },
-    "Overrides and nodes": {
+    "Change": {
         "override": ("override.override", "Override keys for a node, a role or all nodes."),
+        "history": ("history.history", "List runs and changes, and undo a change."),
         "node": ("node.node", "List, replace and forget nodes."),
         "config": ("config.config", "Read and write raw ConfigDB documents."),
     },
-    "History": {
-        "history": ("history.history", "List runs and changes, and undo a change."),
-    },
-    "Administration": {
+    "Administer": {
         "tenant": ("tenants.tenant_group", "Manage tenants."),
         "serve": ("serve.serve", "Run the ConfigDB server or the tenant service."),
         "admin": ("admin.admin", "Back up, encrypt and set up this installation."),

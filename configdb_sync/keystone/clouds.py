@@ -205,7 +205,7 @@ def _load_clouds(path: Path) -> dict[str, Any]:
         content = yaml.safe_load(path.read_bytes())
     except (OSError, yaml.YAMLError, UnicodeDecodeError) as error:
         raise SettingsError(
-            f"{path} can't be read: {type(error).__name__}", hint="check that it is readable and valid YAML"
+            f"{path} cannot be read: {type(error).__name__}", hint="check that it is readable and valid YAML"
         ) from None
     return _require_mapping(_require_mapping(content, str(path)).get("clouds", {}), f"clouds of {path}")
 

@@ -336,8 +336,10 @@ def _translate_error(url: str, error: exceptions.ClientException) -> Unavailable
         message, hint = tls_errors.explain(error, "OS_CACERT")
         return UnavailableError(f"Keystone {url}: {message}; nothing was sent", hint=hint)
     if isinstance(error, _UNAVAILABLE_ERRORS):
-        return UnavailableError(f"Keystone {url} can't be reached or returned a server error", hint="check OS_AUTH_URL")
-    message, hint = f"Keystone {url} can't be used: {type(error).__name__}", "check OS_AUTH_URL"
+        return UnavailableError(
+            f"Keystone {url} cannot be reached or returned a server error", hint="check OS_AUTH_URL"
+        )
+    message, hint = f"Keystone {url} cannot be used: {type(error).__name__}", "check OS_AUTH_URL"
     if isinstance(error, exceptions.DiscoveryFailure):
         message = f"Keystone {url} offers no version of the API that supports this login"
         hint = "check OS_AUTH_URL; with v2.0, the only domain variables allowed are OS_DEFAULT_DOMAIN_*"

@@ -80,7 +80,7 @@ class Master:
     def list_node_ids(self, env: int) -> frozenset[str] | None:
         """Return the IDs of an environment's nodes as of its latest deployment, or None if they are not on file.
 
-        Raises ``SettingsError`` if the environment's file can't be read.
+        Raises ``SettingsError`` if the environment's file cannot be read.
         """
         path = self.find_environment_file(env)
         if path is None or "nodes" not in (data := _read_yaml_keys(path, ("nodes",))):
@@ -147,7 +147,7 @@ def _read_yaml_keys(path: Path, keys: tuple[str, ...]) -> Mapping[str, Any]:
     try:
         content = path.read_text(encoding="utf-8")
     except (OSError, UnicodeDecodeError) as error:
-        raise SettingsError(f"{path} can't be read: {type(error).__name__}", hint="run as root") from None
+        raise SettingsError(f"{path} cannot be read: {type(error).__name__}", hint="run as root") from None
     try:
         # The file describes every node, so try to parse only the few blocks that are needed.
         return _ensure_mapping(yaml.load("".join(_extract_blocks(content, keys)), Loader=_YAML_LOADER))  # noqa: S506

@@ -163,7 +163,7 @@ class Systemd:
         except FileNotFoundError:
             return None
         except (OSError, UnicodeDecodeError) as error:
-            raise ServiceError(f"{self._get_drop_in_path(unit)} can't be read: {type(error).__name__}") from None
+            raise ServiceError(f"{self._get_drop_in_path(unit)} cannot be read: {type(error).__name__}") from None
 
     def write_drop_in(self, unit: str, text: str | None) -> None:
         """Write a unit's drop-in, or remove it if ``text`` is None, and reload systemd. Raises ``ServiceError``."""
@@ -176,7 +176,7 @@ class Systemd:
                 path.write_text(text, encoding="utf-8")
                 path.chmod(0o644)
         except OSError as error:
-            raise ServiceError(f"{path} can't be written: {error.strerror}", hint="run as root") from None
+            raise ServiceError(f"{path} cannot be written: {error.strerror}", hint="run as root") from None
         self.run("daemon-reload")
 
     def run(self, verb: str, *unit: str) -> None:

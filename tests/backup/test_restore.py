@@ -97,8 +97,8 @@ def test_backup_of_interrupted_run_can_be_resumed(
             "bool",
         )
         run_ok(product, "override", "set", "use_syslog=false", "--env", 5, "--all")
-    killed = processes.run(product.state, *sync, **{VARIABLE: f"{point}:1"})
-    assert killed.returncode == -signal.SIGKILL, killed.stderr
+    process = processes.run(product.state, *sync, **{VARIABLE: f"{point}:1"})
+    assert process.returncode == -signal.SIGKILL, process.stderr
     run_ok(product, "admin", "backup", tmp_path / "a.tgz")
     run_ok(product, *sync)
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")

@@ -123,12 +123,12 @@ def test_completion_does_not_modify_the_state(cloud: Product) -> None:
 
 
 def test_outdated_database_is_not_upgraded(cloud: Product, tmp_path: Path) -> None:
-    old = tmp_path / "configdb.sqlite"
-    with contextlib.closing(sqlite3.connect(old)) as database:
+    database_path = tmp_path / "configdb.sqlite"
+    with contextlib.closing(sqlite3.connect(database_path)) as database:
         database.execute("CREATE TABLE older (x)")
-    before = old.read_bytes()
-    assert get_completions(cloud, *DOCUMENT[:4], "--configdb-database", f"sqlite:///{old}", "-r", "") == []
-    assert old.read_bytes() == before
+    before = database_path.read_bytes()
+    assert get_completions(cloud, *DOCUMENT[:4], "--configdb-database", f"sqlite:///{database_path}", "-r", "") == []
+    assert database_path.read_bytes() == before
 
 
 def test_hanging_or_unavailable_configdb_yields_nothing(cloud: Product, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -79,7 +79,7 @@ class FastClock(SystemClock):
 def run_simulated_nodes(
     laboratory: Laboratory, *node_ids: str, faults: str = "", ahead: float = 0, bare: str = ""
 ) -> Iterator[None]:
-    """Add simulated nodes to the bus. The node ``bare`` has no /etc/hiera, and all clocks are ``ahead`` seconds fast."""
+    """Add simulated nodes to the bus. The node ``bare`` has no /etc/hiera. Clocks are ``ahead`` seconds fast."""
     trees = {name: Tree({} if name == bare else build_sample_tree(name, 5)) for name in node_ids}
     nodes = SimulatedNodes(trees, laboratory.build_settings().signer, parse_faults(faults.split()))
     stop, ready = threading.Event(), threading.Event()
@@ -156,7 +156,7 @@ def test_failing_nodes_are_named(doctor: Doctor) -> None:
             assert checks["nodes"] == "ok: 3 replied, both agents work, 6 settings files"
         with run_simulated_nodes(doctor.laboratory, "71", "72", bare="72", faults="71=exit:42"):
             checks = doctor("--env", 5, "--nailgun", url, code=ExitCode.PARTIAL)
-    assert checks["nodes"].startswith("failed: 3 of 3 can't be synced: node 71: the command could not be started")
+    assert checks["nodes"].startswith("failed: 3 of 3 cannot be synced: node 71: the command could not be started")
     assert "node 72: /etc/hiera does not exist; node 73: no reply within" in checks["nodes"]
 
 

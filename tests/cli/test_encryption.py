@@ -81,7 +81,7 @@ def find_unencrypted_columns(state: Path) -> list[str]:
 
 
 def run_override_lifecycle(product: Product, trees: Path) -> None:
-    """Upload the nodes, override a secret, sync it to a node, and remove it again."""
+    """Upload the nodes, override a secret, sync it to a node, and remove it second_run."""
     sync = ("sync", "--env", 5, "--from", trees)
     original = snapshot_contents(trees)
     run_ok(product, *sync)
@@ -159,10 +159,10 @@ def test_interrupted_conversion_can_be_resumed(
     overrides = run_ok(product, "override", "list", "--env", 5)
     keyring.create_key_file(key_file)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
-    killed = processes.run(
+    process = processes.run(
         product.state, "admin", "encryption", "convert", **{VARIABLE: point, "CONFIGDB_SYNC_KEY_FILE": str(key_file)}
     )
-    assert killed.returncode == -signal.SIGKILL, killed.stderr
+    assert process.returncode == -signal.SIGKILL, process.stderr
     # A partly converted database is fully usable.
     assert run_ok(product, "override", "list", "--env", 5) == overrides
     run_ok(product, "sync", "--env", 5, "--from", trees)
@@ -223,15 +223,15 @@ def test_backup_stays_encrypted_and_contains_no_key(
 ) -> None:
     run_override_lifecycle(encrypted, trees)
     run_ok(encrypted, "admin", "backup", tmp_path / "a.tgz")
-    other = create_product(tmp_path / "other", monkeypatch)
-    result = other("admin", "restore", tmp_path / "a.tgz")
+    new_master = create_product(tmp_path / "other", monkeypatch)
+    result = new_master("admin", "restore", tmp_path / "a.tgz")
     assert result.code == ExitCode.USAGE
     assert keyring.read_key_file(key_file)[0].id in result.err
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
-    run_ok(other, "admin", "restore", tmp_path / "a.tgz")
-    assert find_unencrypted_columns(other.state) == []
+    run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
+    assert find_unencrypted_columns(new_master.state) == []
     assert "0 documents uploaded, 0 files written" in run_ok(
-        other, "sync", "--env", 5, "--from", trees, "--stage", "main"
+        new_master, "sync", "--env", 5, "--from", trees, "--stage", "main"
     )
 
 
@@ -255,13 +255,13 @@ def test_a_dump_is_encrypted_on_request(
     run_ok(encrypted, "sync", "--env", 5, "--from", trees)
     run_ok(encrypted, "admin", "dump", "--env", 5, "--encrypt", tmp_path / "dump")
     assert all(keyring.is_encrypted(path.read_bytes()) for path in (tmp_path / "dump").iterdir())
-    other = create_product(tmp_path / "other", monkeypatch)
-    result = other("admin", "load", tmp_path / "dump")
+    new_master = create_product(tmp_path / "other", monkeypatch)
+    result = new_master("admin", "load", tmp_path / "dump")
     assert keyring.read_key_file(key_file)[0].id in result.err
-    assert "--encrypt needs a key file" in other("admin", "dump", "--env", 5, "--encrypt", tmp_path / "no").err
-    run_ok(other, "admin", "load", "--key-file", key_file, tmp_path / "dump")
+    assert "--encrypt needs a key file" in new_master("admin", "dump", "--env", 5, "--encrypt", tmp_path / "no").err
+    run_ok(new_master, "admin", "load", "--key-file", key_file, tmp_path / "dump")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
-    assert run_ok(other, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2") == run_ok(
+    assert run_ok(new_master, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2") == run_ok(
         encrypted, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2"
     )
 
@@ -280,8 +280,8 @@ def test_create_key_prints_the_id_and_next_steps(tmp_path: Path) -> None:
     assert key.id in process.stdout
     assert "encryption convert" in process.stdout
     assert key.text.decode() not in process.stdout
-    again = processes.run(tmp_path / "state", "admin", "encryption", "create-key", tmp_path / "keys")
-    assert (again.returncode, "exists" in again.stderr) == (ExitCode.USAGE, True)
+    second_run = processes.run(tmp_path / "state", "admin", "encryption", "create-key", tmp_path / "keys")
+    assert (second_run.returncode, "exists" in second_run.stderr) == (ExitCode.USAGE, True)
 
 
 def test_key_is_not_dropped_while_a_database_is_locked(

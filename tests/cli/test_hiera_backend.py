@@ -124,8 +124,8 @@ def test_nodes_are_selected_by_any_name_or_role(
     for selection in ("--node=node-2.x", "--node=node-2", "--node=Server 2", "--role=role-2"):
         result = remove(product, monkeypatch, FakeNailgun((1, 2)), selection, *JSON)
         assert (result.code, get_results(result)) == (0, {"2": "removed"})
-    unknown = remove(product, monkeypatch, None, "--node", "node-9.x")
-    assert (unknown.code, "node-9.x" in unknown.err) == (2, True)
+    result = remove(product, monkeypatch, None, "--node", "node-9.x")
+    assert (result.code, "node-9.x" in result.err) == (2, True)
     assert remove(product, monkeypatch, None, "--node", ",").code == 2
     foreign = remove(product, monkeypatch, None, "--node", "3")
     assert foreign.code == 3

@@ -30,15 +30,15 @@ def source_options(product: Product, tmp_path: Path) -> tuple[object, ...]:
 def test_quiet_keeps_results_and_errors(
     product: Product, source_options: tuple[object, ...], tmp_path: Path, flag: str
 ) -> None:
-    loud = product("sync", *source_options)
-    assert "11 of 11 nodes done" in loud.err
+    result = product("sync", *source_options)
+    assert "11 of 11 nodes done" in result.err
     for words in ((flag, "plan", *source_options), ("plan", *source_options, flag), ("plan", flag, *source_options)):
         result = product(*words)
         assert (result.code, result.err, "Digest of this plan" in result.out) == (ExitCode.OK, "", True)
     (tmp_path / "trees/node-7/etc/hiera/globals.yaml").write_text("[")
-    failed = product("plan", flag, *source_options)
-    assert (failed.code, failed.err) == (ExitCode.PARTIAL, "")
-    assert "globals.yaml" in failed.out
+    result = product("plan", flag, *source_options)
+    assert (result.code, result.err) == (ExitCode.PARTIAL, "")
+    assert "globals.yaml" in result.out
     assert "No key in environment 5" in product("find", "none", "--env", 5).err
     assert product(flag, "find", "none", "--env", 5).err == ""
     assert "there is no node" in product(flag, "find", "none", "--env", 5, "--node", "x").err
@@ -75,9 +75,9 @@ def test_debug_shows_requests_and_times_and_no_secret(
 def test_debug_log_lines_have_a_time_and_run_id(tmp_path: Path) -> None:
     result = processes.run(tmp_path / "state", "find", "none", "--env", 5, "--debug")
     assert result.returncode == ExitCode.USAGE
-    first = result.stderr.splitlines()[0]
+    first_line = result.stderr.splitlines()[0]
     assert re.match(
-        r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} DEBUG req-[0-9a-f-]{36} configdb_sync\.http\.session: GET ", first
+        r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} DEBUG req-[0-9a-f-]{36} configdb_sync\.http\.session: GET ", first_line
     )
 
 

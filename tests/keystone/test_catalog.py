@@ -212,12 +212,12 @@ def test_login_status_codes_map_to_error_types(mock_http: responses.RequestsMock
 @pytest.mark.parametrize("url", ["http://127.0.0.1:1/v3", "http://127.0.0.1:1"])
 def test_unreachable_keystone(url: str) -> None:
     """Without a version in the URL, the failure happens during version discovery."""
-    with pytest.raises(UnavailableError, match=f"{url} can't be reached"):
+    with pytest.raises(UnavailableError, match=f"{url} cannot be reached"):
         connect("catalog", environ={**ENVIRON, "OS_AUTH_URL": url})
 
 
 def test_endless_response_times_out(slow_server_url: str) -> None:
-    with pytest.raises(UnavailableError, match="can't be reached"):
+    with pytest.raises(UnavailableError, match="cannot be reached"):
         connect(
             "catalog", environ={**ENVIRON, "OS_AUTH_URL": slow_server_url}, limits=TransferLimits(read=5, total=0.3)
         )

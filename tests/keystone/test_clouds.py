@@ -77,7 +77,7 @@ def test_invalid_configuration_is_reported(environ: dict[str, str], tmp_path: Pa
     with pytest.raises(SettingsError, match="auth of cloud bare is not a mapping"):
         clouds.read({**environ, "OS_CLOUD": "bare"})
     (tmp_path / "clouds.yaml").write_text("clouds: [CANARY")
-    with pytest.raises(SettingsError, match=r"clouds\.yaml can't be read") as caught:
+    with pytest.raises(SettingsError, match=r"clouds\.yaml cannot be read") as caught:
         clouds.read({**environ, "OS_CLOUD": "fuel"})
     assert "CANARY" not in str(caught.value)
 
