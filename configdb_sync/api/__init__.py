@@ -4,6 +4,7 @@ from configdb_sync.api.environment import Environment
 from configdb_sync.api.nodes import NodeDetails, Replacement
 from configdb_sync.api.overrides import REMOVE
 from configdb_sync.api.tenants import Tenants
+from configdb_sync.api.watch import Watcher, WatchReport
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
@@ -43,7 +44,9 @@ from configdb_sync.overrides.validation import (
     UnknownKeyError,
 )
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
+from configdb_sync.queries.explanation import Explanation
 from configdb_sync.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
+from configdb_sync.queries.stored_keys import StoredKey
 from configdb_sync.store.approvals import APPROVAL_LIFETIME_RUNS
 from configdb_sync.store.findings import SKIPPED, FindingKind, StoredFinding
 from configdb_sync.store.runs import RunNode, StoredRun
@@ -70,6 +73,7 @@ __all__ = [
     "DamagedRulesError",
     "Environment",
     "ExitCode",
+    "Explanation",
     "ExportResult",
     "FindingKind",
     "InvalidFileError",
@@ -103,6 +107,7 @@ __all__ = [
     "State",
     "StoredFinding",
     "StoredRun",
+    "StoredKey",
     "TakeoverError",
     "TenantError",
     "Tenants",
@@ -114,5 +119,7 @@ __all__ = [
     "UnsafeError",
     "ValueChange",
     "WarningKind",
+    "WatchReport",
+    "Watcher",
     "Workspace",
 ]

@@ -115,7 +115,9 @@ class Queries:
                     details = explanation.explain(client, environment, first_node, key, strategy, masker=masker)
                     lookup = replace(lookup, explanation=details)
             except HieraLookupError as error:
-                raise SettingsError(f"{format_key(key)}: {error}", hint="Hiera on the node fails as well") from None
+                raise SettingsError(
+                    f"{format_key(key)}: {error}", hint="the same lookup fails in Hiera on the node"
+                ) from None
         return replace(lookup, notes=(*notes, *lookup.notes))
 
     def find(self, pattern: Pattern) -> SearchResult[KeyMatch]:
@@ -197,13 +199,13 @@ class Queries:
                 self.session.reader_threads,
             )
 
-    def _load_masker(self, *level_paths: LevelPath) -> Masker:
+    def _load_masker(self, levels: LevelPath) -> Masker:
         with self.session.open_client() as client:
             try:
                 storage = OverrideStorage.open(client, self.environment_id)
             except UnknownNameError:
                 return self.session.masker  # Files can be queried before the first sync.
-            return storage.extend_masker(self.session.masker, level_paths)
+            return storage.extend_masker(self.session.masker, [levels])
 
     def _read_files(self, directory: Path, layer_builder: LayerBuilder, notes: list[str]) -> Iterator[NodeSettings]:
         source = DirectoryNodes(directory, env=self.environment_id, writable=self.session.settings.writable)
@@ -263,7 +265,7 @@ def _read_hierarchy(path: Path) -> hierarchy.Hierarchy:
         return hierarchy.parse(path.read_bytes())
     except (OSError, DocumentError) as error:
         reason = error.strerror if isinstance(error, OSError) else error.message
-        raise SettingsError(f"{path} cannot be used: {reason}", hint="give a node's hiera.yaml") from None
+        raise SettingsError(f"cannot use {path}: {reason}", hint="give a node's hiera.yaml") from None
 
 
 def _mask(difference: Difference, masker: Masker) -> Difference:

@@ -47,6 +47,7 @@ from configdb_sync.tenants.registry import Registry, open_registry
 
 if TYPE_CHECKING:
     from configdb_sync.nailgun.client import NailgunClient
+
 MASTER = Master()
 """The files of the Fuel master, if this machine is one."""
 _LOG = logging.getLogger(__name__)

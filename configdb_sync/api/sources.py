@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from configdb_sync.api.session import Session
 from configdb_sync.errors import SettingsError
+from configdb_sync.mcollective.bus_settings import BusLimits, BusSettings, read_config
 from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.nailgun.roster import Roster, get_skip_reason
 from configdb_sync.nodes.directory import DirectoryNodes
@@ -29,8 +30,8 @@ from configdb_sync.sync.node_work import DocumentSource
 from configdb_sync.sync.run_options import RunOptions
 
 if TYPE_CHECKING:
-    from configdb_sync.mcollective.bus_settings import BusSettings
     from configdb_sync.mcollective.client import BusRpc
+
 MCOLLECTIVE = "mcollective"
 """The source that reads the nodes over the message bus. A directory of that name is ``./mcollective``."""
 
@@ -97,7 +98,7 @@ def _select_on_bus(
     session: Session, bus: BusRpc, roster: Roster | None, options: RunOptions, on_note: Callable[[str], None] | None
 ) -> Nodes:
     """Return the environment's nodes among all nodes on the bus."""
-    # Late, as the bus and Nailgun below: runs without them start sooner.
+    # Deferred: it loads stomp.py.
     from configdb_sync.nodes.mcollective import MCollectiveNodes
 
     env, settings = options.environment, session.settings
@@ -147,7 +148,6 @@ def load_bus_settings(settings: Settings) -> BusSettings:
     """
     # Deferred: it loads stomp.py.
     from configdb_sync.mcollective import transport
-    from configdb_sync.mcollective.bus_settings import BusLimits, read_config
 
     settings.get_file("mco_config")
     limits = BusLimits(connect_timeout=settings.mco_connect_limit, attempts=settings.mco_attempts)
@@ -161,6 +161,6 @@ def load_bus_settings(settings: Settings) -> BusSettings:
         except OSError as error:
             raise SettingsError(
                 f"{settings.mco_config}: plugin.rabbitmq.pool.{number}.ssl: {error}",
-                hint="correct the file that it names, or the setting",
+                hint="check this setting and the file that it names",
             ) from None
     return config

@@ -56,7 +56,7 @@ def _with_history(*setting_names: str) -> Callable[[F], F]:
         @level_option
         @click.option("--values", is_flag=True, help="The data source's values, not its overrides.")
         @functools.wraps(function)
-        def wrapped(
+        def wrapper(
             session: Session,
             *,
             environment: int | None,
@@ -72,7 +72,7 @@ def _with_history(*setting_names: str) -> Callable[[F], F]:
                 document = None if data_source is None else log.document(data_source, level=level, values=values)
                 return function(log, document, **options)
 
-        return wrapped  # type: ignore[return-value]
+        return wrapper  # type: ignore[return-value]
 
     return decorate
 

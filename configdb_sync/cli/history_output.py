@@ -11,7 +11,7 @@ import msgspec
 
 from configdb_sync.api import RunNode, StoredRun
 from configdb_sync.cli.output import DATA_FORMATS, show_json, show_lines
-from configdb_sync.cli.override_output import format_assignment, format_origin, show_wrapped
+from configdb_sync.cli.override_output import format_assignment, format_origin, show_wrapped_lines
 from configdb_sync.cli.tables import Table, TableOutput
 from configdb_sync.common.names import format_level_path, format_names, sanitize_line
 from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
@@ -173,7 +173,7 @@ def show_details(details: RunDetails | ChangeDetails, output: TableOutput) -> No
         return
     _reject_markdown(output)
     if output.is_text:
-        show_wrapped(_format_change(details))
+        show_wrapped_lines(_format_change(details))
     else:
         _show_entry(_build_change_details(details), output)
 

@@ -1,4 +1,4 @@
-"""Command output: JSON, private files, progress, and standard streams that survive a closed reader.
+"""Command output: JSON, files, progress, and standard streams that survive a closed reader.
 
 A command completes whether or not its output is read: ``configdb-sync plan | head -1`` exits with the command's own
 code, and a run continues if its log is closed. Progress goes to standard error.
@@ -79,15 +79,22 @@ def format_json(output: Any, output_format: str = "json") -> str:
     return typed.render(fields, "yaml") if output_format == "yaml" else json.dumps(fields, indent=2)
 
 
-def show_wrapped(text: str, *, indent: str = "") -> None:
-    """Print text wrapped to the terminal or to 80 columns. ``indent`` precedes the continuation lines.
+def wrap_text(text: str, *, indent: str = "") -> list[str]:
+    """Wrap text to the terminal or to 80 columns. ``indent`` precedes the continuation lines.
 
     Long words and backticked commands are never split, so that they can be copied.
     """
-    protected = re.sub(r"`[^`]*`", lambda match: match[0].replace(" ", _NO_BREAK_SPACE), text)
+    protected_text = re.sub(r"`[^`]*`", lambda match: match[0].replace(" ", _NO_BREAK_SPACE), text)
     width = shutil.get_terminal_size().columns
-    wrapped = textwrap.fill(protected, width, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
-    click.echo(wrapped.replace(_NO_BREAK_SPACE, " "))
+    lines = textwrap.wrap(
+        protected_text, width, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
+    )
+    return [line.replace(_NO_BREAK_SPACE, " ") for line in lines]
+
+
+def show_wrapped(text: str, *, indent: str = "") -> None:
+    """Print text as ``wrap_text`` wraps it."""
+    click.echo("\n".join(wrap_text(text, indent=indent)))
 
 
 def show_lines(lines: Iterable[str], *, color: bool = True) -> None:

@@ -33,7 +33,13 @@ from configdb_sync.cli.override_options import (
     new_key_option,
     new_node_option,
 )
-from configdb_sync.cli.override_output import format_adoption, format_status, show_outcome, show_result, show_wrapped
+from configdb_sync.cli.override_output import (
+    format_adoption,
+    format_status,
+    show_outcome,
+    show_result,
+    show_wrapped_lines,
+)
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
@@ -178,16 +184,12 @@ def list_overrides(env: Environment, *, details: bool, output: TableOutput, **fi
     """
     statuses = env.overrides.list(**filters)
     if details and statuses and output.is_text:
-        show_wrapped(line for status in statuses for line in format_status(status))
+        show_wrapped_lines(line for status in statuses for line in format_status(status))
     else:
-        output.show(
-            OverrideList(env.id, [status.to_record() for status in statuses]),
-            empty_message="No override matches."
-            if any(filters.values())
-            else f"Environment {env.id} has no overrides.",
-        )
+        message = "No override matches." if any(filters.values()) else f"Environment {env.id} has no overrides."
+        output.show(OverrideList(env.id, [status.to_record() for status in statuses]), empty_message=message)
     for warning in env.overrides.check_upgrade():
-        show_wrapped([f"Warning: {warning.message}"], err=True)
+        show_wrapped_lines([f"Warning: {warning.message}"], err=True)
 
 
 @override.command("adopt", example="configdb-sync override adopt nova --node 2")
@@ -207,19 +209,19 @@ def adopt_overrides(env: Environment, *, keys: Sequence[str], dry_run: bool, yes
         raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
     if not (yes or dry_run or _is_interactive()):
         raise SettingsError("there is no terminal to ask for confirmation", hint="give --dry-run or --yes")
-    result = env.overrides.adopt(*keys, dry_run=True, **options)
-    show_wrapped(format_adoption(result))
-    exit_code = ExitCode.PARTIAL if result.skipped or result.skipped_standing else ExitCode.OK
-    if not result.has_changes:
+    adoption = env.overrides.adopt(*keys, dry_run=True, **options)
+    show_wrapped_lines(format_adoption(adoption))
+    exit_code = ExitCode.PARTIAL if adoption.skipped or adoption.skipped_standing else ExitCode.OK
+    if not adoption.has_changes:
         click.echo("Nothing to adopt.")
         return exit_code
     if not dry_run:
         if not (yes or click.confirm("Make these changes?", err=True)):
             click.echo("Nothing was changed.")
             return ExitCode.PARTIAL
-        result = env.overrides.adopt(*keys, digest=result.digest, **options)
-        click.echo("Not finished: run this command again." if result.rules.errors else "Adopted.")
-    return show_outcome(result.rules, dry_run=dry_run) or exit_code
+        adoption = env.overrides.adopt(*keys, digest=adoption.digest, **options)
+        click.echo("Not finished: run this command again." if adoption.rules.errors else "Adopted.")
+    return show_outcome(adoption.rules, dry_run=dry_run) or exit_code
 
 
 def _is_interactive() -> bool:

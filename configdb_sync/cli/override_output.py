@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import textwrap
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
 import click
 
-from configdb_sync.cli.output import show_lines, show_notes
+from configdb_sync.cli.help import replace_parameter_names
+from configdb_sync.cli.output import show_lines, show_notes, wrap_text
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.common.masking import Masker
@@ -23,7 +23,6 @@ from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.states import State
 from configdb_sync.sync.render.wording import format_count, format_node_ids
 
-_WIDTH = 80
 _MAX_VALUE_CHANGES = 20
 
 
@@ -32,7 +31,7 @@ def show_result(result: ChangeResult, *, dry_run: bool = False, syncing: bool = 
 
     ``syncing`` means that a sync follows, so the user is not told to run one.
     """
-    show_wrapped(format_result(result))
+    show_wrapped_lines(format_result(result))
     return show_outcome(result, dry_run=dry_run, syncing=syncing)
 
 
@@ -44,7 +43,7 @@ def show_raw_result(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
         click.echo(
             sanitize_line(f"{address.data_source} at {address.level_text}, environment {address.env}: {outcome}.")
         )
-    show_wrapped(format_result(result))
+    show_wrapped_lines(format_result(result))
     for status in result.statuses:
         if isinstance(status.override, RawOverride) and status.nodes and not status.has_effect:
             click.echo(
@@ -60,7 +59,7 @@ def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool =
     """Print only the end of ``show_result``, for a change whose details have already been shown."""
     if result.errors:
         for error in result.errors:
-            click.echo(f"configdb-sync: {sanitize_line(str(error))}", err=True)
+            click.echo(f"configdb-sync: {sanitize_line(replace_parameter_names(str(error)))}", err=True)
         click.echo("The change is stored, but not rendered for all nodes. The next sync retries.")
         return ExitCode.PARTIAL
     is_pending = any(node.state is State.PENDING for status in result.statuses for node in status.nodes.values())
@@ -73,13 +72,11 @@ def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool =
     return ExitCode.OK
 
 
-def show_wrapped(lines: Iterable[str], *, err: bool = False) -> None:
-    """Print lines with control characters escaped, wrapped between words at 80 columns."""
+def show_wrapped_lines(lines: Iterable[str], *, err: bool = False) -> None:
+    """Print lines with control characters escaped, wrapped with a hanging indent."""
     for line in map(sanitize_line, lines):
         indent = " " * (len(line) - len(line.lstrip()) + 4)
-        wrapped_lines = textwrap.wrap(
-            line, _WIDTH, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
-        )
+        wrapped_lines = wrap_text(line, indent=indent)
         if err:
             click.echo("\n".join(wrapped_lines), err=True)
         else:

@@ -35,6 +35,7 @@ from configdb_sync.queries.search import KeyMatch
 from configdb_sync.queries.stored_keys import StoredKey
 
 QUERY_SETTINGS = (*CONNECTION_SETTINGS, "data_sources", "levels", "parallel")
+_MAX_LISTED_NODES = 3
 
 
 class EffectiveKeyRow(msgspec.Struct):
@@ -71,7 +72,7 @@ class StoredKeyList(msgspec.Struct):
 
 
 def _format_nodes_cell(row: EffectiveKeyRow) -> str:
-    return ", ".join(row.nodes) if len(row.nodes) <= 3 else f"{len(row.nodes)} nodes"
+    return ",".join(row.nodes) if len(row.nodes) <= _MAX_LISTED_NODES else f"{len(row.nodes)} nodes"
 
 
 _EFFECTIVE_KEYS = Table(

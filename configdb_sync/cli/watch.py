@@ -216,8 +216,8 @@ def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
     findings = format_count(len(environment.findings), "finding") if environment.findings else "no findings"
     yield f"{prefix} {findings}" + (f" (skipped: {environment.text})" if environment.outcome == SKIPPED else "")
     for finding in environment.findings:
-        since = format_time(finding.first_seen)
-        yield f"  {finding.kind.value}: {_format_subject(finding)}{finding.text}; since {since}"
+        text, since = replace_parameter_names(finding.text), format_time(finding.first_seen)
+        yield f"  {finding.kind.value}: {_format_subject(finding)}{text}; since {since}"
 
 
 def _format_subject(finding: FindingRow) -> str:

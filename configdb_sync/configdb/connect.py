@@ -154,7 +154,7 @@ def _discover_endpoint(
     catalog_error = NotFoundError(
         f"the catalog of Keystone {login.display_url} has no {interface} endpoint of type {SERVICE_TYPE}"
         f"{f' in region {region}' if region else ''}",
-        hint="run `configdb-sync admin keystone register` to add it, or pass --configdb URL",
+        hint="run `configdb-sync admin keystone register --url URL`, or pass --configdb URL",
     )
     endpoint = None if fallback is None else fallback()
     if endpoint is None:

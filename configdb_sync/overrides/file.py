@@ -64,7 +64,7 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
 
 
 class FileContent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """The override rules of one environment, for `configdb-sync override apply`."""
+    """The override rules of one environment, for `configdb-sync override apply FILE`."""
 
     version: Literal[2]
     # There is no default: two files called overrides.yaml would prune each other's rules.

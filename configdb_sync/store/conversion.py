@@ -41,7 +41,7 @@ def convert(database: Database, tables: TableSet, *, decrypt: bool = False) -> i
     if keyring is None:
         raise EncryptionKeyError(
             "no key file is set",
-            hint="set key_file, then run `configdb-sync admin encryption create-key`",
+            hint="run `configdb-sync admin encryption create-key FILE`, then set key_file to it",
         )
     key = keyring.primary
     state = EncryptionState(encrypted=not decrypt, key_id=key.id)

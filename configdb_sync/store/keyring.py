@@ -161,7 +161,7 @@ def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
         path,
         "the key file",
         limit=_MAX_FILE_BYTES,
-        hint="restore your copy, because backups do not include it; or run `configdb-sync admin encryption create-key`",
+        hint="restore your copy (backups do not have it), or run `configdb-sync admin encryption create-key FILE`",
     )
     keys = []
     for line_number, line in enumerate(content.splitlines(), 1):
@@ -175,7 +175,8 @@ def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
             ) from None
     if not keys:
         raise SettingsError(
-            f"the key file {path} has no keys", hint="remove it and run `configdb-sync admin encryption create-key`"
+            f"the key file {path} has no keys",
+            hint="remove it and run `configdb-sync admin encryption create-key FILE`",
         )
     return tuple(keys)
 

@@ -142,19 +142,16 @@ def _describe_change(change: DocumentChange) -> tuple[str, int]:
     texts = []
     if changed_paths:
         texts.append(f"changed on the node: {abbreviate_names(map(format_key, sorted(changed_paths)))}")
-    if written_paths - changed_paths:
-        texts.append(
-            f"to be written to the node: {abbreviate_names(map(format_key, sorted(written_paths - changed_paths)))}"
-        )
+    if pending_paths := written_paths - changed_paths:
+        texts.append(f"to be written to the node: {abbreviate_names(map(format_key, sorted(pending_paths)))}")
     return "; ".join(texts) or "the file needs to be rewritten", count
 
 
 def _format_change_lines(change: DocumentChange) -> Iterator[str]:
     if change.is_first_upload:
         return
-    leaves = [("on the node", leaf) for leaf in change.value_changes] + [
-        ("to be written", leaf) for leaf in change.file_changes
-    ]
+    leaves = [("on the node", leaf) for leaf in change.value_changes]
+    leaves += [("to be written", leaf) for leaf in change.file_changes]
     for label, leaf in leaves[:_MAX_CHANGE_LINES]:
         yield f"{label}: {sanitize_line(format_leaf_change(leaf), _MAX_LINE_LENGTH)}"
     if len(leaves) > _MAX_CHANGE_LINES:

@@ -76,7 +76,7 @@ def test_override_and_remove_a_key(run: Run) -> None:
 def test_nested_override_pins_the_block_with_a_warning(run: Run) -> None:
     result = run("config override", "--key", "block.x", "--value", "9", "--type", "int")
     assert "overridden: block." in result.stdout
-    assert "The whole block block keeps" in result.stderr
+    assert "frozen" in result.stderr
     assert json.loads(run("config get", "--overrides").stdout) == {"block": {"x": 9, "y": [1, 2]}}
     run("config override", "--key", 'block."z.z"', "--type", "null")
     assert json.loads(run("config get", "--overrides").stdout) == {"block": {"x": 9, "y": [1, 2], "z.z": None}}
@@ -93,7 +93,7 @@ def test_removing_all_overrides_needs_all_keys(run: Run) -> None:
     with pytest.raises(SettingsError, match="give either --key or --all-keys"):
         run("config rm-override", "--key", "new", "--yes")
     assert "no longer overridden: debug, new" in run("config rm-override", "--all-keys").stdout
-    with pytest.raises(SettingsError, match="nothing is overridden"):
+    with pytest.raises(SettingsError, match="no raw overrides"):
         run("config rm-override", "--yes")
 
 

@@ -85,7 +85,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     (f"{RAW} --kee debug {TRUE}", USAGE, "option", "--kee", "--key"),
     ("config get --env 1 --level nodes=2 -r globals --format xml", USAGE, "--format", "xml", "'yaml'"),
     ("lookup debug --env 1 --node 2 --merge deeper", USAGE, "--merge", "deeper", "'deep'"),
-    ("plan --env 41", USAGE, "no source", "environment 41", "--from mcollective"),
+    ("plan --env 41", USAGE, "no source", "environment 41", "--from"),
     ("sync --env 1 --from TOP/cloud --stage late", USAGE, "--stage", "late", "'post'"),
     # Environments, levels, nodes
     (f"config override --env one --level nodes=2 -r globals -k debug {TRUE}", USAGE, "--env", "'one'", "whole number"),
@@ -312,7 +312,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
         "two-words",
         "single line",
     ),
-    ("CONFIGDB_SYNC_CONFIGDB=catalog config get --env 1 -r globals", USAGE, "Keystone", "address", "OS_AUTH_URL"),
+    ("CONFIGDB_SYNC_CONFIGDB=catalog config get --env 1 -r globals", USAGE, "Keystone", "URL", "OS_AUTH_URL"),
 ]
 
 

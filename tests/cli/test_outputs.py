@@ -75,7 +75,6 @@ def cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
         "{version: 2, name: site, environment: 5, overrides: [{all: true, key: nova.debug, value: true}]}"
     )
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("COLUMNS", "80")
         product = create_product(directory / "state", patch)
         for command in (
             f"sync --env 5 --from {directory}/trees",

@@ -11,14 +11,9 @@ import pytest
 
 from configdb_sync.tenant_service.status_page import html, single_file
 from tests.status_page.filled_environment import fill
-from tests.support.product import Product, create_product
+from tests.support.product import Product
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
-
-
-@pytest.fixture
-def product(tmp_path: Path) -> Product:
-    return Product(tmp_path / "state")
 
 
 @pytest.fixture(scope="module")
@@ -35,16 +30,8 @@ def cli(tmp_path_factory: pytest.TempPathFactory) -> Product:
 
 def test_page_shows_the_levels_of_the_last_sync(product: Product, tmp_path: Path) -> None:
     shutil.copytree(CLOUD, tmp_path / "cloud", symlinks=True)
-    sync_command = (
-        "sync",
-        "--env",
-        1,
-        "--from",
-        tmp_path / "cloud",
-        "--levels",
-        "cluster=c%{deployment_id},nodes=n-%{uid}",
-    )
-    assert product(*sync_command).code == 0
+    levels = "cluster=c%{deployment_id},nodes=n-%{uid}"
+    assert product("sync", "--env", 1, "--from", tmp_path / "cloud", "--levels", levels).code == 0
     page = tmp_path / "status.html"
     assert product("status", "--html", page).code == 0
     assert "cluster=c1,nodes=n-2" in page.read_text().replace("/", ",").replace("&#x3D;", "=")
@@ -64,11 +51,8 @@ def test_table_and_json(cli: Product) -> None:
     assert headings.split() == ["env", "status", "last", "run", "outcome", "nodes", "findings"]
     assert re.fullmatch(r"1 +ACTIVE +\d{4}-\d\d-\d\d \d\d:\d\d +OK +3 +0", row)
     (environment,) = cli("status", "--format", "json", "--env", 1).json["environments"]
-    assert (environment["environment"], environment["last_run"]["outcome"], environment["tenants"][0]["tenant"]) == (
-        1,
-        "OK",
-        "admin",
-    )
+    assert (environment["environment"], environment["last_run"]["outcome"]) == (1, "OK")
+    assert environment["tenants"][0]["tenant"] == "admin"
 
 
 def test_unknown_environment_is_an_error(cli: Product, tmp_path: Path) -> None:
@@ -111,20 +95,19 @@ def test_large_environment_is_truncated_with_a_note(
     assert "7 more documents are left out" in text
 
 
-def test_page_works_without_configdb(tmp_path: Path, product: Product) -> None:
+def test_page_works_without_configdb(tmp_path: Path, product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
     fill(product.state, 7, 3)
     page = tmp_path / "status.html"
-    options = ("--configdb", "http://127.0.0.1:1", "--html", page)
-    assert product("status", *options).code == 0
+    monkeypatch.setenv("CONFIGDB_SYNC_CONFIGDB", "http://127.0.0.1:1")
+    assert product("status", "--html", page).code == 0
     text = page.read_text()
     assert "ConfigDB couldn't be asked" in text
     assert "node-3.cloud.example.com" in text
     assert "the file changed" in text
 
 
-def test_page_works_with_tuning_box(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_page_works_with_tuning_box(product: Product, tmp_path: Path) -> None:
     """With tuning-box, overrides are read from the documents, and versions from the local database."""
-    product = create_product(tmp_path / "state", monkeypatch)
     product.mimics_tuning_box = True
     shutil.copytree(CLOUD, tmp_path / "cloud", symlinks=True)
     assert product("sync", "--env", 1, "--from", tmp_path / "cloud").code == 0

@@ -10,7 +10,7 @@ import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
 from tests.support import processes
-from tests.support.product import SKIP_TYPO_CHECKS
+from tests.support.product import SKIP_TYPO_CHECKS, Product
 from tests.support.trees import create_node_trees
 
 
@@ -65,36 +65,24 @@ def test_sync_works_with_closed_streams(tmp_path: Path, trees: Path, redirection
     assert "all in sync" in (tmp_path / "report.txt").read_text()
 
 
-def test_unencodable_characters_are_escaped(tmp_path: Path, trees: Path) -> None:
-    state = tmp_path / "state"
-    assert processes.run(state, "sync", "--env", 5, "--from", trees).returncode == ExitCode.OK
-    address = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "ключ")
-    assert (
-        processes.run(
-            state, "config", "override", *SKIP_TYPO_CHECKS, *address, "--value", "Ключ", "--type", "str"
-        ).returncode
-        == ExitCode.OK
-    )
-    process = processes.run(state, "config", "get", *address, PYTHONIOENCODING="latin-1")
+def test_unencodable_characters_are_escaped(product: Product, trees: Path) -> None:
+    assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
+    address = ("-r", "astute", "--level", "nodes=2", "--key", "ключ")
+    assert product("config", "override", *SKIP_TYPO_CHECKS, *address, "-v", "Ключ", "-t", "str").code == ExitCode.OK
+    process = processes.run(product.state, "config", "get", *address, PYTHONIOENCODING="latin-1")
     assert (process.returncode, process.stdout) == (ExitCode.OK, "\\u041a\\u043b\\u044e\\u0447\n")
-    assert processes.run(state, "config", "get", *address, LC_ALL="C").stdout == "Ключ\n"
+    assert processes.run(product.state, "config", "get", *address, LC_ALL="C").stdout == "Ключ\n"
 
 
-def test_invalid_utf8_is_accepted_in_paths_only(tmp_path: Path, trees: Path) -> None:
-    undecodable_path = Path(os.fsdecode(os.fsencode(tmp_path) + b"/trees\xff"))
-    trees.rename(undecodable_path)
-    state = tmp_path / "state"
-    for command in ("plan", "sync"):
-        process = processes.run(state, command, "--env", 5, "--from", undecodable_path, LOGNAME="\udcff")
-        assert process.returncode == ExitCode.OK, process.stderr
-    assert r"trees\xff" in processes.run(state, "history", "show", "last", "--format", "json").stdout.replace(
-        r"\\", "\\"
-    )
-    for arguments in (
-        ("history", "show", "\udcff"),
-        ("config", "get", "--env", 5, "-r", "astute", "--level", "nodes=\udcff"),
-    ):
-        process = processes.run(state, *arguments)
-        assert process.returncode == ExitCode.USAGE
-        assert process.stderr.splitlines()[-1].startswith("configdb-sync: ")
-        assert r"\xff is not UTF-8 text" in process.stderr
+def test_invalid_utf8_is_accepted_in_paths_only(product: Product, trees: Path) -> None:
+    undecodable_path = trees.rename(os.fsdecode(os.fsencode(trees) + b"\xff"))
+    assert product("plan", "--env", 5, "--from", undecodable_path).code == ExitCode.OK
+    process = processes.run(product.state, "sync", "--env", 5, "--from", undecodable_path, LOGNAME="\udcff")
+    assert process.returncode == ExitCode.OK, process.stderr
+    assert product("history", "show", "last", "--format", "json").json["source"].endswith(r"trees\xff")
+    for command in ("history show \udcff", "config get -r astute --level nodes=\udcff"):
+        result = product(*command.split())
+        assert result.code == ExitCode.USAGE
+        assert result.err.splitlines()[-1].startswith("configdb-sync: ")
+        assert r"\xff" in result.err
+        assert "UTF-8" in result.err

@@ -39,6 +39,7 @@ PLACEHOLDERS = {
     r"^NEW$": "3",
     r"tenant|owner": "acme",
     r"file|path": "{directory}/file",
+    r"url": "https://fuel.example.com:8082",
     r"dir": "{directory}/directory",
 }
 """The value for a placeholder, by the first pattern that its text matches."""
@@ -160,6 +161,7 @@ def product(template: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
     shutil.rmtree(directory)
     shutil.copytree(template, directory, symlinks=True)
     monkeypatch.chdir(ROOT)
+    monkeypatch.setattr("configdb_sync.cli.override._is_interactive", lambda: True)
     return create_product(directory / "state", monkeypatch)
 
 

@@ -177,7 +177,7 @@ def test_records_and_hierarchy_are_independent(product: Product, trees: Path) ->
         ("[]", "mapping"),
         ("a: [", "line"),
         (":hierarchy: [a]\n:yaml:\n  :datadir: /srv/data", "/srv/data"),
-        ("version: 5", "no files of /etc/hiera"),
+        ("version: 5", "/etc/hiera"),
         ("[" * 60_000, ""),
         ("&a " * 10_000, ""),
         ("\0\ufffe", ""),

@@ -124,6 +124,7 @@ def create_product(state: Path, patch: pytest.MonkeyPatch) -> Product:
     for name in [name for name in os.environ if name.startswith(("OS_", "CONFIGDB_SYNC_"))]:
         if name != "CONFIGDB_SYNC_FIXTURES":
             patch.delenv(name)
+    patch.setenv("COLUMNS", "80")
     product = Product(state)
     create_transport = embedded._create_transport
 

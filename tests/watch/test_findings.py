@@ -93,11 +93,11 @@ def test_missing_data_sources_are_one_finding() -> None:
 
 def test_node_problems_and_withheld_changes_are_separate_findings() -> None:
     unsafe_change = UnsafeChange("3", "globals", "globals.yaml", ("a", "b"), 3, "x", "y")
-    problems = (UnsafeError("it would"), NodeError("no answer", node="3"), NodeError("more\nlines", node="3"))
+    problems = (UnsafeError("it would"), NodeError("no response", node="3"), NodeError("more\nlines", node="3"))
     findings = collect_plan_findings(build_plan(NodePlan("3", problems=problems, unsafe_changes=(unsafe_change,))))
     assert format_findings(findings) == [
         "withheld 3 globals 2: would remove 2 of 3 keys: waiting for approval",
-        "node-failed 3  2: node 3: no answer (and 1 more)",
+        "node-failed 3  2: node 3: no response (and 1 more)",
     ]
 
 
@@ -180,7 +180,7 @@ def test_unchecked_findings_are_not_resolved() -> None:
         ]
 
     assert list_rechecked(None) == [unavailable, run_failed]
-    assert list_rechecked(build_plan(NodePlan("3", problems=(NodeError("no answer", node="3"),)))) == [
+    assert list_rechecked(build_plan(NodePlan("3", problems=(NodeError("no response", node="3"),)))) == [
         unavailable,
         run_failed,
     ]

@@ -95,8 +95,8 @@ def test_dashboard_link_shows_the_number_of_findings(cli: Product, trees: Path, 
             "node 0, node 1, node 2, node 3, node 4 and 995 more.",
         ),
         (
-            [Finding(5, FindingKind.NODE_FAILED, "no answer", node="3")],
-            "node 3 (no answer).",
+            [Finding(5, FindingKind.NODE_FAILED, "no response", node="3")],
+            "node 3 (no response).",
         ),
         ([Finding(5, FindingKind.RUN_FAILED, "the last run died")], "the last run died."),
         (
