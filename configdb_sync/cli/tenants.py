@@ -333,7 +333,7 @@ def show_audit_trail(tenants: Tenants, *, tenant: str | None, limit: int, output
 @_with_tenants
 @click.option("--clock-is-right", is_flag=True, help="Purge even if no tenant has changed for a day.")
 def purge(tenants: Tenants, *, clock_is_right: bool) -> None:
-    """Permanently delete the tenants whose retention period is over.
+    """Permanently delete tenants whose retention period is over.
 
     Their data sources are deleted from ConfigDB too. This cannot be undone, and depends on this machine's clock. If the
     clock is a day or more ahead of the newest audit entry, confirm it with --clock-is-right.

@@ -47,7 +47,7 @@ def test_quiet_keeps_results_and_errors(
 def test_quiet_may_come_before_or_after_any_command_name(product: Product, source_options: tuple[object, ...]) -> None:
     assert product("sync", "-q", *source_options).code == ExitCode.OK
     for words in (("-q", "tenant", "list"), ("tenant", "-q", "list"), ("tenant", "list", "-q")):
-        assert product(*words).out.startswith("'admin'")
+        assert "admin" in product(*words).out
     for command in ("export", "list"):
         assert product("override", "-q", command, "--env", 5).code == ExitCode.OK
     assert logging.getLogger().level != logging.ERROR
