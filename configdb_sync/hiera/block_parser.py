@@ -234,7 +234,7 @@ def format_duplicate_warning(duplicate: DuplicateKey) -> str:
 
 
 def hash_anchor(anchor: Anchor) -> str:
-    """Return a digest of an anchor's value and types. Raises ``UnreadableDocumentError`` if its keys collide in JSON."""
+    """Return a digest of an anchor's value and types. Raises ``UnreadableDocumentError`` if its keys collide."""
     try:
         value_and_marks = to_json(anchor.value) if anchor.has_ruby_types else (anchor.value, None)
     except KeyCollisionError:

@@ -147,7 +147,7 @@ def remove_overrides(
     reason: str | None = None,
     dry_run: bool = False,
 ) -> RawResult:
-    """Remove raw overrides from the levels that have them. The empty key path stands for all of a data source.
+    """Remove raw overrides from the levels that have them. The empty key path selects an entire data source.
 
     Raises ``NotOverriddenError`` for a key that none has, and ``SettingsError`` if the data source is ambiguous.
     """

@@ -79,7 +79,7 @@ def test_invalid_placeholder_is_rejected(path: str) -> None:
 
 
 @given(st.text(), st.dictionaries(st.sampled_from(["fqdn", "uid", "a"]), st.text() | st.integers() | st.none()))
-def test_any_text_is_a_template_or_a_value_error(text: str, facts: dict[str, object]) -> None:
+def test_arbitrary_text_parses_or_raises_value_error(text: str, facts: dict[str, object]) -> None:
     try:
         template = parse(text)
     except ValueError:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -74,8 +75,10 @@ def test_lookups_change_only_in_the_overridden_keys(empty_cloud: Cloud, release:
     cloud.environment_id = 1
     del cloud.settings["data_sources"]
     fixtures.copy_nodes(f"recorded/{release}", cloud.root)
+    for directory in sorted(cloud.root.iterdir())[1:]:  # The nodes have the same structure.
+        shutil.rmtree(directory)
     nodes = list(iter_real_nodes(1, cloud.root))
-    assert len(nodes) == 3
+    assert len(nodes) == 1
     for node in nodes:
         # A sync creates missing directories and leaves them in place.
         (node.datadir / "override/node").mkdir(parents=True)

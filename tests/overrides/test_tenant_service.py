@@ -119,7 +119,7 @@ def test_damaged_or_missing_rules_give_a_clear_error(cloud: Cloud, api: Api) -> 
         cloud.put_overrides(None, "records", document)
         for url in VIEWS:
             response = api.get(url)
-            assert (response.status, b"rules document" in response.body) == (503, True), url
+            assert (response.status, b"rules are damaged" in response.body) == (503, True), url
         assert api.put(NODE, json={}).status == 503
         assert api.get("/status/environments/5").status == 200
 
