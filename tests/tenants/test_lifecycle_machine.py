@@ -346,7 +346,7 @@ def run_machine(client: RegistryClient, examples: int) -> None:
     options = settings(
         max_examples=examples, stateful_step_count=30, deadline=None, suppress_health_check=list(HealthCheck)
     )
-    run_state_machine_as_test(lambda: TenantLifecycle(client), settings=options)
+    run_state_machine_as_test(lambda: TenantLifecycle(client), settings=options)  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize(

@@ -191,7 +191,7 @@ def test_head_and_conditional_requests(api: Api) -> None:
 
 
 def test_error_bodies_pass_through(api: Api) -> None:
-    url = url_for(f"refusals {next(NUMBERS)}")
+    url = url_for(f"errors {next(NUMBERS)}")
     for method, target, status in (
         ("GET", url, 404),
         ("PATCH", url, 405),
