@@ -6,15 +6,15 @@ from pathlib import Path
 
 from configdb_sync.api.session import Session
 from configdb_sync.backup import state_copy
-from configdb_sync.backup.archive import Manifest
+from configdb_sync.backup.archive import BackupManifest
 
 
-def create_backup(session: Session, path: Path) -> Manifest:
+def create_backup(session: Session, path: Path) -> BackupManifest:
     """Write the databases, tokens and keys to a new file, and return its manifest. Raises ``StateError``."""
     return state_copy.create_backup(path.absolute(), _locate_files(session), session.clock.now())
 
 
-def restore_backup(session: Session, path: Path, *, replace: bool = False) -> Manifest:
+def restore_backup(session: Session, path: Path, *, replace: bool = False) -> BackupManifest:
     """Restore the state from a backup, and return its manifest. Raises the errors of ``state_copy.restore_backup``."""
     return state_copy.restore_backup(
         path,

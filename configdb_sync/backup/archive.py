@@ -52,7 +52,7 @@ class BackupFile(msgspec.Struct, frozen=True):
     sha256: Annotated[str, msgspec.Meta(pattern=r"\A[0-9a-f]{64}\Z")]
 
 
-class Manifest(msgspec.Struct, frozen=True):
+class BackupManifest(msgspec.Struct, frozen=True):
     """The table of contents of a backup.
 
     ``version`` is the version of configdb-sync that wrote it, and ``created`` is an ISO 8601 time.
@@ -72,12 +72,12 @@ class _ManifestHeader(msgspec.Struct):
     format: int
 
 
-def encode_manifest(manifest: Manifest) -> bytes:
+def encode_manifest(manifest: BackupManifest) -> bytes:
     """Serialize a manifest to JSON."""
     return msgspec.json.format(msgspec.json.encode(manifest)) + b"\n"
 
 
-def decode_manifest(content: bytes) -> Manifest:
+def decode_manifest(content: bytes) -> BackupManifest:
     """Parse a manifest. Raises ``StateError`` if it is invalid or has an unsupported format."""
     try:
         format_version = msgspec.json.decode(content, type=_ManifestHeader).format
@@ -86,7 +86,7 @@ def decode_manifest(content: bytes) -> Manifest:
                 f"the backup has format {format_version}, but this version only reads format {FORMAT_VERSION}",
                 hint=_NEWER_VERSION_HINT,
             )
-        manifest = msgspec.json.decode(content, type=Manifest)
+        manifest = msgspec.json.decode(content, type=BackupManifest)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         raise StateError("the backup has an invalid manifest", hint=_BAD_BACKUP_HINT) from None
     # These strings are printed, so they must not contain terminal escape sequences.
@@ -119,7 +119,7 @@ def describe_file(path: Path) -> BackupFile:
         return BackupFile(path.stat().st_size, hashlib.file_digest(file, "sha256").hexdigest())
 
 
-def write(path: Path, manifest: Manifest, files: Mapping[str, Path]) -> None:
+def write(path: Path, manifest: BackupManifest, files: Mapping[str, Path]) -> None:
     """Atomically write an archive with mode 0600. ``files`` maps member names to source paths.
 
     Raises ``StateError`` if ``path`` exists or cannot be written.
@@ -153,7 +153,7 @@ def _add_member(tar: tarfile.TarFile, name: str, source: IO[bytes], size: int) -
     tar.addfile(member, source)
 
 
-def unpack(path: Path, directory: Path) -> Manifest:
+def unpack(path: Path, directory: Path) -> BackupManifest:
     """Extract a backup into a directory and return its manifest.
 
     Only regular files named in ``PART_NAMES`` that match the manifest are extracted. Raises ``StateError`` if the

@@ -17,7 +17,7 @@ from datetime import datetime
 from pathlib import Path
 
 from configdb_sync.backup import archive
-from configdb_sync.backup.archive import CONFIGDB_DATABASE_NAME, SECRET_NAMES, STATE_DATABASE_NAME, Manifest
+from configdb_sync.backup.archive import CONFIGDB_DATABASE_NAME, SECRET_NAMES, STATE_DATABASE_NAME, BackupManifest
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.package import __version__
 from configdb_sync.configdb_server.schema import SCHEMA as CONFIGDB_SCHEMA
@@ -63,7 +63,7 @@ def locate_state_files(
     return StateFiles(databases, {name: state.path / name for name in SECRET_NAMES}, external_databases, key_file)
 
 
-def create_backup(path: Path, files: StateFiles, now: datetime) -> Manifest:
+def create_backup(path: Path, files: StateFiles, now: datetime) -> BackupManifest:
     """Write a backup to a new file and return its manifest. Raises ``StateError``."""
     databases = {name: source for name, source in files.databases.items() if source.is_file()}
     secrets = {name: source for name, source in files.secrets.items() if source.is_file()}
@@ -79,7 +79,7 @@ def create_backup(path: Path, files: StateFiles, now: datetime) -> Manifest:
             snapshot_databases({databases[name]: copies[name] for name in databases})
             members = {**copies, **secrets}
             parts = {name: archive.describe_file(file) for name, file in members.items()}
-            manifest = Manifest(__version__, now.isoformat(timespec="seconds"), parts, files.external_databases)
+            manifest = BackupManifest(__version__, now.isoformat(timespec="seconds"), parts, files.external_databases)
             archive.write(path, manifest, members)
     except OSError as error:
         raise StateError(
@@ -90,7 +90,7 @@ def create_backup(path: Path, files: StateFiles, now: datetime) -> Manifest:
 
 def restore_backup(
     path: Path, directory: Path, files: StateFiles, *, replace: bool, wait: float, clock: Clock
-) -> Manifest:
+) -> BackupManifest:
     """Restore the state in ``directory`` from a backup, and return the backup's manifest.
 
     The whole archive is verified before anything is changed. Each database is overwritten in one transaction, so

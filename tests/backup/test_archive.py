@@ -19,7 +19,7 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 from configdb_sync.backup import archive, state_copy
-from configdb_sync.backup.archive import BackupFile, Manifest
+from configdb_sync.backup.archive import BackupFile, BackupManifest
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import StateError
@@ -193,7 +193,7 @@ def test_corrupted_archive_is_rejected_or_intact(
     external_databases=st.dictionaries(st.sampled_from(archive.PART_NAMES), st.just("postgresql://h/n")),
 )
 def test_manifest_round_trips(version: str, parts: dict[str, BackupFile], external_databases: dict[str, str]) -> None:
-    manifest = Manifest(version, "2026-11-30T00:00:00+00:00", parts, external_databases)
+    manifest = BackupManifest(version, "2026-11-30T00:00:00+00:00", parts, external_databases)
     assert archive.decode_manifest(archive.encode_manifest(manifest)) == manifest
 
 
@@ -245,7 +245,7 @@ def test_snapshot_is_consistent_across_databases(tmp_path: Path) -> None:
 
 def write_backup(directory: Path, name: str, source: Path) -> Path:
     parts = {name: archive.describe_file(source)}
-    archive.write(directory / "a.tgz", Manifest("0.1.0", "2026-11-30T00:00:00+00:00", parts, {}), {name: source})
+    archive.write(directory / "a.tgz", BackupManifest("0.1.0", "2026-11-30T00:00:00+00:00", parts, {}), {name: source})
     return directory / "a.tgz"
 
 
@@ -290,11 +290,11 @@ def test_corrupt_database_is_rejected(tmp_path: Path, product: Product) -> None:
 def test_failed_write_overwrites_nothing_and_leaves_no_partial_file(tmp_path: Path) -> None:
     source = tmp_path / "mask.key"
     source.write_bytes(MASK_KEY)
-    manifest = Manifest("0.1.0", "now", {"mask.key": BackupFile(len(MASK_KEY) + 5, "0" * 64)}, {})
+    manifest = BackupManifest("0.1.0", "now", {"mask.key": BackupFile(len(MASK_KEY) + 5, "0" * 64)}, {})
     with pytest.raises(StateError):
         archive.write(tmp_path / "a.tgz", manifest, {"mask.key": source})
     assert [path.name for path in tmp_path.iterdir()] == ["mask.key"]
     (tmp_path / "a.tgz").symlink_to("elsewhere")
     with pytest.raises(StateError):
-        archive.write(tmp_path / "a.tgz", Manifest("0.1.0", "now", {}, {}), {})
+        archive.write(tmp_path / "a.tgz", BackupManifest("0.1.0", "now", {}, {}), {})
     assert sorted(path.name for path in tmp_path.iterdir()) == ["a.tgz", "mask.key"]

@@ -15,14 +15,14 @@ OPTIONS = [
     if isinstance(parameter, click.Option)
 ]
 OPTIONS_WITH_SEVERAL_METAVARS = {
-    "--env": {"N", "N[,M]"},  # compare takes two
+    "--env": {"N", "N[,M]"},  # diff takes two
     "--remove": {"KEY", "flag"},  # a key for override set; node forget only previews without it
     "--from": {"mcollective|DIR|nailgun", "mcollective|DIR", "DIR"},  # the sources that each command supports
     "--since": {"DURATION", "TIME"},  # an age for runs, a point in time for the audit log
 }
 """The exceptions, each with its reason."""
 OPTIONS_BY_METAVAR = {
-    "KEY": {"--key", "--remove"},
+    "KEY": {"--key", "--remove", "--unset"},
     "NAME=VALUE": {"--level"},
     "VERSION": {"--old", "--new", "--to"},
     "DURATION": {"--for", "--expiring", "--interval", "--jitter", "--run-age", "--since"},

@@ -8,7 +8,7 @@ import click
 
 from configdb_sync.api.backup import create_backup, restore_backup
 from configdb_sync.api.session import Session
-from configdb_sync.backup.archive import STATE_DATABASE_NAME, Manifest
+from configdb_sync.backup.archive import STATE_DATABASE_NAME, BackupManifest
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import STATE_SETTINGS, with_session
 from configdb_sync.cli.output import show_wrapped
@@ -46,7 +46,7 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
     _show_external_databases(manifest, "restored", "pg_restore -d NAME FILE")
 
 
-def _show_external_databases(manifest: Manifest, outcome: str, suggested_command: str) -> None:
+def _show_external_databases(manifest: BackupManifest, outcome: str, suggested_command: str) -> None:
     for name, url in manifest.external_databases.items():
         database = "state database" if name == STATE_DATABASE_NAME else "ConfigDB database"
         show_wrapped(f"The {database} at {url} was not {outcome}. Use `{suggested_command}` for it.")
