@@ -420,7 +420,7 @@ def _format_time(time: datetime) -> str:
 def _show_environments(environments: Sequence[TenantEnvironment], consequence: str) -> None:
     for environment in environments:
         data_sources = format_count(environment.data_source_count, "data source")
-        click.echo(f"Environment {environment.environment} {consequence} this tenant's {data_sources}.")
+        click.echo(f"Environment {environment.environment}: {data_sources} {consequence}.")
 
 
 def _show_transfer(transfer: TenantTransfer) -> None:

@@ -98,13 +98,13 @@ def test_python_api_returns_values_and_raises_domain_errors(state: SyncedState) 
 def test_delete_and_recover_name_the_environments(state: SyncedState) -> None:
     state.registry.register(create_change(), "a", 8, {"astute": None})
     output = state.run("delete", "a").out
-    assert "Environment 7 will stop syncing" in output
-    assert "Environment 8 will stop syncing" in output
+    assert "Environment 7: 3 data sources will stop syncing" in output
+    assert "Environment 8: 1 data source will stop syncing" in output
     assert "configdb-sync tenant recover a" in output
     assert state.run("list", "--recoverable").out.splitlines()[1].split()[:2] == ["a", "4"]
     output = state.run("recover", "a").out
-    assert "Environment 7 will sync again" in output
-    assert "Environment 8 will sync again" in output
+    assert "Environment 7: 3 data sources will sync again" in output
+    assert "Environment 8: 1 data source will sync again" in output
 
 
 def test_move_of_an_environment_reaches_configdb(state: SyncedState) -> None:
