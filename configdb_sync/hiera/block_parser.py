@@ -55,10 +55,7 @@ class BlockCache(Generic[T]):
     def get(self, key: Hashable) -> T | None:
         """Return the cached value, or None."""
         with self._lock:
-            try:
-                return self._cache[key][0]
-            except KeyError:
-                return None
+            return self._cache[key][0] if key in self._cache else None
 
     def put(self, key: Hashable, value: T, cost: int) -> None:
         """Cache ``value``, unless its cost alone exceeds the limit."""

@@ -192,6 +192,7 @@ def run_tenant_service(state: Path, *arguments: str, **environ: str) -> Iterator
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
+        pipesize=1 << 20,  # The log is read only at the end, and a full pipe would block the service.
     )
     try:
         assert process.stdout is not None
