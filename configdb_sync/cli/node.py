@@ -37,7 +37,7 @@ from configdb_sync.sync.render.wording import format_count
 _CHANGE_SETTINGS = (*CONNECTION_SETTINGS, "tenant", "wait")
 
 
-class NodeRow(msgspec.Struct):
+class InventoryNodeRow(msgspec.Struct):
     """A node with its names, roles, and level in ConfigDB."""
 
     node: str
@@ -51,14 +51,14 @@ class NodeList(msgspec.Struct):
     """The synced nodes of an environment."""
 
     environment: int
-    nodes: list[NodeRow]
+    nodes: list[InventoryNodeRow]
 
 
 class NodeDetailsOutput(msgspec.Struct):
     """A node, the data sources that it reads (the highest priority first), and its overrides."""
 
     environment: int
-    node: NodeRow
+    node: InventoryNodeRow
     hierarchy: tuple[str, ...]
     overrides: list[OverrideRecord]
 
@@ -97,7 +97,9 @@ class ForgetOutput(msgspec.Struct):
     problems: list[ProblemOutput]
 
 
-_NODES = Table("nodes", NodeRow, ("node", "fqdn", "name", "roles"), truncate=("name", "roles"), omit_if_empty=("name",))
+_NODES = Table(
+    "nodes", InventoryNodeRow, ("node", "fqdn", "name", "roles"), truncate=("name", "roles"), omit_if_empty=("name",)
+)
 
 
 @click.group("node", cls=CommandGroup)
@@ -190,8 +192,8 @@ def forget_nodes(
     return ExitCode.PARTIAL if result.errors else ExitCode.OK
 
 
-def _build_node_row(node: Node) -> NodeRow:
-    return NodeRow(node.id, node.fqdn, node.name, tuple(node.roles), format_level_path(node.levels))
+def _build_node_row(node: Node) -> InventoryNodeRow:
+    return InventoryNodeRow(node.id, node.fqdn, node.name, tuple(node.roles), format_level_path(node.levels))
 
 
 def _build_forget_output(environment_id: int, result: ForgetResult) -> ForgetOutput:

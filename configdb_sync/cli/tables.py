@@ -22,6 +22,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import format_key
 
 _COLUMN_GAP = "  "
+_ORDINARY_ID_LENGTH = 32
 _READABLE_COLUMN_WIDTH = 20
 _MIN_COLUMN_WIDTH = 8
 _CSV_ESCAPED_PREFIXES = ("=", "+", "-", "@", "\t", "\r", "\n", "'")
@@ -144,36 +145,61 @@ def format_table(
     """Return a heading line and one line per row.
 
     The columns named in ``truncate`` are shortened, the widest first, until the table fits the terminal. Other cells
-    are never shortened. An unusually long one takes space from the rest of its row instead of widening all rows.
+    are IDs and are never shortened. An unusually long ID takes space from the rest of its row instead of widening all
+    rows. If that leaves too little, the row continues on a second line, as in the output of ``df``.
     """
     # Deferred: most commands print no table.
     from rich.cells import cell_len, set_cell_size
 
-    lines = [list(headings), *([sanitize_line(_format_table_cell(value)) for value in row] for row in rows)]
+    text_rows = [[sanitize_line(_format_table_cell(value)) for value in row] for row in rows]
+    is_truncatable = [heading in truncate for heading in headings]
     # Without any column to shorten, a regular grid is more useful than a narrow one.
-    max_total = shutil.get_terminal_size().columns - len(_COLUMN_GAP) * (len(headings) - 1) if truncate else sys.maxsize
-    column_lengths = [sorted(map(cell_len, column)) for column in zip(*lines, strict=True)]
-    column_widths = [lengths[-1] for lengths in column_lengths]
-    # Let the longer half of the IDs overflow before the other columns become too narrow to read.
-    for truncated_width in (_READABLE_COLUMN_WIDTH, _MIN_COLUMN_WIDTH):
-        min_column_widths = [
-            max(len(heading), truncated_width if heading in truncate else lengths[len(lengths) // 2])
-            for heading, lengths in zip(headings, column_lengths, strict=True)
-        ]
-        column_widths = _fit_widths(column_widths, min_column_widths, max_total)
+    gaps_width = len(_COLUMN_GAP) * (len(headings) - 1)
+    max_total = shutil.get_terminal_size().columns - gaps_width if truncate else sys.maxsize
+    column_lengths = [[cell_len(cells[index]) for cells in text_rows] for index in range(len(headings))]
+    column_widths = _compute_column_widths(headings, column_lengths, is_truncatable, max_total)
 
-    def fit_cell(text: str, width: int) -> str:
-        return set_cell_size(text, width) if cell_len(text) <= width else f"{set_cell_size(text, width - 1)}…"
+    def join_cells(cells: Sequence[str], widths: Sequence[int]) -> str:
+        return _COLUMN_GAP.join(
+            set_cell_size(text, width) if cell_len(text) <= width else f"{set_cell_size(text, width - 1)}…"
+            for text, width in zip(cells, widths, strict=True)
+        ).rstrip()
 
-    def fit_line(cells: Sequence[str]) -> str:
+    def format_row(cells: list[str]) -> list[str]:
         min_widths = [
-            min(cell_len(text), _MIN_COLUMN_WIDTH) if heading in truncate else cell_len(text)
-            for heading, text in zip(headings, cells, strict=True)
+            min(cell_len(text), width, _READABLE_COLUMN_WIDTH) if may_truncate else cell_len(text)
+            for text, width, may_truncate in zip(cells, column_widths, is_truncatable, strict=True)
         ]
         widths = _fit_widths(list(map(max, column_widths, min_widths)), min_widths, max_total)
-        return _COLUMN_GAP.join(map(fit_cell, cells, widths)).rstrip()
+        overflowing_columns = [index for index, width in enumerate(widths) if width > column_widths[index]]
+        if sum(widths) <= max_total or not overflowing_columns or not any(cells[overflowing_columns[0] + 1 :]):
+            return [join_cells(cells, widths)]
+        split = overflowing_columns[0] + 1
+        return [join_cells(cells[:split], widths[:split]), *format_row([""] * split + cells[split:])]
 
-    return [fit_line(cells) for cells in lines]
+    return [line for cells in (list(headings), *text_rows) for line in format_row(cells)]
+
+
+def _compute_column_widths(
+    headings: Sequence[str], column_lengths: Sequence[Sequence[int]], is_truncatable: Sequence[bool], max_total: int
+) -> list[int]:
+    """Return the width of each column, given the lengths of its cells."""
+    widths = [max([len(heading), *lengths]) for heading, lengths in zip(headings, column_lengths, strict=True)]
+    # Long IDs overflow their column before the other columns become too narrow to read.
+    usual_lengths = [_get_usual_id_length(lengths) for lengths in column_lengths]
+    for truncated_width in (_READABLE_COLUMN_WIDTH, _MIN_COLUMN_WIDTH):
+        min_widths = [
+            max(len(heading), truncated_width if may_truncate else usual_length)
+            for heading, usual_length, may_truncate in zip(headings, usual_lengths, is_truncatable, strict=True)
+        ]
+        widths = _fit_widths(widths, min_widths, max_total)
+    return widths
+
+
+def _get_usual_id_length(lengths: Sequence[int]) -> int:
+    """Return the width that holds all IDs of ordinary length, and at least a quarter of all."""
+    lower_quartile = sorted(lengths)[len(lengths) // 4] if lengths else 0
+    return max([lower_quartile, *(length for length in lengths if length <= _ORDINARY_ID_LENGTH)])
 
 
 def _fit_widths(widths: Sequence[int], min_widths: Sequence[int], max_total: int) -> list[int]:

@@ -96,8 +96,8 @@ def find_suggestions(text: str) -> Iterator[str]:
     """Yield the arguments of each command line in a text."""
     for match in (*SUGGESTION.finditer(text), *ABBREVIATED_SUGGESTION.finditer(text)):
         yield " ".join(next(filter(None, match.groups())).split())
-    if match := re.fullmatch(r"configdb-sync ((\w+) .*--.*)", text):
-        yield match[1]
+    if whole_match := re.fullmatch(r"configdb-sync ((\w+) .*--.*)", text):
+        yield whole_match[1]
 
 
 def collect_suggestions() -> dict[str, str]:

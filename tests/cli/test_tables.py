@@ -67,6 +67,14 @@ def test_only_truncatable_columns_are_shortened() -> None:
     assert format_table(["id"], [["i" * 500]]) == ["id", "i" * 500]
 
 
+def test_long_id_takes_space_from_its_own_row() -> None:
+    ids = ["a", "b", "c" * 50, "d" * 70]
+    lines = format_table(["id", "text"], [[row_id, "t" * 100] for row_id in ids], truncate=["text"])
+    assert [line.split()[0] for line in lines[1:5]] == ids
+    assert [line.count("t") for line in lines[1:]] == [38, 38, 27, 0, 38]
+    assert max(map(len, lines)) == 80
+
+
 def test_truncation_counts_wide_characters_twice() -> None:
     _, line = format_table(["text"], [["界" * 100]], truncate=["text"])
     assert line.count("界") == 39

@@ -106,8 +106,8 @@ def test_missing_keys_and_nodes_are_named(cli: Product, trees: Path) -> None:
         assert "'nodee'" in result.err
         assert "--new-node" not in result.err
     assert cli("lookup", "a..b", "--node", 1).code == ExitCode.USAGE
-    for options in ((), ("--stored",)):
-        result = cli("find", "none", *options)
+    for command in ("find none", "find none --stored"):
+        result = cli(*command.split())
         assert (result.code, result.out) == (ExitCode.OK, "")
         assert "matches none" in result.err
 
