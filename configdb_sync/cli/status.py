@@ -15,7 +15,8 @@ from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 from configdb_sync.overrides.expiry import parse_duration
-from configdb_sync.tenant_service.status_page.export import EnvironmentStatus, export_status
+from configdb_sync.tenant_service.status_page.export import export_status
+from configdb_sync.tenant_service.status_page.representations import EnvironmentStatus
 
 
 class StatusOutput(msgspec.Struct):
@@ -28,24 +29,25 @@ _ENVIRONMENTS = Table(
     "environments",
     EnvironmentStatus,
     (
-        *("environment", "status", "last_run.started_at", "last_run.outcome", "last_run.nodes"),
-        *("last_run.nodes_failed", "findings", "status_details"),
+        *("environment", "status", "last_run.started_at", "last_run.outcome", "last_run.node_count"),
+        *("last_run.failed_node_count", "finding_count", "status_details"),
     ),
     truncate=("status_details",),
     formatters={
         "status": lambda row: row.status or "unknown",
-        "last_run.nodes_failed": lambda row: str(row.last_run.nodes_failed or "") if row.last_run else "",
+        "last_run.failed_node_count": lambda row: str(row.last_run.failed_node_count or "") if row.last_run else "",
         "status_details": lambda row: "" if row.status == "ACTIVE" else row.status_details or "",
     },
     headings={
         "environment": "env",
         "last_run.started_at": "last run",
         "last_run.outcome": "outcome",
-        "last_run.nodes": "nodes",
-        "last_run.nodes_failed": "failed",
+        "last_run.node_count": "nodes",
+        "last_run.failed_node_count": "failed",
+        "finding_count": "findings",
         "status_details": "details",
     },
-    omit_if_empty=("last_run.nodes_failed", "status_details"),
+    omit_if_empty=("last_run.failed_node_count", "status_details"),
 )
 
 

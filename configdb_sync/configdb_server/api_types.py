@@ -89,7 +89,7 @@ class DefinitionUpdate(Struct):
             _check_definition_name(str(self.name))
 
 
-class DefinitionReference(Struct):
+class DefinitionId(Struct):
     """An existing resource definition."""
 
     id: Id
@@ -110,7 +110,7 @@ class ComponentUpdate(Struct):
     """Changes to a component."""
 
     name: str | int | UnsetType = UNSET
-    resource_definitions: list[DefinitionReference] | None = None
+    resource_definitions: list[DefinitionId] | None = None
 
     def __post_init__(self) -> None:
         if self.name is not UNSET:
@@ -163,7 +163,7 @@ class LevelUpdate(Struct):
 # Response bodies.
 
 
-class DefinitionBody(Struct):
+class DefinitionResponse(Struct):
     """A resource definition, which is ConfigDB's term for a data source."""
 
     id: int
@@ -172,15 +172,15 @@ class DefinitionBody(Struct):
     content: Json
 
 
-class ComponentBody(Struct):
+class ComponentResponse(Struct):
     """A named group of resource definitions."""
 
     id: int
     name: str
-    resource_definitions: list[DefinitionBody]
+    resource_definitions: list[DefinitionResponse]
 
 
-class EnvironmentBody(Struct):
+class EnvironmentResponse(Struct):
     """An environment, with its component IDs and its level names in merge order."""
 
     id: int
@@ -188,7 +188,7 @@ class EnvironmentBody(Struct):
     hierarchy_levels: list[str]
 
 
-class LevelBody(Struct):
+class LevelResponse(Struct):
     """A hierarchy level, with the level values that have documents."""
 
     id: int
@@ -198,7 +198,7 @@ class LevelBody(Struct):
     values: list[str]
 
 
-class VersionBody(Struct):
+class VersionResponse(Struct):
     """One entry in the history of a document."""
 
     version: int
@@ -209,7 +209,7 @@ class VersionBody(Struct):
     digest: str
 
 
-class ETagsBody(Struct):
+class ETagsResponse(Struct):
     """The ETags of one data source at one level."""
 
     values: str
@@ -232,7 +232,7 @@ class DefinitionSummary(Struct):
     name: str
 
 
-class OverridesBody(Struct):
+class OverridesResponse(Struct):
     """The overrides of one data source at one level, with their latest change."""
 
     resource_definition: DefinitionSummary
@@ -248,7 +248,7 @@ class OverridesBody(Struct):
     keys: dict[str, KeyEffect]
 
 
-class ErrorBody(Struct):
+class ErrorResponse(Struct):
     """An error. tuning-box uses ``msg`` in one mode and ``message`` in the other, so both are sent."""
 
     msg: str

@@ -15,11 +15,11 @@ from sqlalchemy.exc import IntegrityError
 from configdb_sync.common.jsonvalues import Json, loads
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.api_types import (
-    ComponentBody,
     ComponentCreate,
+    ComponentResponse,
     ComponentUpdate,
-    DefinitionBody,
     DefinitionCreate,
+    DefinitionResponse,
     DefinitionUpdate,
     NestedDefinitionCreate,
 )
@@ -53,7 +53,7 @@ def create_component(request: ConfigDBRequest) -> ApiResponse:
     name = str(body.name)
     definition_rows = [_build_definition_row(definition) for definition in body.resource_definitions]
 
-    def create(connection: Connection) -> ComponentBody:
+    def create(connection: Connection) -> ComponentResponse:
         component_id = connection.execute(
             insert(_COMPONENTS).values(name=name).returning(_COMPONENTS.c.id)
         ).scalar_one()
@@ -128,20 +128,20 @@ def _replace_definitions(connection: Connection, component_id: int, definition_i
     connection.execute(update(_DEFINITIONS).where(is_listed).values(component_id=component_id))
 
 
-def _fetch_components(connection: Connection, component_id: int | None = None) -> list[ComponentBody]:
+def _fetch_components(connection: Connection, component_id: int | None = None) -> list[ComponentResponse]:
     component_query = select(_COMPONENTS).order_by(_COMPONENTS.c.id)
     definition_query = _SELECT_DEFINITIONS.where(_DEFINITIONS.c.component_id.is_not(None))
     if component_id is not None:
         component_query = component_query.where(_COMPONENTS.c.id == component_id)
         definition_query = definition_query.where(_DEFINITIONS.c.component_id == component_id)
-    components = {row.id: ComponentBody(row.id, row.name, []) for row in connection.execute(component_query)}
+    components = {row.id: ComponentResponse(row.id, row.name, []) for row in connection.execute(component_query)}
     for row in connection.execute(definition_query):
         if row.component_id in components:
             components[row.component_id].resource_definitions.append(_load_definition(row))
     return list(components.values())
 
 
-def _get_component(connection: Connection, component_id: int) -> ComponentBody:
+def _get_component(connection: Connection, component_id: int) -> ComponentResponse:
     components = _fetch_components(connection, component_id) if is_valid_id(component_id) else []
     if not components:
         raise build_not_found_error("component", component_id)
@@ -171,7 +171,7 @@ def create_definition(request: ConfigDBRequest) -> ApiResponse:
     body = convert_body(request.read_json(), DefinitionCreate)
     statement = insert(_DEFINITIONS).values(component_id=body.component_id, **_build_definition_row(body))
 
-    def create(connection: Connection) -> DefinitionBody:
+    def create(connection: Connection) -> DefinitionResponse:
         return _load_definition(connection.execute(statement.returning(_DEFINITIONS)).one())
 
     try:
@@ -232,11 +232,11 @@ def run_key_operation(request: ConfigDBRequest, definition_id: int, operation: s
     return no_content_response()
 
 
-def _load_definition(row: Row[Any]) -> DefinitionBody:
-    return DefinitionBody(row.id, row.name, row.component_id, loads(row.content))
+def _load_definition(row: Row[Any]) -> DefinitionResponse:
+    return DefinitionResponse(row.id, row.name, row.component_id, loads(row.content))
 
 
-def _get_definition(connection: Connection, definition_id: int) -> DefinitionBody:
+def _get_definition(connection: Connection, definition_id: int) -> DefinitionResponse:
     query = _SELECT_DEFINITIONS.where(_DEFINITIONS.c.id == definition_id)
     row = connection.execute(query).first() if is_valid_id(definition_id) else None
     if row is None:

@@ -15,7 +15,7 @@ from configdb_sync.common.jsonvalues import Json, dumps
 from configdb_sync.common.names import format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
-from configdb_sync.configdb_server.api_types import ETagsBody, VersionBody
+from configdb_sync.configdb_server.api_types import ETagsResponse, VersionResponse
 from configdb_sync.configdb_server.contents import DocumentContent, build_content, decompress_body, load_body
 from configdb_sync.configdb_server.document_paths import (
     ROOT,
@@ -202,7 +202,7 @@ def _evaluate_preconditions(request: ConfigDBRequest, etag: str) -> ApiResponse 
 def list_versions(request: ConfigDBRequest, environment_id: int, path: DocumentPath) -> ApiResponse:
     """List the retained versions of a document, newest first."""
 
-    def fetch_versions(connection: Connection) -> list[VersionBody]:
+    def fetch_versions(connection: Connection) -> list[VersionResponse]:
         location = locate_document(connection, environment_id, path)
         query = (
             select(*_VERSIONS.c, _CONTENTS.c.digest)
@@ -211,7 +211,7 @@ def list_versions(request: ConfigDBRequest, environment_id: int, path: DocumentP
             .order_by(_VERSIONS.c.number.desc())
         )
         return [
-            VersionBody(row.number, row.author, row.run, row.comment, format_timestamp(row.time), row.digest)
+            VersionResponse(row.number, row.author, row.run, row.comment, format_timestamp(row.time), row.digest)
             for row in connection.execute(query)
         ]
 
@@ -282,14 +282,14 @@ def _build_version_conditions(location: DocumentLocation, kind: Kind, limits: Se
 def list_etags(request: ConfigDBRequest, environment_id: int, levels: Levels = ()) -> ApiResponse:
     """Return the ETags of all data sources at one level, by definition ID, without loading any body."""
 
-    def compute_etags(connection: Connection) -> dict[str, ETagsBody]:
+    def compute_etags(connection: Connection) -> dict[str, ETagsResponse]:
         check_levels(connection, environment_id, levels)
         chains = _read_all_chains(connection, environment_id, [ROOT, *levels])
         merges = {definition_id: list_nonempty_documents(chain) for definition_id, chain in chains.items()}
         addresses = (document.address for documents in merges.values() if len(documents) > 1 for document in documents)
         key_digests = read_key_digests(connection, addresses)
         return {
-            str(definition_id): ETagsBody(
+            str(definition_id): ETagsResponse(
                 values=chain[-1].values.digest,
                 overrides=chain[-1].overrides.digest,
                 effective=merge_digests(merges[definition_id], key_digests),

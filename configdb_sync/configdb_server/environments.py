@@ -8,10 +8,10 @@ from sqlalchemy import Connection, delete, func, insert, select, update
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.api_types import (
     ComponentList,
-    EnvironmentBody,
     EnvironmentCreate,
+    EnvironmentResponse,
     EnvironmentUpdate,
-    LevelBody,
+    LevelResponse,
     LevelUpdate,
 )
 from configdb_sync.configdb_server.contents import sweep_all_contents
@@ -45,7 +45,7 @@ def create_environment(request: ConfigDBRequest) -> ApiResponse:
     with request.prefer_not_found(lambda connection: _resolve_components(connection, components)):
         body = convert_body(fields, EnvironmentCreate)
 
-    def create(connection: Connection) -> EnvironmentBody:
+    def create(connection: Connection) -> EnvironmentResponse:
         component_ids = _resolve_components(connection, components)
         environment_id = _get_next_id(connection) if body.id is None else int(body.id)
         if _fetch_environments(connection, environment_id):
@@ -132,7 +132,7 @@ def update_level(request: ConfigDBRequest, environment_id: int, level: int | str
     return no_content_response()
 
 
-def get_environment(connection: Connection, environment_id: int) -> EnvironmentBody:
+def get_environment(connection: Connection, environment_id: int) -> EnvironmentResponse:
     """Return an environment, or raise ``MissingObjectError``."""
     environments = _fetch_environments(connection, environment_id) if is_valid_id(environment_id) else []
     if not environments:
@@ -140,7 +140,7 @@ def get_environment(connection: Connection, environment_id: int) -> EnvironmentB
     return environments[0]
 
 
-def _fetch_environments(connection: Connection, environment_id: int | None = None) -> list[EnvironmentBody]:
+def _fetch_environments(connection: Connection, environment_id: int | None = None) -> list[EnvironmentResponse]:
     id_query = select(_ENVIRONMENTS.c.id).order_by(_ENVIRONMENTS.c.id)
     link_query = select(_LINKS.c.environment_id, _LINKS.c.component_id).order_by(_LINKS.c.component_id)
     level_query = select(_LEVELS.c.environment_id, _LEVELS.c.name).order_by(_LEVELS.c.position)
@@ -148,7 +148,7 @@ def _fetch_environments(connection: Connection, environment_id: int | None = Non
         id_query = id_query.where(_ENVIRONMENTS.c.id == environment_id)
         link_query = link_query.where(_LINKS.c.environment_id == environment_id)
         level_query = level_query.where(_LEVELS.c.environment_id == environment_id)
-    environments = {row.id: EnvironmentBody(row.id, [], []) for row in connection.execute(id_query)}
+    environments = {row.id: EnvironmentResponse(row.id, [], []) for row in connection.execute(id_query)}
     for link in connection.execute(link_query):
         if link.environment_id in environments:
             environments[link.environment_id].components.append(link.component_id)
@@ -165,7 +165,7 @@ def _get_next_id(connection: Connection) -> int:
     return 1 if highest_id is None else highest_id + 1
 
 
-def _replace_levels(connection: Connection, environment: EnvironmentBody, names: list[str]) -> None:
+def _replace_levels(connection: Connection, environment: EnvironmentResponse, names: list[str]) -> None:
     removed_names = set(environment.hierarchy_levels) - set(names)
     in_environment = _LEVELS.c.environment_id == environment.id
     connection.execute(delete(_LEVELS).where(in_environment, _LEVELS.c.name.in_(removed_names)))
@@ -179,7 +179,7 @@ def _replace_levels(connection: Connection, environment: EnvironmentBody, names:
             connection.execute(insert(_LEVELS).values(environment_id=environment.id, name=name, position=position))
 
 
-def _fetch_levels(connection: Connection, environment_id: int) -> list[LevelBody]:
+def _fetch_levels(connection: Connection, environment_id: int) -> list[LevelResponse]:
     get_environment(connection, environment_id)
     rows = connection.execute(
         select(_LEVELS.c.id, _LEVELS.c.name)
@@ -193,7 +193,7 @@ def _fetch_levels(connection: Connection, environment_id: int) -> list[LevelBody
         .order_by(_DOCUMENTS.c.level_value)
     ).all()
     return [
-        LevelBody(
+        LevelResponse(
             id=row.id,
             name=row.name,
             environment_id=environment_id,
@@ -204,7 +204,7 @@ def _fetch_levels(connection: Connection, environment_id: int) -> list[LevelBody
     ]
 
 
-def _get_level(connection: Connection, environment_id: int, id_or_name: int | str) -> LevelBody:
+def _get_level(connection: Connection, environment_id: int, id_or_name: int | str) -> LevelResponse:
     for level in _fetch_levels(connection, environment_id):
         if id_or_name in (level.id, level.name):
             return level

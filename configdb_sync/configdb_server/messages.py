@@ -19,7 +19,7 @@ from werkzeug.wrappers import Request
 from configdb_sync.common import jsonvalues
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.package import __version__
-from configdb_sync.configdb_server.api_types import ErrorBody
+from configdb_sync.configdb_server.api_types import ErrorResponse
 from configdb_sync.configdb_server.contents import ContentReader, DocumentContent, check_value_count
 from configdb_sync.configdb_server.errors import InvalidDataError, RequestError
 from configdb_sync.store.database import Database
@@ -217,5 +217,5 @@ def _build_headers(etag: str | None, version: int | None = None) -> HeaderLines:
 
 def render_error(error: HTTPError) -> ApiResponse:
     """Render an error in the API's JSON format."""
-    body = ErrorBody(msg=error.message, message=error.message, status=error.status)
+    body = ErrorResponse(msg=error.message, message=error.message, status=error.status)
     return json_response(body, error.status, (*error.headers, (PRODUCT_HEADER, PRODUCT)))

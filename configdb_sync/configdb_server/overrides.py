@@ -16,7 +16,7 @@ from configdb_sync.common.jsonvalues import EMPTY_DIGEST
 from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_level_path, format_records_component_name
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
-from configdb_sync.configdb_server.api_types import DefinitionSummary, KeyEffect, OverridesBody
+from configdb_sync.configdb_server.api_types import DefinitionSummary, KeyEffect, OverridesResponse
 from configdb_sync.configdb_server.document_store import read_key_digests
 from configdb_sync.configdb_server.documents import format_timestamp
 from configdb_sync.configdb_server.environments import get_environment
@@ -48,7 +48,7 @@ class _DocumentRow:
         return bool(self.row.overrides_digest != EMPTY_DIGEST)
 
 
-def _fetch_overrides(connection: Connection, environment_id: int) -> list[OverridesBody]:
+def _fetch_overrides(connection: Connection, environment_id: int) -> list[OverridesResponse]:
     level_names = get_environment(connection, environment_id).hierarchy_levels
     depths = {name: depth for depth, name in enumerate(["", *level_names])}
     documents_by_definition: dict[int, list[_DocumentRow]] = defaultdict(list)
@@ -63,7 +63,7 @@ def _fetch_overrides(connection: Connection, environment_id: int) -> list[Overri
     return overrides
 
 
-def _describe_overrides(connection: Connection, documents: Sequence[_DocumentRow]) -> list[OverridesBody]:
+def _describe_overrides(connection: Connection, documents: Sequence[_DocumentRow]) -> list[OverridesResponse]:
     """Describe the overrides among the documents of one data source."""
     # Documents at the same depth do not affect each other, so most siblings of the topmost override can be skipped.
     min_depth = min(document.depth for document in documents if document.has_overrides)
@@ -76,7 +76,7 @@ def _describe_overrides(connection: Connection, documents: Sequence[_DocumentRow
         for document in relevant_documents
     }
     return [
-        OverridesBody(
+        OverridesResponse(
             resource_definition=DefinitionSummary(row.definition_id, row.name),
             level=row.level or None,
             level_value=row.level_value or None,

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
-from configdb_sync.common.masking import Masker, Path
+from configdb_sync.common.masking import Path
 from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb.client import ConfigDBClient
@@ -93,16 +93,3 @@ def _walk(
             yield from _walk((*path, key), *sides)
     else:
         yield path, value, override, effective
-
-
-def serialize_leaf(leaf: Leaf, masker: Masker) -> dict[str, Json]:
-    """Return a leaf as JSON with secrets masked. Absent values are omitted."""
-    sides = {"values": leaf.values, "override": leaf.override, "effective": leaf.effective}
-    masked_sides = {name: masker.mask(leaf.path, value) for name, value in sides.items() if value is not ABSENT}
-    return {
-        "key": list(leaf.path),
-        **masked_sides,
-        "overridden": leaf.is_overridden,
-        "level": leaf.level,
-        "override_level": leaf.override_level,
-    }

@@ -126,7 +126,7 @@ class SearchQuery(PageQuery, frozen=True, kw_only=True):
 class OverridesQuery(SearchQuery, frozen=True, kw_only=True):
     """A page of overrides. ``expiring`` is a duration, such as ``7d``."""
 
-    only: Literal["ineffective", "ending"] | None = None
+    only: Literal["ineffective", "temporary"] | None = None
     expiring: Text | None = None
 
 

@@ -11,6 +11,7 @@ from configdb_sync.tenant_service import representations as bodies
 from configdb_sync.tenant_service.routing import Handler, PolicyRules, Route, Router
 from configdb_sync.tenant_service.status_page import handlers as status
 from configdb_sync.tenant_service.status_page import pages
+from configdb_sync.tenant_service.status_page import representations as views
 
 _TENANT = "/v1.0/{tenantId}"
 _ENVIRONMENT = _TENANT + "/environments/{environment}"
@@ -162,7 +163,7 @@ ROUTES = (
         queries.DataSourceQuery,
         value_rules=_READ_VALUES,
         responses={
-            200: bodies.DataSourceView | bodies.EffectiveView | JsonObject,
+            200: bodies.DataSourceView | bodies.EffectiveView | views.LayersView | views.HistoryView,
             203: bodies.DataSourceView | bodies.EffectiveView,
         },
         errors=_RESOURCE_ERRORS,
@@ -195,22 +196,24 @@ ROUTES = (
         status.list_environments,
         _READ_STATUS,
         queries.NumberedPageQuery,
-        responses={200: JsonObject},
+        responses={200: views.EnvironmentPage},
         errors=(404,),
         is_conditional=True,
     ),
-    *_build_status_routes("/matrix", status.show_matrix, queries.MatrixQuery, {200: JsonObject, 203: JsonObject}),
-    *_build_status_routes("/runs", status.list_runs, queries.NumberedPageQuery, {200: JsonObject}),
-    *_build_status_routes("/runs/{run}", status.show_run, queries.Query, {200: JsonObject}),
-    *_build_status_routes("/overrides", status.list_overrides, queries.OverridesQuery, {200: JsonObject}),
-    *_build_status_routes("/findings", status.list_findings, queries.SearchQuery, {200: JsonObject}),
+    *_build_status_routes(
+        "/matrix", status.show_matrix, queries.MatrixQuery, {200: views.MatrixView, 203: views.MatrixView}
+    ),
+    *_build_status_routes("/runs", status.list_runs, queries.NumberedPageQuery, {200: views.RunPage}),
+    *_build_status_routes("/runs/{run}", status.show_run, queries.Query, {200: views.RunView}),
+    *_build_status_routes("/overrides", status.list_overrides, queries.OverridesQuery, {200: views.OverridePage}),
+    *_build_status_routes("/findings", status.list_findings, queries.SearchQuery, {200: views.FindingPage}),
     Route(
         "GET",
         _ANY_ENVIRONMENT + "/lookup",
         status.look_up_key,
         _READ_STATUS,
         queries.LookupQuery,
-        responses={200: JsonObject},
+        responses={200: views.LookupView},
         errors=(404,),
         is_conditional=True,
     ),

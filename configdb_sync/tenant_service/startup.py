@@ -152,7 +152,7 @@ class _Authentication:
         if self.options.auth == "keystone":
             return _create_keystone_sessions(self._get_public_environ(), access, tenants=True)
         users = TenantTokenAccess(self.session.state.read_tenants_key())
-        return TokenSessions(users, lambda tenant: users.derive_token(tenant or ""), tenants=True)
+        return TokenSessions(users, lambda tenant: users.derive_token(tenant or ""), per_tenant=True)
 
     def _create_operator_access(self) -> Access:
         options, session = self.options, self.session

@@ -81,7 +81,7 @@ def test_values_are_completed(cloud: Product, words: tuple[str, ...], expected: 
 
 def test_runs_are_completed(cloud: Product) -> None:
     assert get_completions(cloud, "history", "show", "req-") == [
-        cloud("status", "--format", "json").json["environments"][0]["last_run"]["run"]
+        cloud("status", "--format", "json").json["environments"][0]["last_run"]["id"]
     ]
 
 

@@ -89,7 +89,7 @@ def cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
 
 
 def run(cli: Product, command: str, *options: str) -> Result:
-    run_id = cli("status", "-f", "json").json["environments"][0]["last_run"]["run"] if "{run_id}" in command else ""
+    run_id = cli("status", "-f", "json").json["environments"][0]["last_run"]["id"] if "{run_id}" in command else ""
     result = cli(*shlex.split(command.format(directory=cli.state.parent, run_id=run_id)), *options)
     assert result.code in {ExitCode.OK, ExitCode.DRIFT}, result.err
     return result

@@ -42,7 +42,7 @@ def test_status_before_any_run(product: Product, tmp_path: Path) -> None:
     result = product("status", "--html", page)
     assert (result.code, result.out) == (0, "There are no environments yet.\n")
     assert str(page) in result.err
-    assert "There is no environment yet" in page.read_text()
+    assert "No environments yet" in page.read_text()
 
 
 def test_table_and_json(cli: Product) -> None:
@@ -92,7 +92,7 @@ def test_large_environment_is_truncated_with_a_note(
     assert cli("status", "--html", page).code == 0
     text = page.read_text()
     assert text.count("<details ") == 2
-    assert "7 more documents are left out" in text
+    assert "7 more documents are omitted" in text
 
 
 def test_page_works_without_configdb(tmp_path: Path, product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -101,7 +101,7 @@ def test_page_works_without_configdb(tmp_path: Path, product: Product, monkeypat
     monkeypatch.setenv("CONFIGDB_SYNC_CONFIGDB", "http://127.0.0.1:1")
     assert product("status", "--html", page).code == 0
     text = page.read_text()
-    assert "ConfigDB couldn't be asked" in text
+    assert "Cannot read from ConfigDB" in text
     assert "node-3.cloud.example.com" in text
     assert "the file changed" in text
 
@@ -118,7 +118,7 @@ def test_page_works_with_tuning_box(product: Product, tmp_path: Path) -> None:
     page = tmp_path / "status.html"
     assert product("status", "--html", page).code == 0
     text = page.read_text()
-    assert "couldn't be asked" not in text
+    assert "Cannot read from ConfigDB" not in text
     assert text.count("<details ") == 9
     assert "1 overridden" in text
     assert "a reason" in text
@@ -150,15 +150,15 @@ def test_report_summarizes_recent_events(product: Product, tmp_path: Path) -> No
     text = file.read_text()
     sections = dict(re.findall(r"^### (.+)\n\n((?:- .*\n)+)", text, flags=re.MULTILINE))
     assert "1 run, 0 with problems; 0 files written on nodes." in text
-    assert "`debug: nothing -> true` for `node 2`, " in sections["Overrides changed"]
-    assert sections["Overrides changed"].count("nova.db_password: ") == 2  # Set and unset.
-    assert "`` ticket `4711` ``, until " in sections["Overrides that end soon"]
+    assert "`debug: nothing -> true` for `node 2`, " in sections["Changed overrides"]
+    assert sections["Changed overrides"].count("nova.db_password: ") == 2  # Set and unset.
+    assert "`` ticket `4711` ``, until " in sections["Overrides that expire soon"]
     assert sections["Overrides without effect"].startswith("- `debug = true` for `node 3` in `astute`, ")
     assert sections["Open findings"].count("- drift `node 2`") == 2
     assert "CANARY" not in text
     assert product("sync", "--env", 1, "--from", cloud).code == 0
     assert product("status", "--report", file, "--since", "1h").code == 0
-    resolved_section = file.read_text().partition("### Settled findings")[2]
+    resolved_section = file.read_text().partition("### Resolved findings")[2]
     assert resolved_section.count("- drift `node 2`") == 2
     assert "2 runs, 0 with problems; 3 files written on nodes." in file.read_text()
     for options in (("--since", "7d"), ("--report", file, "--since", "soon"), ("--report", tmp_path / "no/file")):

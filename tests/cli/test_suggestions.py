@@ -174,7 +174,7 @@ def test_suggestions_are_found_in_every_kind_of_file() -> None:
 def test_suggested_command_works(product: Product, suggestion: str) -> None:
     origin = f"`configdb-sync {suggestion}` in {SUGGESTIONS[suggestion]}"
     directory = product.state.parent
-    run_id = product("status", "-f", "json").json["environments"][0]["last_run"]["run"] if "show" in suggestion else ""
+    run_id = product("status", "-f", "json").json["environments"][0]["last_run"]["id"] if "show" in suggestion else ""
     arguments = fill_placeholders(suggestion, directory=directory, run_id=run_id)
     command, command_arguments = resolve_command(arguments)
     assert not isinstance(command, click.Group), f"{origin} is incomplete"

@@ -92,8 +92,8 @@ def test_plan_list_and_page_agree_on_the_rules_without_effect(cloud: Cloud) -> N
     assert [warning.key for warning in warnings if warning.kind is WarningKind.SHADOWED] == [("nova", "port")]
     list_items = cloud.cli("override", "list", "--format", "json").json["overrides"]
     page_items = [build_override_item(status, {}, is_tenant=True) for status in cloud.env.overrides.list()]
-    for items in (list_items, page_items):
-        assert [item["key"] for item in items if item["ineffective"]] == [["nova", "port"]]
+    assert [item["key"] for item in list_items if item["ineffective"]] == [["nova", "port"]]
+    assert [item.key for item in page_items if item.ineffective] == [("nova", "port")]
 
 
 def test_an_input_of_globals_is_reported_when_it_is_a_new_key(cloud: Cloud) -> None:

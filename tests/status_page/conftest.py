@@ -1,4 +1,4 @@
-"""A service with an environment that a real run made, with what is hostile in it, and both endpoints' pages."""
+"""A running tenant service with a synced environment that contains hostile names and values."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from tests.tenants.support import Api, read_public_port, run_tenant_service
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
 SCRIPT = "<script>document.title='owned'</script>"
 BIDI_TEXT = "\u202eabc\u202c\u200f"
-HOSTILE: dict[str, Any] = {
+HOSTILE_VALUES: dict[str, Any] = {
     "script": SCRIPT,
     "attribute": "\"><img src=x onerror=alert(1)> ' onmouseover='x",
     "long": "y" * 1_000_000,
-    "turned": BIDI_TEXT,
+    "bidi": BIDI_TEXT,
     "controls": "a\x01b\x1b[31m\r\n\tc\x7f",
     SCRIPT: "a key",
     "entity": "&lt;b&gt;&amp;nbsp;",
@@ -36,7 +36,7 @@ SOURCE = "plugins/<i>x&y"
 
 @dataclass(frozen=True)
 class StatusSite:
-    """A running service: its endpoints, its state directory, and the commands on it."""
+    """A running service with its two endpoints and its state directory."""
 
     admin: Api
     public: Api
@@ -51,26 +51,26 @@ class StatusSite:
 
 
 def populate_state(state: Path, cloud: Path) -> None:
-    """Two runs, an override between them, overrides that are hostile, and a round of the watch, which finds these."""
+    """Sync twice with an override in between, then add a hostile override and let the watch find it."""
     product = Product(state)
     shutil.copytree(CLOUD, cloud, symlinks=True)
     (cloud / "node-1/etc/hiera/plugins").mkdir(exist_ok=True, parents=True)
     (cloud / "node-1/etc/hiera" / f"{SOURCE}.yaml").write_text("a: 1\n")
-    run = ("sync", "--env", 1, "--from", cloud)
-    where = ("--env", 1, "--node", "2", "--data-source", "globals")
-    debug = ("debug=true", "--reason", SCRIPT, "--for", "8h")
-    for arguments in (run, ("override", "set", *where, *debug), run):
+    sync_command = ("sync", "--env", 1, "--from", cloud)
+    target = ("--env", 1, "--node", "2", "--data-source", "globals")
+    debug_override = ("debug=true", "--reason", SCRIPT, "--for", "8h")
+    for arguments in (sync_command, ("override", "set", *target, *debug_override), sync_command):
         result = product(*arguments)
         assert result.code == 0, result.err
     with Workspace(state) as workspace:
-        workspace.environment(1).overrides.set("hostile", HOSTILE, node=2, data_source="globals", new_key=True)
+        workspace.environment(1).overrides.set("hostile", HOSTILE_VALUES, node=2, data_source="globals", new_key=True)
     assert product("watch", "--env", 1, "--from", cloud, "--no-notify").code == ExitCode.DRIFT
     product("tenant", "create", TENANT)
     assert product("tenant", "move", "admin", TENANT, "--env", 1, "--data-source", SOURCE).code == 0
 
 
 @pytest.fixture(scope="package")
-def shown(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StatusSite]:
+def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StatusSite]:
     directory = tmp_path_factory.mktemp("pages")
     state = directory / "state"
     populate_state(state, directory / "cloud")

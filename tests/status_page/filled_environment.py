@@ -1,4 +1,4 @@
-"""An environment of as many nodes as one likes, as runs would have recorded it, without running any."""
+"""Fills a database with the records of an environment of any size, without running a sync."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ FIRST_RUN_TIME = 1_790_000_000.0
 
 
 def fill(state: Path, environment: int, count: int, runs: int = 10) -> None:
-    """As ``fill_database``, in a state directory, made if it isn't there."""
+    """Call ``fill_database`` on a state directory, creating the directory if needed."""
     state.mkdir(mode=0o700, exist_ok=True)
     fill_database(StateDirectory(state).database_url, environment, count, runs)
 
 
 def fill_database(url: str, environment: int, count: int, runs: int = 10) -> None:
-    """Make an environment of so many nodes with ten data sources: the third node failed in the last of its runs."""
+    """Create an environment with ``count`` nodes and ten data sources. Node 3 fails in the last run."""
     change = ChangeInfo("test", "here", "req-test", 1)
     with closing(Registry(open_registry(url))) as registry:
         registry.ensure_home(change, environment, "admin")
@@ -37,33 +37,37 @@ def fill_database(url: str, environment: int, count: int, runs: int = 10) -> Non
         registry.set_status(change, environment, dict.fromkeys(SOURCES, (Status.ACTIVE, None)))
         registry.set_status(change, environment, {"globals": (Status.ERROR, "node 3: the file changed")})
     nodes = [str(number) for number in range(1, count + 1)]
-    here = {"source": "made", "environment": environment}
+    common_columns = {"source": "generated", "environment": environment}
 
-    def work(connection: sa.Connection) -> None:
-        names = [{**here, "node": node, "fqdn": f"node-{node}.cloud.example.com", "run": "r"} for node in nodes]
-        connection.execute(sa.insert(NODES), names)
-        rows = [
-            {**here, "node": node, "data_source": name, "run": "r", "body": b"x" * 200}
+    def insert_rows(connection: sa.Connection) -> None:
+        node_rows = [
+            {**common_columns, "node": node, "fqdn": f"node-{node}.cloud.example.com", "run": "r"} for node in nodes
+        ]
+        connection.execute(sa.insert(NODES), node_rows)
+        record_rows = [
+            {**common_columns, "node": node, "data_source": name, "run": "r", "body": b"x" * 200}
             for node in nodes
             for name in SOURCES
             if name != "override/node" or int(node) % 7
         ]
-        connection.execute(sa.insert(RECORDS), rows)
+        connection.execute(sa.insert(RECORDS), record_rows)
         for number in range(runs):
-            failed = nodes[2:3] if number == runs - 1 else []
-            _insert_run(connection, environment, number, nodes, failed)
+            failed_nodes = nodes[2:3] if number == runs - 1 else []
+            _insert_run(connection, environment, number, nodes, failed_nodes)
 
     with closing(open_store(url)) as database:
-        database.write(work)
+        database.write(insert_rows)
 
 
-def _insert_run(connection: sa.Connection, environment: int, number: int, nodes: list[str], failed: list[str]) -> None:
-    identity = f"req-{uuid.UUID(int=environment << 32 | number)}"
-    began = FIRST_RUN_TIME + 3600 * number
-    about = {
+def _insert_run(
+    connection: sa.Connection, environment: int, number: int, nodes: list[str], failed_nodes: list[str]
+) -> None:
+    run_id = f"req-{uuid.UUID(int=environment << 32 | number)}"
+    started_at = FIRST_RUN_TIME + 3600 * number
+    run_info = {
         "environment": environment,
         "number": number,
-        "source": "made",
+        "source": "generated",
         "author": "root",
         "host": "fuel",
         "pid": 1,
@@ -73,18 +77,24 @@ def _insert_run(connection: sa.Connection, environment: int, number: int, nodes:
         "nodes": len(nodes),
         "uploads": number,
         "writes": 1,
-        "problems": len(failed),
+        "problems": len(failed_nodes),
         "bytes": 1000 * (number + 1),
     }
-    outcome = {"outcome": "PARTIAL", "exit": 3} if failed else {"outcome": "OK", "exit": 0}
-    ended = {"started": began, "finished": began + 10 + number}
-    connection.execute(sa.insert(RUNS).values(id=identity, **about, **counts, **outcome, **ended))
+    outcome = {"outcome": "PARTIAL", "exit": 3} if failed_nodes else {"outcome": "OK", "exit": 0}
+    times = {"started": started_at, "finished": started_at + 10 + number}
+    connection.execute(sa.insert(RUNS).values(id=run_id, **run_info, **counts, **outcome, **times))
     rows = [
-        {"run": identity, "node": node, "outcome": "failed" if node in failed else "done", "uploads": 0, "writes": 0}
-        | {"problems": int(node in failed)}
+        {
+            "run": run_id,
+            "node": node,
+            "outcome": "failed" if node in failed_nodes else "done",
+            "uploads": 0,
+            "writes": 0,
+        }
+        | {"problems": int(node in failed_nodes)}
         for node in nodes
     ]
     connection.execute(sa.insert(RUN_NODES), rows)
-    for node in failed:
-        told = {"node": node, "number": 0, "data_source": "globals", "message": "the file changed", "run": identity}
-        connection.execute(sa.insert(OPEN_PROBLEMS).values(environment=environment, source="made", **told))
+    for node in failed_nodes:
+        problem = {"node": node, "number": 0, "data_source": "globals", "message": "the file changed", "run": run_id}
+        connection.execute(sa.insert(OPEN_PROBLEMS).values(environment=environment, source="generated", **problem))

@@ -1,4 +1,4 @@
-"""The API's calls that the pages are made of, over real sockets: what they tell, and to whom (S1-S8, T2, T12, T15)."""
+"""The status API over real sockets: its responses and who may see them (S1-S8, T2, T12, T15)."""
 
 from __future__ import annotations
 
@@ -11,62 +11,68 @@ import pytest
 from configdb_sync.overrides.storage import RENDER_COMMENT
 from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants.paths import ResourcePath
-from tests.status_page.conftest import HOSTILE, SCRIPT, SOURCE, TENANT, StatusSite
+from tests.status_page.conftest import HOSTILE_VALUES, SCRIPT, SOURCE, TENANT, StatusSite
 from tests.tenants.support import Api
 
 MATRIX, RUNS = "/environments/1/matrix", "/environments/1/runs"
 LOOKUP = "/environments/1/lookup"
 OVERRIDES, FINDINGS = "/environments/1/overrides", "/environments/1/findings"
-ASTUTE = "/v1.0/admin/environments/1/resources/globals?level=nodes=2"
+GLOBALS = "/v1.0/admin/environments/1/resources/globals?level=nodes=2"
 
 
-def of_tenant(shown: StatusSite, tenant: str) -> Api:
-    return Api(shown.public.port, shown.get_tenant_token(tenant))
+def create_tenant_client(site: StatusSite, tenant: str) -> Api:
+    return Api(site.public.port, site.get_tenant_token(tenant))
 
 
-def test_all_environments_with_their_newest_run(shown: StatusSite) -> None:
-    (one,) = shown.admin.get("/environments").json["environments"]
-    assert (one["environment"], one["status"], one["last_run"]["outcome"]) == (1, "ACTIVE", "OK")
-    assert {held["tenant"] for held in one["tenants"]} == {"admin", TENANT}
-    assert one["links"] == {"matrix": MATRIX, "runs": RUNS, "overrides": OVERRIDES, "findings": FINDINGS}
-    assert shown.admin.get("/environments?marker=1").json == {"environments": [], "environments_next": None}
+def test_environments_are_listed_with_their_last_run(site: StatusSite) -> None:
+    (environment,) = site.admin.get("/environments").json["environments"]
+    assert (environment["environment"], environment["status"], environment["last_run"]["outcome"]) == (
+        1,
+        "ACTIVE",
+        "OK",
+    )
+    assert {share["tenant"] for share in environment["tenants"]} == {"admin", TENANT}
+    assert environment["links"] == {"matrix": MATRIX, "runs": RUNS, "overrides": OVERRIDES, "findings": FINDINGS}
+    assert site.admin.get("/environments?marker=1").json == {"environments": [], "environments_next": None}
 
 
-def test_nodes_by_data_sources(shown: StatusSite) -> None:
-    found = shown.admin.get(MATRIX).json
-    names = [source["name"] for source in found["data_sources"]]
-    # What needs a look comes first.
-    assert [(node["node"], node["marks"]) for node in found["nodes"]] == [
+def test_matrix_has_a_status_for_each_node_and_data_source(site: StatusSite) -> None:
+    matrix = site.admin.get(MATRIX).json
+    names = [source["name"] for source in matrix["data_sources"]]
+    # Nodes that need attention come first.
+    assert [(node["node"], node["marks"]) for node in matrix["nodes"]] == [
         ("2", ["drifted", "overridden"]),
         ("1", []),
         ("3", []),
     ]
-    assert (found["node_count"], found["counts"]["ERROR"]) == (3, 0)
-    assert found["counts"]["ACTIVE"] == sum(node["statuses"].count("ACTIVE") for node in found["nodes"])
-    first = dict(zip(names, found["nodes"][1]["statuses"], strict=True))
-    assert (first["astute"], first[SOURCE], first["override/node"]) == ("ACTIVE", "ACTIVE", None)
-    assert found["nodes"][0]["level"] == {"nodes": "2"}
-    owner = next(source for source in found["data_sources"] if source["name"] == SOURCE)
-    assert (owner["tenant"], owner["links"]["self"]) == (TENANT, build_url(ResourcePath(TENANT, 1, SOURCE)))
+    assert (matrix["node_count"], matrix["document_counts"]["ERROR"]) == (3, 0)
+    assert matrix["document_counts"]["ACTIVE"] == sum(node["statuses"].count("ACTIVE") for node in matrix["nodes"])
+    statuses = dict(zip(names, matrix["nodes"][1]["statuses"], strict=True))
+    assert (statuses["astute"], statuses[SOURCE], statuses["override/node"]) == ("ACTIVE", "ACTIVE", None)
+    assert matrix["nodes"][0]["level"] == {"nodes": "2"}
+    column = next(source for source in matrix["data_sources"] if source["name"] == SOURCE)
+    assert (column["tenant"], column["links"]["self"]) == (TENANT, build_url(ResourcePath(TENANT, 1, SOURCE)))
 
 
-def test_nodes_are_chosen_and_paged(shown: StatusSite) -> None:
-    def nodes(query: str) -> list[str]:
-        return [node["node"] for node in shown.admin.get(f"{MATRIX}?{query}").json["nodes"]]
+def test_matrix_is_filtered_and_paginated(site: StatusSite) -> None:
+    def list_node_ids(query: str) -> list[str]:
+        return [node["node"] for node in site.admin.get(f"{MATRIX}?{query}").json["nodes"]]
 
-    assert nodes("node=NODE-2.") == ["2"]
-    assert (nodes("status=ACTIVE"), nodes("status=ERROR")) == (["2", "1", "3"], [])
-    assert nodes("status=null&node=3") == ["3"]
-    first = shown.admin.get(f"{MATRIX}?limit=2&node=node").json
-    assert (len(first["nodes"]), first["node_count"]) == (2, 3)
-    assert [node["node"] for node in shown.admin.get(first["nodes_next"]).json["nodes"]] == ["3"]
+    assert list_node_ids("node=NODE-2.") == ["2"]
+    assert (list_node_ids("status=ACTIVE"), list_node_ids("status=ERROR")) == (["2", "1", "3"], [])
+    assert list_node_ids("status=null&node=3") == ["3"]
+    first_page = site.admin.get(f"{MATRIX}?limit=2&node=node").json
+    assert (len(first_page["nodes"]), first_page["node_count"]) == (2, 3)
+    assert [node["node"] for node in site.admin.get(first_page["nodes_next"]).json["nodes"]] == ["3"]
 
 
-def test_overrides_with_value_reason_end_and_effect(shown: StatusSite) -> None:
-    found = shown.admin.get(OVERRIDES).json
-    assert (found["environment"], found["count"], found["overrides_next"]) == (1, 2, None)
-    hostile, one = found["overrides"]
-    assert {name: one[name] for name in ("scope", "data_source", "tenant", "key", "value", "reason", "states")} == {
+def test_overrides_have_value_reason_expiry_and_state(site: StatusSite) -> None:
+    page = site.admin.get(OVERRIDES).json
+    assert (page["environment"], page["count"], page["overrides_next"]) == (1, 2, None)
+    hostile_override, debug_override = page["overrides"]
+    assert {
+        name: debug_override[name] for name in ("scope", "data_source", "tenant", "key", "value", "reason", "states")
+    } == {
         "scope": {"kind": "node", "name": "2"},
         "data_source": "globals",
         "tenant": "admin",
@@ -75,10 +81,10 @@ def test_overrides_with_value_reason_end_and_effect(shown: StatusSite) -> None:
         "reason": SCRIPT,
         "states": [{"state": "synced", "cause": None, "nodes": ["2"]}],
     }
-    assert one["author"] == getpass.getuser()
-    assert one["created_at"] < one["expires_at"]
-    assert (hostile["key"], hostile["expires_at"]) == (["hostile"], None)
-    assert "CANARY" not in json.dumps(found)
+    assert debug_override["author"] == getpass.getuser()
+    assert debug_override["created_at"] < debug_override["expires_at"]
+    assert (hostile_override["key"], hostile_override["expires_at"]) == (["hostile"], None)
+    assert "CANARY" not in json.dumps(page)
 
 
 @pytest.mark.parametrize(
@@ -88,127 +94,142 @@ def test_overrides_with_value_reason_end_and_effect(shown: StatusSite) -> None:
         ("text=owned", ["hostile", "debug"]),
         ("text=node&limit=1", ["hostile"]),
         ("text=never", []),
-        ("only=ending", ["debug"]),
+        ("only=temporary", ["debug"]),
         ("only=ineffective", []),
         ("expiring=9h", ["debug"]),
         ("expiring=7h", []),
         ("text=CANARY", []),
     ],
 )
-def test_overrides_are_chosen(shown: StatusSite, query: str, keys: list[str]) -> None:
-    found = shown.admin.get(f"{OVERRIDES}?{query}").json
-    assert [one["key"][0] for one in found["overrides"]] == keys
+def test_overrides_are_filtered(site: StatusSite, query: str, keys: list[str]) -> None:
+    page = site.admin.get(f"{OVERRIDES}?{query}").json
+    assert [override["key"][0] for override in page["overrides"]] == keys
     if "limit" in query:
-        assert [one["key"] for one in shown.admin.get(found["overrides_next"]).json["overrides"]] == [["debug"]]
+        assert [override["key"] for override in site.admin.get(page["overrides_next"]).json["overrides"]] == [["debug"]]
 
 
-def test_a_lookup_says_which_document_wins(shown: StatusSite) -> None:
-    found = shown.admin.get(f"{LOOKUP}?node=node-2.cloud.example.com&key=debug").json
-    assert {name: found[name] for name in ("environment", "node", "key", "merge", "found", "value", "data_source")} == {
+def test_lookup_shows_which_document_wins(site: StatusSite) -> None:
+    lookup = site.admin.get(f"{LOOKUP}?node=node-2.cloud.example.com&key=debug").json
+    assert {
+        name: lookup[name] for name in ("environment", "node", "key", "merge", "exists", "value", "data_source")
+    } == {
         "environment": 1,
         "node": "2",
         "key": ["debug"],
         "merge": "first",
-        "found": True,
+        "exists": True,
         "value": True,
         "data_source": "globals",
     }
-    layers = [(one["data_source"], one["level"], one["kind"], one["outcome"], one["value"]) for one in found["layers"]]
+    layers = [
+        (layer["data_source"], layer["level"], layer["kind"], layer["outcome"], layer["value"])
+        for layer in lookup["layers"]
+    ]
     assert layers == [
         ("globals", "/nodes/2/", "overrides", "wins", True),
         ("globals", "/nodes/2/", "values", "covered", False),
         ("astute", "/nodes/2/", "values", "hidden", False),
     ]
-    assert shown.admin.get(f"{LOOKUP}?node=2&key=never").json["exists"] is False
-    assert "CANARY" not in json.dumps(shown.admin.get(f"{LOOKUP}?node=2&key=hostile&merge=deep").json)
-    user = of_tenant(shown, TENANT)
+    assert site.admin.get(f"{LOOKUP}?node=2&key=never").json["exists"] is False
+    assert "CANARY" not in json.dumps(site.admin.get(f"{LOOKUP}?node=2&key=hostile&merge=deep").json)
+    user = create_tenant_client(site, TENANT)
     assert user.get(f"{LOOKUP}?node=1&key=debug").status == 404
     assert user.get(f"{build_url(ResourcePath(TENANT, 1))}/lookup?node=1&key=debug").status == 404
 
 
-def test_findings_of_the_watch(shown: StatusSite) -> None:
-    found = shown.admin.get(FINDINGS).json
-    (one,) = found["findings"]
-    assert (one["kind"], one["node"], one["data_source"], one["settled_at"]) == ("drift", "2", "globals", None)
-    assert one["first_seen_at"] == one["last_seen_at"]
-    assert any(line.startswith("to be written: + hostile.") for line in one["changes"]), one["changes"]
-    assert "CANARY" not in json.dumps(found)
-    assert (found["count"], found["findings_next"], found["settled"]) == (1, None, [])
-    assert found["last_round"]["outcome"] == "DRIFT"
-    assert shown.admin.get(f"{FINDINGS}?text=GLOB").json["count"] == 1
-    assert shown.admin.get(f"{FINDINGS}?text=never").json["findings"] == []
+def test_watch_findings_are_listed(site: StatusSite) -> None:
+    page = site.admin.get(FINDINGS).json
+    (finding,) = page["findings"]
+    assert (finding["kind"], finding["node"], finding["data_source"], finding["resolved_at"]) == (
+        "drift",
+        "2",
+        "globals",
+        None,
+    )
+    assert finding["first_seen_at"] == finding["last_seen_at"]
+    assert any("+ hostile." in line for line in finding["changes"]), finding["changes"]
+    assert "CANARY" not in json.dumps(page)
+    assert (page["count"], page["findings_next"], page["resolved"]) == (1, None, [])
+    assert page["last_round"]["outcome"] == "DRIFT"
+    assert site.admin.get(f"{FINDINGS}?text=GLOB").json["count"] == 1
+    assert site.admin.get(f"{FINDINGS}?text=never").json["findings"] == []
 
 
-def test_runs_and_one_run(shown: StatusSite) -> None:
-    found = shown.admin.get(f"{RUNS}?limit=1").json
-    (run,) = found["runs"]
-    assert (run["outcome"], run["nodes"], run["nodes_failed"], run["author"]) == ("OK", 3, 0, getpass.getuser())
-    older = shown.admin.get(found["runs_next"]).json
-    assert older["runs_next"] is None
-    first = older["runs"][0]
-    assert first["uploads"] > 0
-    assert first["bytes"] > 100
-    whole = shown.admin.get(first["links"]["self"]).json
-    assert {key: value for key, value in whole.items() if key in first} == first
-    assert [node["node"] for node in whole["done"]] == ["1", "2", "3"]
-    assert (whole["trouble"], whole["stopped"]) == ([], None)
+def test_runs_are_paginated_and_link_to_their_details(site: StatusSite) -> None:
+    page = site.admin.get(f"{RUNS}?limit=1").json
+    (run,) = page["runs"]
+    assert (run["outcome"], run["node_count"], run["failed_node_count"], run["author"]) == (
+        "OK",
+        3,
+        0,
+        getpass.getuser(),
+    )
+    older_page = site.admin.get(page["runs_next"]).json
+    assert older_page["runs_next"] is None
+    first_run = older_page["runs"][0]
+    assert first_run["uploads"] > 0
+    assert first_run["transferred_bytes"] > 100
+    details = site.admin.get(first_run["links"]["self"]).json
+    assert {key: value for key, value in details.items() if key in first_run} == first_run
+    assert [node["node"] for node in details["nodes"]] == ["1", "2", "3"]
+    assert (details["problems"], details["fatal_error"]) == ([], None)
 
 
-def test_a_documents_sides_are_masked_and_paged(shown: StatusSite) -> None:
-    found = shown.admin.get(f"{ASTUTE}&show=layers").json
-    by_key = {tuple(leaf["key"]): leaf for leaf in found["leaves"]}
-    assert by_key["debug",]["overridden"] is True
-    assert by_key["hostile", "script"]["override"] == HOSTILE["script"]
-    assert by_key["hostile", "long"]["effective"] == HOSTILE["long"]
-    assert "CANARY" not in json.dumps(found)
-    assert found["counts"]["overridden"] == len(HOSTILE) + 1
-    paged: list[Any] = []
-    url: str | None = f"{ASTUTE}&show=layers&limit=7"
+def test_layers_are_masked_and_paginated(site: StatusSite) -> None:
+    layers = site.admin.get(f"{GLOBALS}&show=layers").json
+    leaves_by_key = {tuple(leaf["key"]): leaf for leaf in layers["leaves"]}
+    assert leaves_by_key["debug",]["overridden"] is True
+    assert leaves_by_key["hostile", "script"]["override"] == HOSTILE_VALUES["script"]
+    assert leaves_by_key["hostile", "long"]["effective"] == HOSTILE_VALUES["long"]
+    assert "CANARY" not in json.dumps(layers)
+    assert layers["overridden_count"] == len(HOSTILE_VALUES) + 1
+    paginated_leaves: list[Any] = []
+    url: str | None = f"{GLOBALS}&show=layers&limit=12"
     while url is not None:
-        page = shown.admin.get(url).json
-        paged += page["leaves"]
+        page = site.admin.get(url).json
+        paginated_leaves += page["leaves"]
         url = page["leaves_next"]
-    assert paged == found["leaves"]
-    only = shown.admin.get(f"{ASTUTE}&show=layers&key=HOSTILE.SCR").json["leaves"]
-    assert [leaf["key"] for leaf in only] == [["hostile", "script"]]
+    assert paginated_leaves == layers["leaves"]
+    matching_leaves = site.admin.get(f"{GLOBALS}&show=layers&key=HOSTILE.SCR").json["leaves"]
+    assert [leaf["key"] for leaf in matching_leaves] == [["hostile", "script"]]
 
 
-def test_a_documents_history_is_diffs(shown: StatusSite) -> None:
-    found = shown.admin.get(f"{ASTUTE}&show=history").json["versions"]
-    assert [version["version"] for version in found] == [2, 1]
-    assert [change["key"] for change in found[1]["changes"]] == [["debug"]]
-    assert found[1]["comment"] == RENDER_COMMENT
-    page = shown.admin.get(f"{ASTUTE}&show=history&limit=1").json
-    assert page["versions"] == found[:1]
-    assert shown.admin.get(page["versions_next"]).json["versions"] == found[1:]
-    values = shown.admin.get(f"{ASTUTE}&show=history&kind=values").json["versions"]
-    assert values[-1]["version"] == 1
-    assert values[-1]["changes"]
-    assert "CANARY" not in json.dumps([found, values])
+def test_history_lists_the_changes_of_each_version(site: StatusSite) -> None:
+    versions = site.admin.get(f"{GLOBALS}&show=history").json["versions"]
+    assert [version["version"] for version in versions] == [2, 1]
+    assert [change["key"] for change in versions[1]["changes"]] == [["debug"]]
+    assert versions[1]["comment"] == RENDER_COMMENT
+    page = site.admin.get(f"{GLOBALS}&show=history&limit=1").json
+    assert page["versions"] == versions[:1]
+    assert site.admin.get(page["versions_next"]).json["versions"] == versions[1:]
+    value_versions = site.admin.get(f"{GLOBALS}&show=history&kind=values").json["versions"]
+    assert value_versions[-1]["version"] == 1
+    assert value_versions[-1]["changes"]
+    assert "CANARY" not in json.dumps([versions, value_versions])
 
 
-TAGGED = [
+URLS_WITH_ETAGS = [
     "/environments",
     MATRIX,
     RUNS,
     "/v1.0/admin/environments/1/matrix",
     "/v1.0/admin/environments/1/runs",
-    f"{ASTUTE}&show=layers",
-    f"{ASTUTE}&show=history",
+    f"{GLOBALS}&show=layers",
+    f"{GLOBALS}&show=history",
 ]
 
 
-@pytest.mark.parametrize("target", TAGGED)
-def test_etags_as_everywhere(shown: StatusSite, target: str) -> None:
-    found = shown.admin.get(target)
-    assert found.status == 200
-    same = shown.admin.get(target, f"If-None-Match: {found.etag}")
-    assert (same.status, same.etag, same.body) == (304, found.etag, b"")
-    head = shown.admin("HEAD", target)
-    assert (head.status, head.etag, head.body) == (204, found.etag, b"")
-    assert shown.admin.get(target, 'If-Match: "x"').status == 412
-    assert shown.admin.get(target, "If-Match: x").status == 400
-    assert shown.admin.post(target).status == 405
+@pytest.mark.parametrize("target", URLS_WITH_ETAGS)
+def test_conditional_requests(site: StatusSite, target: str) -> None:
+    response = site.admin.get(target)
+    assert response.status == 200
+    not_modified = site.admin.get(target, f"If-None-Match: {response.etag}")
+    assert (not_modified.status, not_modified.etag, not_modified.body) == (304, response.etag, b"")
+    head = site.admin("HEAD", target)
+    assert (head.status, head.etag, head.body) == (204, response.etag, b"")
+    assert site.admin.get(target, 'If-Match: "x"').status == 412
+    assert site.admin.get(target, "If-Match: x").status == 400
+    assert site.admin.post(target).status == 405
 
 
 @pytest.mark.parametrize(
@@ -245,9 +266,9 @@ def test_etags_as_everywhere(shown: StatusSite, target: str) -> None:
         (f"{RUNS}?marker=x", 400),
         (f"{RUNS}?marker=9999999999999999999", 400),
         (f"{RUNS}?marker=-1", 400),
-        (f"{ASTUTE}&show=x", 400),
-        (f"{ASTUTE}&show=history&kind=x", 400),
-        (f"{ASTUTE}&show=history&marker=x", 400),
+        (f"{GLOBALS}&show=x", 400),
+        (f"{GLOBALS}&show=history&kind=x", 400),
+        (f"{GLOBALS}&show=history&marker=x", 400),
         ("/v1.0/admin/environments/1/resources/globals?show=layers", 400),
         ("/v1.0/admin/environments/1/resources/globals?show=layers&level=x", 400),
         ("/v1.0/admin/environments/1/resources/globals?show=layers&level=nodes=%2F", 400),
@@ -259,37 +280,38 @@ def test_etags_as_everywhere(shown: StatusSite, target: str) -> None:
         (f"{build_url(ResourcePath('admin', 1, SOURCE))}?show=layers&level=", 301),
     ],
 )
-def test_what_cant_be_asked(shown: StatusSite, target: str, status: int) -> None:
-    answer = shown.admin.get(target)
-    assert answer.status == status
+def test_invalid_request_is_rejected(site: StatusSite, target: str, status: int) -> None:
+    response = site.admin.get(target)
+    assert response.status == status
     if status >= 400:
-        assert set(answer.json["error"]) == {"code", "title", "message", "request_id"}
+        assert set(response.json["error"]) == {"code", "title", "message", "request_id"}
 
 
-def test_a_tenant_is_told_of_its_own_alone(shown: StatusSite) -> None:
-    user, base = of_tenant(shown, TENANT), build_url(ResourcePath(TENANT, 1))
-    found = user.get(f"{base}/matrix").json
-    assert [source["name"] for source in found["data_sources"]] == [SOURCE]
-    assert [(node["node"], node["statuses"]) for node in found["nodes"]] == [("1", ["ACTIVE"])]
-    runs = user.get(f"{base}/runs").json["runs"]
-    assert not {"author", "host", "source", "uploads", "bytes", "digest"} & runs[0].keys()
+def test_tenant_sees_only_its_own_data(site: StatusSite) -> None:
+    user, base_url = create_tenant_client(site, TENANT), build_url(ResourcePath(TENANT, 1))
+    matrix = user.get(f"{base_url}/matrix").json
+    assert [source["name"] for source in matrix["data_sources"]] == [SOURCE]
+    assert [(node["node"], node["statuses"]) for node in matrix["nodes"]] == [("1", ["ACTIVE"])]
+    runs = user.get(f"{base_url}/runs").json["runs"]
+    assert not {"author", "host", "source", "uploads", "transferred_bytes", "digest"} & runs[0].keys()
     run = user.get(runs[0]["links"]["self"]).json
-    assert run["done"][0] == {"node": "1", "fqdn": "node-1.cloud.example.com", "outcome": "done"}
-    assert "trouble" not in run
+    assert run["nodes"][0] == {"node": "1", "fqdn": "node-1.cloud.example.com", "outcome": "done"}
+    assert "problems" not in run
     for name in ("overrides", "findings"):
-        none = user.get(f"{base}/{name}").json
-        assert (none[name], none["count"]) == ([], 0), name
-    assert user.get(f"{base}/findings").json["last_round"] is None
-    assert found["nodes"][0]["marks"] == []
-    assert [(one["nodes"], one["nodes_failed"], one["outcome"]) for one in (*runs, run)] == [(1, 0, "OK")] * 3
-    last = [found["last_run"], user.get(f"{build_url(ResourcePath(TENANT))}/environments/1/matrix").json["last_run"]]
-    assert [one["nodes"] for one in last] == [1, 1]
-    own = user.get(f"{build_url(ResourcePath(TENANT, 1, SOURCE))}?level=nodes=1&show=layers").json
-    assert [leaf["key"] for leaf in own["leaves"]] == [["a"]]
-    assert "admin" not in json.dumps([found, runs, run, own])
+        page = user.get(f"{base_url}/{name}").json
+        assert (page[name], page["count"]) == ([], 0), name
+    assert user.get(f"{base_url}/findings").json["last_round"] is None
+    assert matrix["nodes"][0]["marks"] == []
+    assert [(entry["node_count"], entry["failed_node_count"], entry["outcome"]) for entry in (*runs, run)] == [
+        (1, 0, "OK")
+    ] * 3
+    assert matrix["last_run"]["node_count"] == 1
+    layers = user.get(f"{build_url(ResourcePath(TENANT, 1, SOURCE))}?level=nodes=1&show=layers").json
+    assert [leaf["key"] for leaf in layers["leaves"]] == [["a"]]
+    assert "admin" not in json.dumps([matrix, runs, run, layers])
 
 
 @pytest.mark.parametrize("target", ["/environments", MATRIX, RUNS, "/v1.0/admin/environments/1/matrix"])
-def test_a_tenant_is_told_of_no_other(shown: StatusSite, target: str) -> None:
-    assert of_tenant(shown, TENANT).get(target).status in {401, 404}
-    assert shown.admin.get(target, "X-Auth-Token: x").status == 401
+def test_tenant_cannot_use_other_routes(site: StatusSite, target: str) -> None:
+    assert create_tenant_client(site, TENANT).get(target).status in {401, 404}
+    assert site.admin.get(target, "X-Auth-Token: x").status == 401

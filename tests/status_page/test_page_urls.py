@@ -45,7 +45,7 @@ def test_operator_links_match_their_routes() -> None:
 def test_data_source_link_matches_its_route(tenant: str, segments: list[str]) -> None:
     assume(segments[-2:] != ["action", "move"])
     name = "/".join(segments)
-    assert match_url(str(Links(None).source(tenant, 3, name))).resource == ResourcePath(tenant, 3, name)
+    assert match_url(str(Links(None).data_source(tenant, 3, name))).resource == ResourcePath(tenant, 3, name)
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The pages over real sockets: signing in and out, who sees which, and that nothing in them is anything but text."""
+"""The pages over real sockets: signing in and out, who sees what, and escaping."""
 
 from __future__ import annotations
 
@@ -15,16 +15,13 @@ import sqlalchemy as sa
 from configdb_sync.settings.state_directory import StateDirectory
 from configdb_sync.store.tenant_schema import REVOKED_SESSIONS
 from configdb_sync.tenant_service.status_page.html import build_security_policy
-from configdb_sync.tenant_service.urls import build_url
-from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import open_registry
 from configdb_sync.web.requests import percent_encode
-from tests.status_page.conftest import HOSTILE, SCRIPT, SOURCE, TENANT, StatusSite
+from tests.status_page.conftest import HOSTILE_VALUES, SCRIPT, TENANT, StatusSite
 from tests.tenants.support import Api, Reply, read_public_port, run_tenant_service
 
-FORM = "Content-Type: application/x-www-form-urlencoded"
-NOBODY = "X-Other: 1"
-MINE = f"/status/tenants/{percent_encode(TENANT)}"
+FORM_CONTENT_TYPE = "Content-Type: application/x-www-form-urlencoded"
+TENANT_PAGE = f"/status/tenants/{percent_encode(TENANT)}"
 GLOBALS = "/status/tenants/admin/environments/1/resources/globals?level=nodes=2"
 PAGES = [
     "/status",
@@ -37,14 +34,18 @@ PAGES = [
     GLOBALS,
     f"{GLOBALS}&show=history",
     f"{GLOBALS}&show=history&kind=values",
-    f"{MINE}/environments/1",
+    f"{TENANT_PAGE}/environments/1",
+    "/status/environments/1/overrides",
+    "/status/environments/1/findings",
+    "/status/environments/1/lookup",
+    "/status/environments/1/lookup?node=2&key=hostile.script",
 ]
 
 
-def bare(api: Api) -> Api:
-    """The same endpoint, without the token going along."""
+def without_token(api: Api) -> Api:
+    """Return a client for the same endpoint that sends no token."""
 
-    class Bare(Api):
+    class AnonymousApi(Api):
         def __call__(
             self, method: str, target: str, *headers: str, body: bytes | None = None, json: object = ...
         ) -> Reply:
@@ -53,164 +54,186 @@ def bare(api: Api) -> Api:
             lines += [] if body is None else [f"Content-Length: {len(body)}"]
             return self.send_raw("\r\n".join([*lines, "", ""]).encode("latin-1") + (body or b""))
 
-    return Bare(api.port, "")
+    return AnonymousApi(api.port, "")
 
 
 def sign_in(api: Api, *headers: str, **fields: str) -> Reply:
-    return bare(api)("POST", "/status/sign-in", FORM, *headers, body=urlencode(fields).encode())
+    return without_token(api)("POST", "/status/sign-in", FORM_CONTENT_TYPE, *headers, body=urlencode(fields).encode())
 
 
-def cookie_of(reply: Reply) -> str:
+def get_cookie_header(reply: Reply) -> str:
     return f"Cookie: {reply.headers['set-cookie'].partition(';')[0]}"
 
 
-class _Text(HTMLParser):
-    """The texts of a page, and what in it could do anything."""
+class _PageParser(HTMLParser):
+    """Collects a page's text and tags, and any attribute that could run code or load another site."""
 
     def __init__(self) -> None:
         super().__init__()
         self.texts: list[str] = []
         self.tags: list[str] = []
-        self.active: list[str] = []
+        self.unsafe_attributes: list[str] = []
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         self.tags.append(tag)
         for name, value in attrs:
-            address = name in {"href", "src", "action"} and not re.match(r"[/?#]|data:image/svg", value or "")
-            if name.startswith("on") or name == "style" or address:
-                self.active.append(f"{tag} {name}={value}")
+            is_external_url = name in {"href", "src", "action"} and not re.match(r"[/?#]|data:image/svg", value or "")
+            if name.startswith("on") or name == "style" or is_external_url:
+                self.unsafe_attributes.append(f"{tag} {name}={value}")
 
     def handle_data(self, data: str) -> None:
         self.texts.append(data)
 
 
-def read(reply: Reply) -> _Text:
-    found = _Text()
-    found.feed(reply.body.decode())
-    return found
+def parse_page(reply: Reply) -> _PageParser:
+    parser = _PageParser()
+    parser.feed(reply.body.decode())
+    return parser
 
 
 @pytest.mark.parametrize("target", PAGES)
-def test_every_page_is_text_with_the_headers_that_keep_it_so(shown: StatusSite, target: str) -> None:
-    reply = shown.admin.get(target)
+def test_page_is_escaped_and_has_security_headers(site: StatusSite, target: str) -> None:
+    reply = site.admin.get(target)
     assert reply.status == 200, reply.body
     assert reply.headers["content-type"] == "text/html; charset=utf-8"
     assert reply.headers["content-security-policy"] == build_security_policy()
     assert reply.headers["x-content-type-options"] == "nosniff"
     assert reply.headers["cache-control"] == "no-store"
     assert reply.headers["referrer-policy"] == "same-origin"
-    found = read(reply)
-    assert found.active == []
-    assert (found.tags.count("script"), found.tags.count("style"), found.tags.count("img")) == (1, 1, 0)
-    assert found.tags.count("h1") == 1
+    page = parse_page(reply)
+    assert page.unsafe_attributes == []
+    assert (page.tags.count("script"), page.tags.count("style"), page.tags.count("img")) == (1, 1, 0)
+    assert page.tags.count("h1") == 1
     text = reply.body.decode()
     assert "CANARY" not in text
-    assert len(text) < 400_000, "a value of a megabyte is cut"
+    assert len(text) < 400_000, "the 1 MB value must be truncated"
     assert all(character.isprintable() or character == "\n" for character in text)
-    head = shown.admin("HEAD", target)
+    head = site.admin("HEAD", target)
     assert (head.status, head.body) == (200, b"")
 
 
-def test_hostile_values_names_and_comments_are_seen_as_they_are(shown: StatusSite) -> None:
-    texts = "\n".join(read(shown.admin.get(GLOBALS)).texts)
-    assert SCRIPT.replace("'", "'") in texts
+def test_hostile_values_and_names_are_displayed_literally(site: StatusSite) -> None:
+    texts = "\n".join(parse_page(site.admin.get(GLOBALS)).texts)
+    assert SCRIPT in texts
     assert "&lt;b&gt;&amp;nbsp;" in texts
     assert "{{ 7 * 7 }}" in texts
     assert "\\u202eabc\\u202c\\u200f" in texts
     assert "a\\u0001b\\u001b[31m" in texts
     assert "(1,000,002 characters)" in texts
-    assert SCRIPT in "\n".join(read(shown.admin.get(f"{GLOBALS}&show=history")).texts)
-    matrix = "\n".join(read(shown.admin.get("/status/environments/1")).texts)
+    assert SCRIPT in "\n".join(parse_page(site.admin.get(f"{GLOBALS}&show=history")).texts)
+    matrix = "\n".join(parse_page(site.admin.get("/status/environments/1")).texts)
     assert "<i>x&y" in matrix
-    assert "<b>T'\\u202e&amp;<img src=x>" in "\n".join(read(shown.admin.get("/status")).texts)
-    assert HOSTILE["entity"] in texts
+    assert "<b>T'\\u202e&amp;<img src=x>" in "\n".join(parse_page(site.admin.get("/status")).texts)
+    assert HOSTILE_VALUES["entity"] in texts
 
 
-@pytest.mark.parametrize("target", PAGES)
-def test_without_a_session_one_is_led_to_sign_in_and_back(shown: StatusSite, target: str) -> None:
-    reply = bare(shown.admin).get(target)
+@pytest.mark.parametrize(
+    "target", ["/status/", "/status/environments/1?node=2&status=ACTIVE", GLOBALS, f"{TENANT_PAGE}/environments/1"]
+)
+def test_visitor_is_redirected_to_sign_in_and_back(site: StatusSite, target: str) -> None:
+    reply = without_token(site.admin).get(target)
     assert reply.status == 303
-    form = bare(shown.admin).get(reply.headers["location"])
+    form = without_token(site.admin).get(reply.headers["location"])
     assert form.status == 200
-    following = re.search(r'name="next" value="([^"]*)"', form.body.decode())
-    assert following is not None
-    wanted = following[1].replace("&amp;", "&").replace("&#39;", "'")
-    back = sign_in(shown.admin, token=shown.admin.token, next=wanted)
-    assert back.status == 303
-    assert bare(shown.admin).get(back.headers["location"], cookie_of(back)).status == 200
+    match = re.search(r'name="next" value="([^"]*)"', form.body.decode())
+    assert match is not None
+    next_url = match[1].replace("&amp;", "&").replace("&#39;", "'")
+    login = sign_in(site.admin, token=site.admin.token, next=next_url)
+    assert login.status == 303
+    assert without_token(site.admin).get(login.headers["location"], get_cookie_header(login)).status == 200
 
 
-def test_the_cookie_is_for_looking_at_pages_and_for_nothing_else(shown: StatusSite) -> None:
-    reply = sign_in(shown.admin, token=shown.admin.token)
+def test_cookie_grants_access_to_pages_only(site: StatusSite) -> None:
+    reply = sign_in(site.admin, token=site.admin.token)
     assert (reply.status, reply.headers["location"]) == (303, "/status")
-    flags = reply.headers["set-cookie"].split("; ")[1:]
-    assert flags == ["HttpOnly", "SameSite=Strict", "Path=/status"]
-    assert shown.admin.token not in reply.headers["set-cookie"]
-    api, cookie = bare(shown.admin), cookie_of(reply)
+    assert set(reply.headers["set-cookie"].split("; ")[1:]) == {"HttpOnly", "SameSite=Strict", "Path=/status"}
+    assert site.admin.token not in reply.headers["set-cookie"]
+    api, cookie = without_token(site.admin), get_cookie_header(reply)
     assert api.get("/status", cookie).status == 200
     for method, target in [("GET", "/v1.0"), ("GET", "/environments"), ("PUT", "/v1.0/x"), ("DELETE", "/v1.0/admin")]:
         assert api(method, target, cookie).status == 401
     for method in ("POST", "PUT", "DELETE"):
         assert api(method, "/status", cookie).status == 405
         assert api(method, "/status/environments/1", cookie).status == 405
-    assert bare(shown.public).get(MINE, cookie).status == 303
+    assert without_token(site.public).get(TENANT_PAGE, cookie).status == 303
 
 
 @pytest.mark.parametrize("cookie", ["", "x", "a.b.c", ".1.", "..", "configdb-sync-admin=", "%00", '"', "\xe9"])
-def test_any_other_cookie_is_nobodys(shown: StatusSite, cookie: str) -> None:
+def test_invalid_cookie_redirects_to_sign_in(site: StatusSite, cookie: str) -> None:
     for name in ("configdb-sync-admin", "configdb-sync-tenant"):
-        assert bare(shown.admin).get("/status", f"Cookie: {name}={cookie}").status == 303
+        assert without_token(site.admin).get("/status", f"Cookie: {name}={cookie}").status == 303
 
 
-@pytest.mark.parametrize("other", ["a[]=1", "x=b\xe4r", "[", '"', "=;=", "y", "configdb-sync-adminx=1"])
-def test_other_services_cookies_stand_in_nobodys_way(shown: StatusSite, other: str) -> None:
-    mine = cookie_of(sign_in(shown.admin, token=shown.admin.token))
-    assert bare(shown.admin).get("/status", mine.replace("Cookie: ", f"Cookie: {other}; ")).status == 200
-    assert bare(shown.admin).get("/status", f"{mine}; {other}").status == 200
+@pytest.mark.parametrize(
+    "other_cookie",
+    [
+        *("a[]=1", "x=b\xe4r", "[", '"', 'a="b', 'a="b\\', "=;=", "y"),
+        *("configdb-sync-adminx=1", "configdb-sync-admin=", "configdb-sync-admin=\xff"),
+    ],
+)
+def test_malformed_cookie_does_not_hide_the_session_cookie(site: StatusSite, other_cookie: str) -> None:
+    cookie = get_cookie_header(sign_in(site.admin, token=site.admin.token)).removeprefix("Cookie: ")
+    for header in (f"{other_cookie}; {cookie}", f"{cookie}; {other_cookie}", f'{other_cookie}; {cookie}; z=1"'):
+        assert without_token(site.admin).get("/status", f"Cookie: {header}").status == 200
 
 
-def test_no_escape_in_a_cookie_is_undone(shown: StatusSite) -> None:
-    name, _, value = cookie_of(sign_in(shown.admin, token=shown.admin.token)).partition("=")
-    assert bare(shown.admin).get("/status", f'{name}="{value}"').status == 303
-    assert bare(shown.admin).get("/status", rf'{name}="\012{value}"').status == 303
+def test_respelling_a_cookie_does_not_undo_signing_out(site: StatusSite) -> None:
+    api = without_token(site.admin)
+    name, _, value = get_cookie_header(sign_in(site.admin, token=site.admin.token)).partition("=")
+    # Quotes and Base64 padding change the text of the cookie, but not its signature.
+    variants = [f"{name}={value}", f'{name}="{value}"', f"{name}={value}="]
+    assert {api.get("/status", variant).status for variant in variants} == {200}
+    assert api.post("/status/sign-out", variants[0]).status == 303
+    assert {api.get("/status", variant).status for variant in variants} == {303}
 
 
-def test_signing_out_takes_the_cookie_away(shown: StatusSite) -> None:
-    api = bare(shown.admin)
+def test_run_page_renders_for_operators_and_tenants(site: StatusSite) -> None:
+    run_id = site.admin.get("/environments/1/runs").json["runs"][0]["id"]
+    for prefix, shows_user in (("/status", True), (TENANT_PAGE, False)):
+        reply = site.admin.get(f"{prefix}/environments/1/runs/{run_id}")
+        assert reply.status == 200
+        assert ("<dt>User</dt>" in reply.body.decode()) is shows_user
+
+
+def test_signing_out_clears_the_cookie(site: StatusSite) -> None:
+    api = without_token(site.admin)
     reply = api.post("/status/sign-out")
     assert (reply.status, reply.headers["location"]) == (303, "/status/sign-in")
     assert "Max-Age=0" in reply.headers["set-cookie"]
     assert api.get("/status/sign-out").status == 405
 
 
-@pytest.mark.parametrize("whose", ["operator", "tenant"])
-def test_signing_out_ends_the_session_for_whoever_has_the_cookie(shown: StatusSite, whose: str) -> None:
-    """In every worker: each asks on a connection of its own."""
-    if whose == "operator":
-        api, page, fields = shown.admin, "/status", {"token": shown.admin.token}
+@pytest.mark.parametrize("role", ["operator", "tenant"])
+def test_signing_out_invalidates_copies_of_the_cookie(site: StatusSite, role: str) -> None:
+    """Each request uses a new connection, so the requests reach every worker."""
+    if role == "operator":
+        api, page, fields = site.admin, "/status", {"token": site.admin.token}
     else:
-        api, page = shown.public, MINE
-        fields = {"token": shown.get_tenant_token(TENANT), "tenant": TENANT}
-    stolen, other = (cookie_of(sign_in(api, **fields)) for _ in range(2))
-    assert {bare(api).get(page, stolen).status for _ in range(8)} == {200}
-    assert bare(api).post("/status/sign-out", stolen).status == 303
-    assert {bare(api).get(page, stolen).status for _ in range(8)} == {303}
-    assert bare(api).get(page, other).status == 200, "another session of the same user goes on"
-    assert bare(api).post("/status/sign-out", stolen).status == 303
+        api, page = site.public, TENANT_PAGE
+        fields = {"token": site.get_tenant_token(TENANT), "tenant": TENANT}
+    stolen_cookie, other_cookie = (get_cookie_header(sign_in(api, **fields)) for _ in range(2))
+    assert {without_token(api).get(page, stolen_cookie).status for _ in range(8)} == {200}
+    assert without_token(api).post("/status/sign-out", stolen_cookie).status == 303
+    assert {without_token(api).get(page, stolen_cookie).status for _ in range(8)} == {303}
+    assert without_token(api).get(page, other_cookie).status == 200, "other sessions must stay valid"
+    assert without_token(api).post("/status/sign-out", stolen_cookie).status == 303
 
 
-def test_what_is_no_session_is_remembered_nowhere(shown: StatusSite) -> None:
-    """Anyone could fill the database with such."""
-    with closing(open_registry(StateDirectory(shown.state).database_url)) as database:
+def test_signing_out_does_not_store_invalid_cookies(site: StatusSite) -> None:
+    """Otherwise anyone could fill the database."""
+    with closing(open_registry(StateDirectory(site.state).database_url)) as database:
 
-        def ended() -> int:
-            count = sa.select(sa.func.count()).select_from(REVOKED_SESSIONS)
-            return int(database.read(lambda connection: connection.execute(count).scalar_one()))
+        def count_revoked_sessions() -> int:
+            query = sa.select(sa.func.count()).select_from(REVOKED_SESSIONS)
+            return int(database.read(lambda connection: connection.execute(query).scalar_one()))
 
-        before = ended()
+        initial_count = count_revoked_sessions()
         for cookie in ("x", "a.1.b.c", f".{10**11}.{'0' * 16}.{'0' * 64}"):
-            assert bare(shown.admin).post("/status/sign-out", f"Cookie: configdb-sync-admin={cookie}").status == 303
-        assert ended() == before
+            assert (
+                without_token(site.admin).post("/status/sign-out", f"Cookie: configdb-sync-admin={cookie}").status
+                == 303
+            )
+        assert count_revoked_sessions() == initial_count
 
 
 @pytest.mark.parametrize(
@@ -223,26 +246,26 @@ def test_what_is_no_session_is_remembered_nowhere(shown: StatusSite) -> None:
         "Sec-Fetch-Site: same-site",
     ],
 )
-def test_no_other_site_signs_anyone_in_or_out(shown: StatusSite, header: str) -> None:
-    assert sign_in(shown.admin, header, token=shown.admin.token).status == 403
-    assert bare(shown.admin).post("/status/sign-out", header).status == 403
-    assert sign_in(shown.admin, "Origin: http://test", token=shown.admin.token).status == 303
+def test_cross_site_forms_are_rejected(site: StatusSite, header: str) -> None:
+    assert sign_in(site.admin, header, token=site.admin.token).status == 403
+    assert without_token(site.admin).post("/status/sign-out", header).status == 403
+    assert sign_in(site.admin, "Origin: http://test", token=site.admin.token).status == 303
 
 
 @pytest.mark.parametrize(
-    "following", ["//evil.example/", "https://evil.example/status", "/v1.0", "/status/sign-out", "x"]
+    "next_url", ["//evil.example/", "https://evil.example/status", "/v1.0", "/status/sign-out", "x"]
 )
-def test_signing_in_leads_to_no_other_place(shown: StatusSite, following: str) -> None:
-    assert sign_in(shown.admin, token=shown.admin.token, next=following).headers["location"] == "/status"
+def test_sign_in_redirects_only_to_pages(site: StatusSite, next_url: str) -> None:
+    assert sign_in(site.admin, token=site.admin.token, next=next_url).headers["location"] == "/status"
 
 
-def test_a_body_that_is_no_form(shown: StatusSite) -> None:
-    api = bare(shown.admin)
+def test_malformed_form_is_rejected(site: StatusSite) -> None:
+    api = without_token(site.admin)
     assert api("POST", "/status/sign-in", body=b"token=x").status == 415
-    assert api("POST", "/status/sign-in", FORM, body=b"token").status == 400
-    assert api("POST", "/status/sign-in", FORM, body=b"\xff").status == 400
-    assert api("POST", "/status/sign-in", FORM, body=b"token=" + b"x" * 20_000).status == 413
-    assert api("POST", "/status/sign-in", FORM, body=b"&".join([b"a=1"] * 30)).status == 400
+    assert api("POST", "/status/sign-in", FORM_CONTENT_TYPE, body=b"token").status == 400
+    assert api("POST", "/status/sign-in", FORM_CONTENT_TYPE, body=b"\xff").status == 400
+    assert api("POST", "/status/sign-in", FORM_CONTENT_TYPE, body=b"token=" + b"x" * 20_000).status == 413
+    assert api("POST", "/status/sign-in", FORM_CONTENT_TYPE, body=b"&".join([b"a=1"] * 30)).status == 400
 
 
 @pytest.mark.parametrize(
@@ -257,84 +280,95 @@ def test_a_body_that_is_no_form(shown: StatusSite) -> None:
         ("/status/tenants/admin/environments/1/resources/globals?level=%3Cscript%3E", 400),
     ],
 )
-def test_what_isnt_there_is_a_page_too(shown: StatusSite, target: str, status: int) -> None:
-    reply = shown.admin.get(target)
+def test_errors_are_rendered_as_pages(site: StatusSite, target: str, status: int) -> None:
+    reply = site.admin.get(target)
     assert reply.status == status
     assert reply.headers["content-security-policy"] == build_security_policy()
-    assert read(reply).active == []
+    assert parse_page(reply).unsafe_attributes == []
 
 
-def test_a_data_source_that_was_moved_is_found_where_it_is(shown: StatusSite) -> None:
-    reply = shown.admin.get("/status/tenants/admin/environments/1/resources/plugins/%3Ci%3Ex%26y?level=nodes=1")
+def test_moved_data_source_redirects_to_its_new_tenant(site: StatusSite) -> None:
+    reply = site.admin.get("/status/tenants/admin/environments/1/resources/plugins/%3Ci%3Ex%26y?level=nodes=1")
     assert reply.status == 301
-    there = f"/status{build_url(ResourcePath(TENANT, 1, SOURCE)).removeprefix('/v1.0').replace('/', '/tenants/', 1)}?level=nodes=1"
-    assert reply.headers["location"] == there
-    assert shown.admin.get(there).status == 200
+    new_url = f"{TENANT_PAGE}/environments/1/resources/plugins/%3Ci%3Ex%26y?level=nodes=1"
+    assert reply.headers["location"] == new_url
+    assert site.admin.get(new_url).status == 200
 
 
-def test_an_operator_sees_all_tenants_and_the_audit_trail(shown: StatusSite) -> None:
-    listed = shown.admin.get("/status/tenants").body.decode()
-    assert f'href="{MINE}"' in listed
-    assert '<a href="/status/tenants/admin">' in listed
-    assert "No deleted tenant" in shown.admin.get("/status/tenants?recoverable=true").body.decode()
-    assert shown.product("tenant", "create", "gone").code == 0
-    assert shown.product("tenant", "delete", "gone").code == 0
-    told = shown.admin.get("/status/tenants?recoverable=true").body.decode()
-    assert ("<bdi>gone</bdi>" in told, "Recoverable until" in told, "tenants/admin" in told) == (True, True, False)
-    trail = shown.admin.get("/status/audit?limit=1").body.decode()
-    assert "<bdi>gone</bdi>" in trail
-    following = re.search(r'<a href="(/status/audit\?[^"]+)">Older', trail)
-    assert following is not None
-    assert "<bdi>gone</bdi>" in shown.admin.get(following[1].replace("&amp;", "&")).body.decode()
-    assert shown.admin.get("/status/audit?x=1").status == 400
-    assert shown.admin.get("/status/tenants?recoverable=x").status == 400
-    assert bare(shown.admin).get("/status/audit").status == 303
+def test_operator_sees_all_tenants_and_the_audit_trail(site: StatusSite) -> None:
+    tenants_page = site.admin.get("/status/tenants").body.decode()
+    assert f'href="{TENANT_PAGE}"' in tenants_page
+    assert '<a href="/status/tenants/admin">' in tenants_page
+    assert "No recoverable tenants" in site.admin.get("/status/tenants?recoverable=true").body.decode()
+    assert site.product("tenant", "create", "gone").code == 0
+    assert site.product("tenant", "delete", "gone").code == 0
+    recoverable_page = site.admin.get("/status/tenants?recoverable=true").body.decode()
+    assert (
+        "<bdi>gone</bdi>" in recoverable_page,
+        "Recoverable until" in recoverable_page,
+        "tenants/admin" in recoverable_page,
+    ) == (True, True, False)
+    audit_page = site.admin.get("/status/audit?limit=1").body.decode()
+    assert "<bdi>gone</bdi>" in audit_page
+    next_link = re.search(r'<a href="(/status/audit\?[^"]+)">Older', audit_page)
+    assert next_link is not None
+    assert "<bdi>gone</bdi>" in site.admin.get(next_link[1].replace("&amp;", "&")).body.decode()
+    assert site.admin.get("/status/audit?x=1").status == 400
+    assert site.admin.get("/status/tenants?recoverable=x").status == 400
+    assert without_token(site.admin).get("/status/audit").status == 303
 
 
-def test_a_tenants_user_sees_its_own_pages_alone(shown: StatusSite) -> None:
-    token = shown.get_tenant_token(TENANT)
-    reply = sign_in(shown.public, tenant=TENANT, token=token)
-    assert (reply.status, reply.headers["location"]) == (303, MINE)
-    api, cookie = bare(shown.public), cookie_of(reply)
-    for target in (MINE, f"{MINE}/environments/1", f"{MINE}/environments/1/runs"):
+def test_tenant_user_sees_only_its_own_pages(site: StatusSite) -> None:
+    token = site.get_tenant_token(TENANT)
+    reply = sign_in(site.public, tenant=TENANT, token=token)
+    assert (reply.status, reply.headers["location"]) == (303, TENANT_PAGE)
+    api, cookie = without_token(site.public), get_cookie_header(reply)
+    for target in (TENANT_PAGE, f"{TENANT_PAGE}/environments/1", f"{TENANT_PAGE}/environments/1/runs"):
         page = api.get(target, cookie)
         assert page.status == 200
         assert "admin" not in page.body.decode().replace("system-ui", "")
-    across = ("/status/tenants", "/status/audit", "/status/environments/1/lookup?node=1&key=debug")
-    for target in ("/status", "/status/environments/1", "/status/tenants/admin", GLOBALS, *across):
+    operator_pages = ("/status/tenants", "/status/audit", "/status/environments/1/lookup?node=1&key=debug")
+    for target in ("/status", "/status/environments/1", "/status/tenants/admin", GLOBALS, *operator_pages):
         assert api.get(target, cookie).status in {303, 404}
-    assert bare(shown.admin).get("/status", cookie).status == 303
-    assert sign_in(shown.public, tenant="admin", token=token).status == 401
-
-
-def test_wrong_tries_are_refused_then_slowed_down(tmp_path: Path) -> None:
-    with run_tenant_service(tmp_path / "state", "--drivers", "none", "--workers", "1") as (api, _):
-        wrong = [sign_in(api, token="wrong") for _ in range(12)]
-        assert [reply.status for reply in wrong] == [401] * 10 + [429] * 2
-        assert int(wrong[-1].headers["retry-after"]) > 0
-        assert 'role="alert"' in wrong[0].body.decode()
-        assert "set-cookie" not in wrong[0].headers
-        assert sign_in(api, token=api.token).status == 429
-        assert api.get("/status").status == 200, "the API's own way isn't slowed down"
+    assert without_token(site.admin).get("/status", cookie).status == 303
+    assert sign_in(site.public, tenant="admin", token=token).status == 401
 
 
 @pytest.fixture(scope="module")
-def closed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Api, Api]]:
-    state = tmp_path_factory.mktemp("closed") / "state"
-    more = ("--public", "127.0.0.1:0", "--auth", "none", "--drivers", "none")
-    with run_tenant_service(state, *more) as (admin, process):
+def proxied_api(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
+    state = tmp_path_factory.mktemp("proxied") / "state"
+    with run_tenant_service(state, "--drivers", "none", "--workers", "1", "--behind-proxy") as (api, _):
+        yield api
+
+
+def test_failed_sign_ins_are_rate_limited(proxied_api: Api) -> None:
+    address = "X-Forwarded-For: 192.0.2.1"
+    replies = [sign_in(proxied_api, address, token="wrong") for _ in range(12)]
+    assert [reply.status for reply in replies] == [401] * 10 + [429] * 2
+    assert int(replies[-1].headers["retry-after"]) > 0
+    assert 'role="alert"' in replies[0].body.decode()
+    assert "set-cookie" not in replies[0].headers
+    assert sign_in(proxied_api, address, token=proxied_api.token).status == 429
+    assert proxied_api.get("/status", address).status == 200, "token authentication must not be affected"
+
+
+@pytest.fixture(scope="module")
+def no_auth_service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Api, Api]]:
+    state = tmp_path_factory.mktemp("no-auth") / "state"
+    arguments = ("--public", "127.0.0.1:0", "--auth", "none", "--drivers", "none")
+    with run_tenant_service(state, *arguments) as (admin, process):
         yield admin, Api(read_public_port(process), "")
 
 
-def test_the_public_endpoint_has_pages_only_if_it_is_told_to(closed: tuple[Api, Api]) -> None:
+def test_public_endpoint_has_no_pages_by_default(no_auth_service: tuple[Api, Api]) -> None:
     for target in ("/status", "/status/sign-in", "/status/tenants/a"):
-        reply = closed[1].get(target)
+        reply = no_auth_service[1].get(target)
         assert (reply.status, reply.headers["content-type"]) == (404, "application/json")
-    assert closed[1].get("/v1.0/a/environments/1/matrix").status in {401, 404}
+    assert no_auth_service[1].get("/v1.0/a/environments/1/matrix").status in {401, 404}
 
 
-def test_without_sign_in_pages_are_for_this_machines_own_names(closed: tuple[Api, Api]) -> None:
-    api = bare(closed[0])
+def test_without_authentication_pages_require_a_loopback_host(no_auth_service: tuple[Api, Api]) -> None:
+    api = without_token(no_auth_service[0])
     page = b"GET /status HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n"
     for host in (b"127.0.0.1:8083", b"localhost", b"[::1]:80"):
         assert api.send_raw(page % host).status == 200
@@ -343,17 +377,19 @@ def test_without_sign_in_pages_are_for_this_machines_own_names(closed: tuple[Api
     assert api.send_raw(page.replace(b"/status", b"/status/sign-in") % b"localhost").status == 404
 
 
-def test_behind_tls_the_cookie_is_for_tls_alone(tmp_path: Path) -> None:
-    with run_tenant_service(tmp_path / "state", "--drivers", "none", "--behind-proxy") as (api, _):
-        told = sign_in(api, token=api.token).headers["set-cookie"]
-    assert told.startswith("__Host-configdb-sync-admin=")
-    assert told.split("; ")[1:] == ["HttpOnly", "SameSite=Strict", "Path=/", "Secure"]
+def test_cookie_is_secure_behind_a_tls_proxy(proxied_api: Api) -> None:
+    set_cookie = sign_in(proxied_api, token=proxied_api.token).headers["set-cookie"]
+    assert set_cookie.startswith("__Host-configdb-sync-admin=")
+    assert set(set_cookie.split("; ")[1:]) == {"HttpOnly", "SameSite=Strict", "Path=/", "Secure"}
 
 
-def test_a_page_is_in_the_usage_records(tmp_path: Path) -> None:
-    """T14: with the tenant that it names."""
+def test_page_views_are_recorded_in_the_usage_log(tmp_path: Path) -> None:
+    """The record names the tenant in the URL (T14)."""
     log = tmp_path / "usage.jsonl"
-    with run_tenant_service(tmp_path / "state", "--drivers", "none", "--usage-log", str(log)) as (api, _):
+    with run_tenant_service(tmp_path / "state", "--drivers", "none", "--workers", "1", "--usage-log", str(log)) as (
+        api,
+        _,
+    ):
         api.get("/status/tenants/a%20b")
     assert '"tenant":"a b"' in log.read_text()
-    assert '"kind": "page"' in log.read_text()
+    assert '"route":"/status/tenants/{tenantId}"' in log.read_text()

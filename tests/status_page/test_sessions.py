@@ -1,4 +1,4 @@
-"""Signing in (T12): what the cookie is, whom it stands for, and that nothing else does."""
+"""Session cookies, and whom they identify (T12)."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from itsdangerous import base64_decode, base64_encode
 
 from configdb_sync.errors import AccessError, UnavailableError
 from configdb_sync.keystone.clouds import Cloud
@@ -16,105 +17,108 @@ from configdb_sync.tenant_service.status_page.sign_in import SignInFailures
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.web.access import OpenAccess, TokenAccess
 from configdb_sync.web.errors import HTTPError
+from tests.support.clocks import ManualClock
 from tests.tenants.support import VALID_TENANT_IDS
 
 TOKEN = "t" * 43
-ADMIN = TokenSessions(TokenAccess(TOKEN), lambda _: TOKEN)
-KEYS = TenantTokenAccess(b"k" * 32)
-TENANTS = TokenSessions(KEYS, lambda tenant: KEYS.derive_token(tenant or ""), tenants=True)
+OPERATOR_SESSIONS = TokenSessions(TokenAccess(TOKEN), lambda _: TOKEN)
+TENANT_ACCESS = TenantTokenAccess(b"k" * 32)
+TENANT_SESSIONS = TokenSessions(TENANT_ACCESS, lambda tenant: TENANT_ACCESS.derive_token(tenant or ""), per_tenant=True)
 NOW = 1_800_000_000.0
 
 
-def status(refused: pytest.ExceptionInfo[HTTPError]) -> int:
-    return refused.value.status
-
-
-def test_the_cookie_is_no_token_and_holds_for_its_time() -> None:
-    cookie = ADMIN.begin({"token": f" {TOKEN}\n"}, NOW)
+def test_cookie_hides_the_token_and_expires() -> None:
+    cookie = OPERATOR_SESSIONS.begin({"token": f" {TOKEN}\n"}, NOW)
     assert TOKEN not in cookie
-    assert ADMIN.authenticate(cookie, None, NOW + SESSION_SECONDS - 1, "").admin
+    assert OPERATOR_SESSIONS.authenticate(cookie, None, NOW + SESSION_SECONDS - 1, "").admin
     for now, given_cookie in [
         (NOW + SESSION_SECONDS, cookie),
         (NOW, cookie[:-1]),
         (NOW, f"{cookie}0"),
         (NOW, f"YQ{cookie}"),
     ]:
-        with pytest.raises(HTTPError) as refused:
-            ADMIN.authenticate(given_cookie, None, now, "")
-        assert status(refused) == 401
+        with pytest.raises(HTTPError) as caught:
+            OPERATOR_SESSIONS.authenticate(given_cookie, None, now, "")
+        assert caught.value.status == 401
 
 
-def test_its_end_cant_be_put_off() -> None:
-    packed, until, nonce, proof = ADMIN.begin({"token": TOKEN}, NOW).split(".")
-    for changed in (f"{packed}.{int(until) + 1}.{nonce}.{proof}", f"{packed}.{until}.{nonce}0.{proof}"):
+def test_expiry_cannot_be_extended() -> None:
+    payload, signature = OPERATOR_SESSIONS.begin({"token": TOKEN}, NOW).split(".")
+    expires_at = int(NOW) + SESSION_SECONDS
+    forged_payload = base64_encode(
+        base64_decode(payload).replace(b"%d" % expires_at, b"%d" % (expires_at + 1))
+    ).decode()
+    assert forged_payload != payload
+    with pytest.raises(HTTPError):
+        OPERATOR_SESSIONS.authenticate(f"{forged_payload}.{signature}", None, NOW, "")
+
+
+def test_sessions_started_in_the_same_second_are_distinct() -> None:
+    """Signing out must end only one of them."""
+    assert OPERATOR_SESSIONS.begin({"token": TOKEN}, NOW) != OPERATOR_SESSIONS.begin({"token": TOKEN}, NOW)
+
+
+def test_only_a_valid_cookie_can_be_ended() -> None:
+    cookie = OPERATOR_SESSIONS.begin({"token": TOKEN}, NOW)
+    assert OPERATOR_SESSIONS.end(cookie, NOW, "") == NOW + SESSION_SECONDS
+    for invalid_cookie, now in [(f"{cookie}0", NOW), ("a.b.c.d", NOW), (cookie, NOW + SESSION_SECONDS)]:
         with pytest.raises(HTTPError):
-            ADMIN.authenticate(changed, None, NOW, "")
+            OPERATOR_SESSIONS.end(invalid_cookie, now, "")
 
 
-def test_two_sessions_of_one_second_are_two() -> None:
-    """Signing out ends one of them."""
-    assert ADMIN.begin({"token": TOKEN}, NOW) != ADMIN.begin({"token": TOKEN}, NOW)
-
-
-def test_only_a_good_cookie_can_be_ended() -> None:
-    cookie = ADMIN.begin({"token": TOKEN}, NOW)
-    assert ADMIN.end(cookie, NOW, "") == NOW + SESSION_SECONDS
-    for other, now in [(f"{cookie}0", NOW), ("a.b.c.d", NOW), (cookie, NOW + SESSION_SECONDS)]:
-        with pytest.raises(HTTPError):
-            ADMIN.end(other, now, "")
-
-
-def test_another_token_ends_all_sessions() -> None:
-    cookie = ADMIN.begin({"token": TOKEN}, NOW)
+def test_changing_the_token_invalidates_all_sessions() -> None:
+    cookie = OPERATOR_SESSIONS.begin({"token": TOKEN}, NOW)
     with pytest.raises(HTTPError):
         TokenSessions(TokenAccess("another"), lambda _: "another").authenticate(cookie, None, NOW, "")
 
 
 @pytest.mark.parametrize("token", ["", "t", TOKEN[:-1], "é", "\ud800"])
-def test_a_wrong_token(token: str) -> None:
-    with pytest.raises(HTTPError) as refused:
-        ADMIN.begin({"token": token}, NOW)
-    assert status(refused) == 401
+def test_wrong_token_is_rejected(token: str) -> None:
+    with pytest.raises(HTTPError) as caught:
+        OPERATOR_SESSIONS.begin({"token": token}, NOW)
+    assert caught.value.status == 401
 
 
 @pytest.mark.parametrize("tenant", VALID_TENANT_IDS, ids=ascii)
-def test_a_tenant_sees_itself_alone(tenant: str) -> None:
-    form = {"tenant": tenant, "token": KEYS.derive_token(tenant)}
-    cookie = TENANTS.begin(form, NOW)
+def test_tenant_session_is_valid_only_for_that_tenant(tenant: str) -> None:
+    form = {"tenant": tenant, "token": TENANT_ACCESS.derive_token(tenant)}
+    cookie = TENANT_SESSIONS.begin(form, NOW)
     assert cookie.isascii()
-    assert TENANTS.read_tenant(form) == tenant
-    caller = TENANTS.authenticate(cookie, ResourcePath(tenant, 1), NOW, "")
+    assert TENANT_SESSIONS.read_tenant(form) == tenant
+    caller = TENANT_SESSIONS.authenticate(cookie, ResourcePath(tenant, 1), NOW, "")
     assert (caller.admin, caller.tenant) == (False, tenant)
-    for place in (None, ResourcePath(tenant + "x")):
-        with pytest.raises(HTTPError) as refused:
-            TENANTS.authenticate(cookie, place, NOW, "")
-        assert status(refused) == 401
+    for resource in (None, ResourcePath(tenant + "x")):
+        with pytest.raises(HTTPError) as caught:
+            TENANT_SESSIONS.authenticate(cookie, resource, NOW, "")
+        assert caught.value.status == 401
     with pytest.raises(HTTPError):
-        ADMIN.authenticate(cookie, None, NOW, "")
+        OPERATOR_SESSIONS.authenticate(cookie, None, NOW, "")
 
 
 @pytest.mark.parametrize("tenant", ["", "a/b", "x" * 256])
-def test_what_can_be_no_tenant(tenant: str) -> None:
-    with pytest.raises(HTTPError) as refused:
-        TENANTS.begin({"tenant": tenant, "token": "x"}, NOW)
-    assert status(refused) == 401
+def test_invalid_tenant_id_is_rejected(tenant: str) -> None:
+    with pytest.raises(HTTPError) as caught:
+        TENANT_SESSIONS.begin({"tenant": tenant, "token": "x"}, NOW)
+    assert caught.value.status == 401
 
 
 @given(st.text(max_size=80))
-def test_any_other_cookie_is_nobodys(cookie: str) -> None:
-    for sessions in (ADMIN, TENANTS):
-        with pytest.raises(HTTPError) as refused:
+def test_arbitrary_cookie_is_rejected(cookie: str) -> None:
+    for sessions in (OPERATOR_SESSIONS, TENANT_SESSIONS):
+        with pytest.raises(HTTPError) as caught:
             sessions.authenticate(cookie, ResourcePath("a"), NOW, "")
-        assert status(refused) == 401
+        assert caught.value.status == 401
 
 
 CLOUD = Cloud("password", {"auth_url": "http://keystone/v3", "password": "service", "user_domain_name": "Own"})
 
 
-def keystone(token: str | Exception, asked: list[dict[str, str]] | None = None) -> KeystoneSessions:
+def create_keystone_sessions(
+    token: str | Exception, login_environs: list[dict[str, str]] | None = None
+) -> KeystoneSessions:
     def log_in(environ: object) -> str:
-        if asked is not None:
-            asked.append(dict(environ))  # type: ignore[call-overload]
+        if login_environs is not None:
+            login_environs.append(dict(environ))  # type: ignore[call-overload]
         if isinstance(token, Exception):
             raise token
         return token
@@ -122,11 +126,11 @@ def keystone(token: str | Exception, asked: list[dict[str, str]] | None = None) 
     return KeystoneSessions(CLOUD, OpenAccess(), log_in)
 
 
-def test_a_user_of_keystone_logs_in_with_their_own_words_alone() -> None:
-    asked: list[dict[str, str]] = []
+def test_keystone_login_uses_only_the_submitted_credentials() -> None:
+    login_environs: list[dict[str, str]] = []
     form = {"username": "ann", "password": "p w", "project": " p ", "domain": ""}
-    assert keystone("gAAAA-token_", asked).begin(form, NOW) == "gAAAA-token_"
-    assert asked == [
+    assert create_keystone_sessions("gAAAA-token_", login_environs).begin(form, NOW) == "gAAAA-token_"
+    assert login_environs == [
         {
             "OS_AUTH_URL": "http://keystone/v3",
             "OS_USERNAME": "ann",
@@ -142,51 +146,43 @@ def test_a_user_of_keystone_logs_in_with_their_own_words_alone() -> None:
     ("token", "code"),
     [
         (AccessError("no"), 401),
-        (UnavailableError("away"), 503),
+        (UnavailableError("unavailable"), 503),
         ("x" * 4000, 503),
         ("a;b", 503),
         ("a b", 503),
         ("a\r\nSet-Cookie: x", 503),
     ],
 )
-def test_a_login_that_fails_or_gives_what_no_cookie_holds(token: str | Exception, code: int) -> None:
-    with pytest.raises(HTTPError) as refused:
-        keystone(token).begin({"username": "ann", "password": "secret-word"}, NOW)
-    assert status(refused) == code
-    assert "secret-word" not in str(refused.value)
+def test_failed_login_or_unusable_token_is_reported(token: str | Exception, code: int) -> None:
+    with pytest.raises(HTTPError) as caught:
+        create_keystone_sessions(token).begin({"username": "ann", "password": "secret-word"}, NOW)
+    assert caught.value.status == code
+    assert "secret-word" not in str(caught.value)
 
 
-@pytest.mark.parametrize("away", [False, True])
-def test_keystones_token_is_revoked_there(away: bool) -> None:
-    revoked: list[str] = []
+@pytest.mark.parametrize("is_unavailable", [False, True])
+def test_signing_out_revokes_the_keystone_token(is_unavailable: bool) -> None:
+    revoked_tokens: list[str] = []
 
     def revoke(token: str) -> None:
-        revoked.append(token)
-        if away:
-            raise UnavailableError("nobody answers")
+        revoked_tokens.append(token)
+        if is_unavailable:
+            raise UnavailableError("connection refused")
 
-    sessions = replace(keystone("x"), revoke=revoke)
+    sessions = replace(create_keystone_sessions("x"), revoke=revoke)
     assert sessions.end("gAAAA-token", NOW, "") > NOW + 7 * 86400
-    assert revoked == ["gAAAA-token"]
+    assert revoked_tokens == ["gAAAA-token"]
 
 
-class Clock:
-    def __init__(self) -> None:
-        self.time = 0.0
-
-    def monotonic(self) -> float:
-        return self.time
-
-
-def test_wrong_tries_are_let_through_slowly() -> None:
-    clock = Clock()
-    failures = SignInFailures(clock, most=3, within=60)  # type: ignore[arg-type]
+def test_failed_attempts_are_limited_per_address() -> None:
+    clock = ManualClock()
+    failures = SignInFailures(clock, max_attempts=3)
     for _ in range(3):
         failures.check("a")
         failures.record("a")
-    with pytest.raises(HTTPError) as refused:
+    with pytest.raises(HTTPError) as caught:
         failures.check("a")
-    assert (status(refused), dict(refused.value.headers)["Retry-After"]) == (429, "60")
+    assert (caught.value.status, dict(caught.value.headers)["Retry-After"]) == (429, "60")
     failures.check("b")
-    clock.time = 61
+    clock.advance(61)
     failures.check("a")

@@ -1,4 +1,4 @@
-"""What the pages are made of, asked of either database: the same of both; and kept as long as nothing changes."""
+"""``StatusApi`` on SQLite and PostgreSQL, including its cache."""
 
 from __future__ import annotations
 
@@ -6,11 +6,12 @@ from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
 from datetime import timedelta
-from typing import Any
-from urllib.parse import parse_qs, urlsplit
+from unittest.mock import Mock
+from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 import sqlalchemy as sa
+from msgspec import UNSET
 
 from configdb_sync.api.session import open_session
 from configdb_sync.store.bootstrap import open_store
@@ -33,18 +34,18 @@ LEVELS = (("nodes", "%{uid}"),)
 
 @pytest.fixture
 def database(database_url: str) -> Iterator[Database]:
-    with closing(open_store(database_url)) as found:
+    with closing(open_store(database_url)) as store:
 
-        def emptied(connection: sa.Connection) -> None:
+        def delete_rows(connection: sa.Connection) -> None:
             for table in (NODES, RECORDS, OPEN_PROBLEMS, RUNS):
                 connection.execute(sa.delete(table).where(table.c.environment == ENV))
             connection.execute(sa.text("DELETE FROM run_nodes"))
 
-        found.write(emptied)
-        yield found
+        store.write(delete_rows)
+        yield store
 
 
-def history(database: Database, levels: tuple[tuple[str, str], ...] = LEVELS) -> StatusHistory:
+def create_history(database: Database, levels: tuple[tuple[str, str], ...] = LEVELS) -> StatusHistory:
     session = open_session({})
     return StatusHistory(replace(session, settings=replace(session.settings, levels=levels)), database)
 
@@ -52,72 +53,62 @@ def history(database: Database, levels: tuple[tuple[str, str], ...] = LEVELS) ->
 @pytest.fixture
 def api(database: Database, database_url: str, registry: Registry) -> StatusApi:
     fill_database(database_url, ENV, 12)
-    return StatusApi(ServiceContext(registry), history(database))
+    return StatusApi(ServiceContext(registry), create_history(database))
 
 
-def test_environments_with_their_newest_runs(api: StatusApi) -> None:
-    (one,) = api.list_environments(NumberedPageQuery()).view["environments"]
-    assert (one["environment"], one["status"], one["resource_count"]) == (ENV, "ERROR", len(SOURCES))
-    assert (one["last_run"]["outcome"], one["last_run"]["nodes_failed"], one["last_run"]["seconds"]) == (
-        "PARTIAL",
-        1,
-        19,
-    )
-    assert api.list_environments(NumberedPageQuery(), "nobody").view["environments"] == []
+def test_environments_are_listed_with_their_last_run(api: StatusApi) -> None:
+    (environment,) = api.list_environments(NumberedPageQuery()).environments
+    assert (environment.environment, environment.status, environment.data_source_count) == (ENV, "ERROR", len(SOURCES))
+    run = environment.last_run
+    assert run is not None
+    assert (run.outcome, run.failed_node_count, run.duration_seconds) == ("PARTIAL", 1, 19)
+    assert api.list_environments(NumberedPageQuery(), "nobody").environments == []
 
 
-def test_nodes_by_data_sources(api: StatusApi) -> None:
-    view = api.get_matrix(None, ENV, MatrixQuery()).view
-    assert [node["node"] for node in view["nodes"]] == ["3", *(str(number) for number in range(1, 13) if number != 3)]
-    statuses = {node["node"]: dict(zip(SOURCES, node["statuses"], strict=True)) for node in view["nodes"]}
-    assert (statuses["3"]["globals"], statuses["3"]["astute"], statuses["7"]["override/node"]) == (
-        "ERROR",
-        "ACTIVE",
-        None,
-    )
-    assert [node["node"] for node in api.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view["nodes"]] == ["3"]
-    assert api.get_matrix("admin", ENV, MatrixQuery()).view["nodes"][0]["problems"] == [
-        {"data_source": "globals", "what": "the file changed"}
-    ]
+def test_matrix_lists_failed_nodes_first(api: StatusApi) -> None:
+    rows = api.get_matrix(None, ENV, MatrixQuery()).view.nodes
+    assert [row.node for row in rows] == ["3", *(str(number) for number in range(1, 13) if number != 3)]
+    statuses = {row.node: dict(zip(SOURCES, row.statuses, strict=True)) for row in rows}
+    assert (statuses["3"]["globals"], statuses["3"]["astute"]) == ("ERROR", "ACTIVE")
+    assert statuses["7"]["override/node"] is None
+    assert [row.node for row in api.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view.nodes] == ["3"]
+    (problem,) = api.get_matrix("admin", ENV, MatrixQuery()).view.nodes[0].problems
+    assert (problem.data_source, problem.message) == ("globals", "the file changed")
 
 
-def test_runs_page_by_page(api: StatusApi) -> None:
-    seen: list[Any] = []
-    query = {"limit": "3"}
-    while True:
-        view = api.list_runs(None, ENV, convert_query(query, NumberedPageQuery)).view
-        seen += view["runs"]
-        if view["runs_next"] is None:
-            break
-        query = {"limit": "3", "marker": parse_qs(urlsplit(view["runs_next"]).query)["marker"][0]}
-    assert [run["bytes"] for run in seen] == [1000 * number for number in range(10, 0, -1)]
+def test_runs_are_paginated(api: StatusApi) -> None:
+    page = api.list_runs(None, ENV, NumberedPageQuery(limit=3))
+    runs = page.runs
+    while page.runs_next is not None:
+        query = convert_query(dict(parse_qsl(urlsplit(page.runs_next).query)), NumberedPageQuery)
+        page = api.list_runs(None, ENV, query)
+        assert len(page.runs) <= 3
+        runs += page.runs
+    assert [run.transferred_bytes for run in runs] == [1000 * number for number in range(10, 0, -1)]
 
 
-def test_what_is_kept_is_told_until_something_changes(
+def test_matrix_is_cached_until_the_data_changes(
     api: StatusApi, database: Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    read: list[int] = []
+    spy = Mock(wraps=read_matrix)
+    monkeypatch.setattr(queries, "read_matrix", spy)
+    first_result = api.get_matrix(None, ENV, MatrixQuery())
+    second_result = api.get_matrix(None, ENV, MatrixQuery())
+    assert spy.call_count == 1
+    assert second_result.view.nodes is first_result.view.nodes
+    assert second_result.stamp == first_result.stamp
 
-    def counted(*args: Any, **more: Any) -> Any:
-        read.append(1)
-        return read_matrix(*args, **more)
-
-    monkeypatch.setattr(queries, "read_matrix", counted)
-    first = api.get_matrix(None, ENV, MatrixQuery())
-    again = api.get_matrix(None, ENV, MatrixQuery())
-    assert (len(read), first.view["nodes"] is again.view["nodes"], first.stamp == again.stamp) == (1, True, True)
-
-    def change(connection: sa.Connection) -> None:
+    def delete_problems(connection: sa.Connection) -> None:
         connection.execute(sa.delete(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == ENV))
 
-    database.write(change)
-    after = api.get_matrix(None, ENV, MatrixQuery())
-    assert (len(read), after.stamp == again.stamp) == (2, False)
-    assert api.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view["nodes"] == []
+    database.write(delete_problems)
+    assert api.get_matrix(None, ENV, MatrixQuery()).stamp != first_result.stamp
+    assert spy.call_count == 2
+    assert api.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view.nodes == []
 
 
 @pytest.mark.parametrize(
-    ("levels", "found"),
+    ("levels", "expected"),
     [
         (LEVELS, (("nodes", "7"),)),
         ((("cluster", "%{deployment_id}"), ("nodes", "%{uid}")), (("cluster", "5"), ("nodes", "7"))),
@@ -126,42 +117,39 @@ def test_what_is_kept_is_told_until_something_changes(
         ((("all", "x"),), (("all", "x"),)),
     ],
 )
-def test_the_level_of_a_node(levels: tuple[tuple[str, str], ...], found: object) -> None:
-    told = history(None, levels)  # type: ignore[arg-type]
-    assert told.get_addresses(5, None, None).resolve_node("7", "node-7.x") == found
+def test_node_levels_fall_back_to_the_settings(levels: tuple[tuple[str, str], ...], expected: object) -> None:
+    status_history = create_history(None, levels)  # type: ignore[arg-type]
+    assert status_history.get_addresses(5, None, None).resolve_node("7", "node-7.x") == expected
 
 
-def test_findings_settled_since_a_time(api: StatusApi, database: Database) -> None:
+def test_findings_are_counted_and_listed_after_they_are_resolved(api: StatusApi, database: Database) -> None:
     clock = ManualClock()
-    findings = FindingStore(database, clock)
-    then = clock.now()
-    findings.save(ENV, [Finding(ENV, FindingKind.RUN_FAILED, "text")], lambda _: True)
-    assert api.list_environments(NumberedPageQuery()).view["environments"][0]["findings"] == 1
-    assert "findings" not in api.list_environments(NumberedPageQuery(), "admin").view["environments"][0]
-    findings.resolve(ENV, tuple(FindingKind))
-    assert api.list_environments(NumberedPageQuery()).view["environments"][0]["findings"] == 0
-    assert api.list_findings(None, ENV, SearchQuery()).view["settled"] == []
-    (one,) = api.list_findings(None, ENV, SearchQuery(), then - timedelta(days=1)).view["settled"]
-    assert one["kind"] == "run-failed"
-    findings.forget_environment(ENV)
+    store = FindingStore(database, clock)
+    store.save(ENV, [Finding(ENV, FindingKind.RUN_FAILED, "text")], lambda _: True)
+    assert api.list_environments(NumberedPageQuery()).environments[0].finding_count == 1
+    assert api.list_environments(NumberedPageQuery(), "admin").environments[0].finding_count is UNSET
+    store.resolve(ENV, tuple(FindingKind))
+    assert api.list_environments(NumberedPageQuery()).environments[0].finding_count == 0
+    assert api.list_findings(None, ENV, SearchQuery()).resolved == []
+    (finding,) = api.list_findings(None, ENV, SearchQuery(), clock.now() - timedelta(days=1)).resolved
+    assert finding.kind == "run-failed"
+    store.forget_environment(ENV)
 
 
-def test_a_finding_names_no_data_source_of_another_tenant(api: StatusApi, database: Database) -> None:
+def test_findings_do_not_name_another_tenants_data_source(api: StatusApi, database: Database) -> None:
     """T12."""
-    findings, kind = FindingStore(database, ManualClock()), FindingKind.OVERRIDE_WITHOUT_EFFECT
+    store, kind = FindingStore(database, ManualClock()), FindingKind.OVERRIDE_WITHOUT_EFFECT
     prefix = "the raw override is shadowed by "
-    hiding = {"a": "globals", "b": "plugins/theirs"}
-    found = [Finding(ENV, kind, prefix + by, data_source="astute", key=key) for key, by in hiding.items()]
-    findings.save(ENV, found, lambda _: True)
+    causes = {"a": "globals", "b": "plugins/secret"}
+    findings = [Finding(ENV, kind, prefix + cause, data_source="astute", key=key) for key, cause in causes.items()]
+    store.save(ENV, findings, lambda _: True)
 
-    def named(scope: str | None, **query: str) -> list[str]:
-        return [
-            one["text"].removeprefix(prefix)
-            for one in api.list_findings(scope, ENV, convert_query(query, SearchQuery)).view["findings"]
-        ]
+    def list_causes(scope: str | None, text: str | None = None) -> list[str]:
+        page = api.list_findings(scope, ENV, SearchQuery(text=text))
+        return [finding.text.removeprefix(prefix) for finding in page.findings]
 
-    assert named(None) == ["globals", "plugins/theirs"]
-    assert named("admin") == ["globals", "another data source or override"]
-    assert named("admin", text="theirs") == []
-    assert named(None, text="None") == []  # a field without a value has no text
-    findings.forget_environment(ENV)
+    assert list_causes(None) == ["globals", "plugins/secret"]
+    assert list_causes("admin") == ["globals", "another data source or override"]
+    assert list_causes("admin", "secret") == []
+    assert list_causes(None, "None") == []  # An empty field must not be searched as the text "None".
+    store.forget_environment(ENV)

@@ -5,13 +5,15 @@ from __future__ import annotations
 from typing import Any
 
 import hypothesis.strategies as st
+import msgspec
 from hypothesis import given
 
 from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.masking import Masker
 from configdb_sync.configdb import level_merge
-from configdb_sync.sync.effective_leaves import Leaf, StoredLevel, list_leaves, serialize_leaf
+from configdb_sync.sync.effective_leaves import Leaf, StoredLevel, list_leaves
 from configdb_sync.sync.three_way_merge import is_same_slot
+from configdb_sync.tenant_service.status_page.representations import build_leaf_item
 
 MASKER = Masker(b"k" * 32)
 scalars = st.none() | st.booleans() | st.integers(0, 3) | st.sampled_from(["", "a"])
@@ -62,7 +64,7 @@ def test_key_removed_by_an_override_counts_as_overridden() -> None:
 
 def test_secrets_are_masked_and_absent_values_omitted() -> None:
     leaves = build_leaves(({"db": {"password": "CANARY"}, "url": "http://u:CANARY@h/"}, {}))
-    rows = [serialize_leaf(leaf, MASKER) for leaf in leaves]
+    rows = [msgspec.to_builtins(build_leaf_item(leaf, MASKER)) for leaf in leaves]
     assert "CANARY" not in str(rows)
     assert "override" not in rows[0]
     assert rows[0]["values"] == rows[0]["effective"]

@@ -106,7 +106,7 @@ def test_drift_is_reported_and_cleared_everywhere(cli: Product, trees: Path, tmp
             return code, page, [notification["status"] for notification in nailgun.notifications]
 
         code, page, statuses = run_watch()
-        assert (code, "Nothing is open." in page, statuses) == (ExitCode.OK, True, [])
+        assert (code, "No open findings." in page, statuses) == (ExitCode.OK, True, [])
         prometheus.wait_for('configdb_sync_keys_drifted{environment="5"}', "0")
         edit_node_file(trees)
         code, page, statuses = run_watch()
@@ -120,8 +120,8 @@ def test_drift_is_reported_and_cleared_everywhere(cli: Product, trees: Path, tmp
         assert [query for query in empty_queries if "rate(" not in query] == []
         assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.OK
         code, page, statuses = run_watch()
-        assert (code, "Nothing is open." in page, statuses) == (ExitCode.OK, True, ["read"])
-        assert "Settled in the last seven days" in page
+        assert (code, "No open findings." in page, statuses) == (ExitCode.OK, True, ["read"])
+        assert "Resolved in the last seven days" in page
         prometheus.wait_for('configdb_sync_keys_drifted{environment="5"}', "0")
         assert prometheus.query_value('up{job="configdb-sync"}') == "1"
         rules = [rule for group in prometheus.get("rules")["groups"] for rule in group["rules"]]

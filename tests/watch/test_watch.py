@@ -86,7 +86,7 @@ def test_status_exit_code_reflects_findings(cli: Product, trees: Path) -> None:
     run_watch(cli, trees, code=ExitCode.DRIFT)
     result = cli("status", "--exit-code")
     assert (result.code, cli("status").code) == (ExitCode.DRIFT, ExitCode.OK)
-    assert cli("status", "-f", "json").json["environments"][0]["findings"] == 1
+    assert cli("status", "-f", "json").json["environments"][0]["finding_count"] == 1
     (trees / "node-1/etc/hiera/globals.yaml").write_text("- no mapping\n")
     assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.PARTIAL
     assert cli("status", "--exit-code").code == ExitCode.PARTIAL

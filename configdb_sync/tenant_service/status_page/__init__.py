@@ -1,1 +1,1 @@
-"""The status page: environments, nodes, runs and documents as pages, as calls of the tenant API, and as one file."""
+"""The status of environments, nodes, runs and documents: as HTML pages, as JSON, and as standalone files."""

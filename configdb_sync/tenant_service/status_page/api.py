@@ -1,24 +1,24 @@
-"""What the status page answers, as JSON values: the API sends them as they are, the pages show them as HTML.
+"""The queries behind the status page. The JSON routes return their results, and the pages render them as HTML.
 
-Methods take validated queries, and let domain errors propagate.
+The methods take validated queries and let domain errors propagate. ``scope`` is the ID of the tenant whose data may be
+shown, or None for operators.
 """
 
 from __future__ import annotations
 
 import contextlib
-import json
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
-from typing import Any
+from typing import TypeVar
 
 import msgspec
 
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.common.clock import Clock, SystemClock
 from configdb_sync.configdb.addresses import Addresses
-from configdb_sync.configdb.model import OVERRIDES
-from configdb_sync.configdb.model import DocumentAddress as Document
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.results import OverrideStatus
@@ -26,8 +26,8 @@ from configdb_sync.store.findings import FindingStore
 from configdb_sync.store.records import load_fqdns
 from configdb_sync.store.runs import StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncState
-from configdb_sync.sync.effective_leaves import Leaf, list_leaves, read_levels
-from configdb_sync.tenant_service import representations as registry_views
+from configdb_sync.sync.effective_leaves import list_leaves, read_levels
+from configdb_sync.sync.render.outputs import ReportOutput
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.parameters import (
     DataSourceQuery,
@@ -35,299 +35,374 @@ from configdb_sync.tenant_service.parameters import (
     MatrixQuery,
     NumberedPageQuery,
     OverridesQuery,
+    Query,
     SearchQuery,
     convert_query,
     parse_level,
 )
+from configdb_sync.tenant_service.representations import build_data_source_view
 from configdb_sync.tenant_service.status_page import environment_lists, queries, representations
 from configdb_sync.tenant_service.status_page.queries import EnvironmentRuns, SourceOwner, StatusHistory
+from configdb_sync.tenant_service.status_page.representations import (
+    EnvironmentPage,
+    FindingPage,
+    HistoryView,
+    LayersView,
+    LookupView,
+    MatrixRow,
+    MatrixView,
+    NodeMark,
+    OverridePage,
+    RunItem,
+    RunPage,
+    RunView,
+    build_environment_url,
+)
+from configdb_sync.tenant_service.urls import build_next_url, build_url
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import build_document_address, build_page
+from configdb_sync.tenants.queries import Page, build_document_address, build_page
 from configdb_sync.tenants.rows import Resource
 from configdb_sync.web.errors import http_error
 
-_VERSIONS = 10
-_SETTLED = timedelta(days=7)
-_MARKS_S = 10
-"""How long the marks of nodes are kept before ConfigDB is asked for its overrides again."""
+_VERSIONS_PER_PAGE = 10
+_RESOLVED_FINDINGS_PERIOD = timedelta(days=7)
+_OVERRIDE_CACHE_SECONDS = 10
+"""How long the matrix caches which nodes have overrides."""
+_RUN_ID_LENGTH = len("req-") + 36
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
-class StatusView:
-    """An answer as JSON values. ``fresh``: the status drivers answered; ``stamp`` changes when its nodes may have."""
+class MatrixResult:
+    """A page of the node matrix.
 
-    view: dict[str, Any]
-    fresh: bool = True
-    stamp: tuple[object, ...] = ()
+    Attributes:
+        view: The response body.
+        is_fresh: Whether all status drivers responded.
+        stamp: Changes whenever the rows may have changed.
+    """
+
+    view: MatrixView
+    is_fresh: bool
+    stamp: tuple[object, ...]
 
 
 @dataclass(frozen=True)
 class StatusApi:
-    """Environments, nodes, runs and documents, for an operator (``scope`` None) or a tenant (its ID)."""
+    """Reads environments, nodes, runs, overrides, findings and documents."""
 
     context: ServiceContext
     history: StatusHistory
     clock: Clock = field(default_factory=SystemClock)
 
-    def list_environments(self, query: NumberedPageQuery, scope: str | None = None) -> StatusView:
-        """Return a page of environments with their newest runs."""
-        limit, marker = self.context.limits.select_page_size(query.limit), query.marker
-        page = self.context.registry.read(lambda one: queries.list_environments(one, scope, marker, limit))
-        failed: dict[str, int] = {}
-        if scope is None:
-            newest = self.history.runs.get_latest_by_environment([one.environment for one in page.items])
-            failed = self.history.runs.count_failed_nodes([run.id for run in newest.values()])
-        else:
-            newest = {}
-            for one in page.items:
-                run, more = self._newest(self._runs(one.environment, scope))
-                failed |= more
-                if run is not None:
-                    newest[one.environment] = run
-        items = tuple(replace(one, newest=newest.get(one.environment)) for one in page.items)
-        found = replace(page, items=items)
-        findings = {
-            number: sum(count for count, _ in kinds.values()) for number, kinds in self._findings.count_open().items()
-        }
-        return StatusView(representations.environments_view(found, limit, failed, findings=findings, scope=scope))
-
-    def get_matrix(self, scope: str | None, environment: int, query: MatrixQuery) -> StatusView:
-        """Return an environment's nodes by data sources; without ``limit``, as many as one answer may have."""
-        context, history = self.context, self.history
-        limit = context.limits.select_page_size(query.limit, context.limits.max_page_size)
-        fresh = self._refresh_status(scope, environment)
-        owned = self.read_owners(environment, scope)
-        found = queries.read_node_matrix(history, owned, environment, scope)
-        if scope is None and not found.sources and found.matrix.latest_run is None:
-            self._check_environment(environment)
-        addresses = history.get_addresses(environment, context.client, found.stamp)
-        asked = (addresses.levels, limit, query.node, query.status, query.marker)
-        marks = self._marks(environment, scope, owned, found.matrix.rows, addresses)
-
-        def page() -> tuple[list[dict[str, Any]], str | None]:
-            rows = queries.filter_rows(found.matrix, query.node or "", query.status or "")
-            rows = tuple(sorted(rows, key=lambda row: _rank(row, marks)))
-            start = _place_after([row.node for row in rows], query.marker)
-            chosen = build_page(rows[start:], limit, lambda row: row.node)
-            return representations.node_items(chosen.items, addresses, marks), chosen.marker
-
-        stamp = (found.stamp, tuple(owned), tuple(marks.items()))
-        nodes, marker = history.cache(("nodes", environment, scope, asked), stamp, page)
-        if scope is None:
-            newest = found.matrix.latest_run
-            failed = history.runs.count_failed_nodes([] if newest is None else [newest.id])
-        else:
-            newest, failed = self._newest(EnvironmentRuns(history.runs, history.database, environment, owned))
-        counts = history.cache(
-            ("counts", environment, scope), stamp[:2], lambda: representations.document_counts(found.matrix.rows)
-        )
-        view = representations.matrix_view(
-            found, newest, nodes, counts=counts, marker=marker, failed=failed, scope=scope, query=query.to_parameters()
-        )
-        return StatusView(view, fresh, (*stamp, asked))
-
-    def list_runs(self, scope: str | None, environment: int, query: NumberedPageQuery) -> StatusView:
-        """Return a page of an environment's runs, newest first."""
-        limit, before = self.context.limits.select_page_size(query.limit), query.marker
-        visible = self._runs(environment, scope)
-        page = build_page(visible.list_newest(limit + 1, before), limit, lambda run: str(run.number))
-        if not page.items and scope is None:
-            self._check_environment(environment)
-        failed = visible.count_failed_nodes(page.items)
-        return StatusView(representations.runs_view(environment, page, limit, failed=failed, scope=scope))
-
-    def get_run(self, scope: str | None, environment: int, identity: str) -> StatusView:
-        """Return one run of an environment."""
-        past, missing = self.history.runs, http_error(404, f"environment {environment} has no such run")
-        if not identity.startswith("req-") or len(identity) != len("req-") + 36:
-            raise missing
-        try:
-            found = past.find(identity)
-        except SettingsError:
-            raise missing from None
-        if found.environment != environment:
-            raise missing
-        visible = self._runs(environment, scope)
-        own = visible.find(found)
-        if own is None:
-            raise missing
-        report = past.get_report(identity) if scope is None else None
-        names = load_fqdns(self.history.database, environment)
-        failed = visible.count_failed_nodes([found])
-        return StatusView(representations.run_view(*own, report, failed=failed, names=names, scope=scope))
-
-    def list_overrides(self, scope: str | None, environment: int, query: OverridesQuery) -> StatusView:
-        """Return a page of an environment's rules and raw overrides with their states (U25, U27). Reads every node."""
-        limit = self.context.limits.select_page_size(query.limit)
-        owners = self.read_owners(environment, scope)
-        if scope is None and not owners:
-            self._check_environment(environment)
-        statuses: Sequence[OverrideStatus] = ()
-        if self.context.client is not None:
-            with contextlib.suppress(NotFoundError):
-                statuses = self.service.environment(environment).overrides.list(
-                    expiring=query.expiring or None, data_sources=None if scope is None else owners
-                )
-        is_tenant = scope is not None
-        items = [environment_lists.build_override_item(status, owners, is_tenant=is_tenant) for status in statuses]
-        items = environment_lists.filter_overrides(items, query.text or "", query.only or "")
-        start = _place_after([environment_lists.override_marker(one) for one in items], query.marker)
-        page = build_page(items[start:], limit, environment_lists.override_marker)
-        return StatusView(
-            representations.overrides_view(
-                environment, len(items), page, limit, query=query.to_parameters(), scope=scope
-            )
-        )
-
-    def list_findings(
-        self, scope: str | None, environment: int, query: SearchQuery, since: datetime | None = None
-    ) -> StatusView:
-        """Return a page of what the watch found in an environment, and what was settled since then, by default in the
-        last seven days (U29)."""
-        limit = self.context.limits.select_page_size(query.limit)
-        owners = self.read_owners(environment, scope)
-        last_round = self._findings.read_rounds().get(environment)
-        if scope is None and not owners and last_round is None:
-            self._check_environment(environment)
-        owned = None if scope is None else owners
-        changed = self._findings.read_changes(environment)
-        items = environment_lists.finding_items(self._findings.list_open(environment), owned, changed)
-        items = environment_lists.chosen_findings(items, query.text or "")
-        start = _place_after([environment_lists.finding_marker(one) for one in items], query.marker)
-        page = build_page(items[start:], limit, environment_lists.finding_marker)
-        lately = self._findings.list_resolved_since(since or self.clock.now() - _SETTLED, environment)
-        settled = environment_lists.finding_items(lately, owned, changed)
-        view = representations.findings_view(
-            environment,
-            len(items),
-            page,
-            limit,
-            settled=settled,
-            last_round=last_round,
-            query=query.to_parameters(),
-            scope=scope,
-        )
-        return StatusView(view)
-
-    def lookup(self, environment: int, query: LookupQuery) -> StatusView:
-        """Return what Puppet on a node reads for a key, and which documents have it (U24), for an operator."""
-        merge = query.merge.value
-        result = self.service.environment(environment).lookup(query.key, node=query.node, merge=merge, explain=True)
-        assert result.explanation is not None
-        view = msgspec.to_builtins(result.explanation)
-        return StatusView({"environment": environment, "merge": merge, **view})
-
     @property
     def service(self) -> ServiceApi:
-        """The Python API on the service's client."""
-        if self.context.client is None:
-            raise http_error(404, "this service has no ConfigDB")
-        return ServiceApi(self.history.session, self.context.client)
+        """The Python API, using the service's ConfigDB client."""
+        return ServiceApi(self.history.session, self._get_client_factory())
 
     @property
     def _findings(self) -> FindingStore:
         return FindingStore(self.history.database, self.clock)
 
-    def _marks(
-        self,
-        environment: int,
-        scope: str | None,
-        owned: Collection[str],
-        rows: Iterable[NodeRow],
-        addresses: Addresses,
-    ) -> dict[str, tuple[str, ...]]:
-        """Return which nodes drift, by the watch's last round, and which have overrides of their own, by ConfigDB."""
-        places, only = frozenset[str](), None if scope is None else owned
+    def list_environments(self, query: NumberedPageQuery, scope: str | None = None) -> EnvironmentPage:
+        """Return a page of environments with their last runs."""
+        limit = self.context.limits.select_page_size(query.limit)
+        page = self.context.registry.read(
+            lambda connection: queries.list_environments(connection, scope, query.marker, limit)
+        )
+        last_runs = self._read_last_runs([environment.environment_id for environment in page.items], scope)
+        finding_counts = {
+            environment_id: sum(count for count, _ in counts_by_kind.values())
+            for environment_id, counts_by_kind in self._findings.count_open().items()
+        }
+        environments = [
+            representations.build_environment_status(
+                environment,
+                last_runs.get(environment.environment_id),
+                finding_counts.get(environment.environment_id, 0),
+                scope,
+            )
+            for environment in page.items
+        ]
+        return EnvironmentPage(
+            environments=environments, environments_next=build_next_url("/environments", page.marker, limit=limit)
+        )
+
+    def get_matrix(self, scope: str | None, environment_id: int, query: MatrixQuery) -> MatrixResult:
+        """Return the status of each node and data source. Without ``limit``, the largest allowed page is returned."""
+        limits, cache = self.context.limits, self.history.cache
+        limit = limits.select_page_size(query.limit, limits.max_page_size)
+        is_fresh = self._refresh_status(scope, environment_id)
+        owners = self.read_owners(environment_id, scope)
+        matrix, matrix_stamp = queries.read_node_matrix(self.history, owners, environment_id, scope)
+        if scope is None and not matrix.data_sources and matrix.latest_run is None:
+            self._check_environment_exists(environment_id)
+        addresses = self.history.get_addresses(environment_id, self.context.client, matrix_stamp)
+        marks = self._compute_marks(environment_id, scope, owners, matrix.rows, addresses)
+
+        def build_rows() -> tuple[list[MatrixRow], str | None]:
+            rows = sorted(
+                queries.filter_rows(matrix.rows, query.node, query.status), key=lambda row: _rank_node(row, marks)
+            )
+            page = _paginate(rows, query.marker, limit, lambda row: row.node)
+            return representations.build_matrix_rows(page.items, addresses, marks), page.marker
+
+        data_stamp = (matrix_stamp, tuple(owners))
+        page_key = (addresses.levels, limit, query.node, query.status, query.marker)
+        page_stamp = (data_stamp, tuple(marks.items()))
+        nodes, marker = cache.get_or_compute(("nodes", environment_id, scope, page_key), page_stamp, build_rows)
+        view = MatrixView(
+            environment=environment_id,
+            node_count=len(matrix.rows),
+            document_counts=cache.get_or_compute(
+                ("counts", environment_id, scope), data_stamp, lambda: representations.count_documents(matrix.rows)
+            ),
+            last_run=self._read_last_runs([environment_id], scope).get(environment_id),
+            data_sources=[representations.build_matrix_column(name, owners.get(name)) for name in matrix.data_sources],
+            nodes=nodes,
+            nodes_next=_build_next_url(f"{build_environment_url(scope, environment_id)}/matrix", query, marker),
+        )
+        return MatrixResult(view, is_fresh, (page_stamp, page_key))
+
+    def list_runs(self, scope: str | None, environment_id: int, query: NumberedPageQuery) -> RunPage:
+        """Return a page of an environment's runs, newest first."""
+        limit = self.context.limits.select_page_size(query.limit)
+        visible_runs = self._get_visible_runs(environment_id, scope)
+        page = build_page(visible_runs.list_newest(limit + 1, query.marker), limit, lambda run: str(run.number))
+        if not page.items and scope is None:
+            self._check_environment_exists(environment_id)
+        failure_counts = visible_runs.count_failed_nodes(page.items)
+        return RunPage(
+            runs=[representations.build_run_item(run, failure_counts, scope) for run in page.items],
+            runs_next=_build_next_url(f"{build_environment_url(scope, environment_id)}/runs", query, page.marker),
+        )
+
+    def get_run(self, scope: str | None, environment_id: int, run_id: str) -> RunView:
+        """Return one run of an environment."""
+        visible_runs = self._get_visible_runs(environment_id, scope)
+        stored_run = self._find_run(environment_id, run_id)
+        visible_part = None if stored_run is None else visible_runs.get_visible_part(stored_run)
+        if visible_part is None:
+            raise http_error(404, f"run not found in environment {environment_id}")
+        run, nodes = visible_part
+        stored_report = self.history.runs.get_report(run_id) if scope is None else None
+        report = None if stored_report is None else ReportOutput.from_stored(stored_report["json"])
+        run_item = representations.build_run_item(run, visible_runs.count_failed_nodes([run]), scope)
+        return representations.build_run_view(
+            run_item, nodes, report, load_fqdns(self.history.database, environment_id), scope
+        )
+
+    def list_overrides(self, scope: str | None, environment_id: int, query: OverridesQuery) -> OverridePage:
+        """Return a page of an environment's rules and raw overrides with their states (U25, U27).
+
+        This reads the documents of every node.
+        """
+        owners = self.read_owners(environment_id, scope)
+        if scope is None and not owners:
+            self._check_environment_exists(environment_id)
+        statuses: Sequence[OverrideStatus] = ()
         if self.context.client is not None:
-            client = self.context.client
+            with contextlib.suppress(NotFoundError):
+                statuses = self.service.environment(environment_id).overrides.list(
+                    expiring=query.expiring or None, data_sources=None if scope is None else owners
+                )
+        overrides = environment_lists.filter_overrides(
+            (environment_lists.build_override_item(status, owners, is_tenant=scope is not None) for status in statuses),
+            query,
+        )
+        limit = self.context.limits.select_page_size(query.limit)
+        page = _paginate(overrides, query.marker, limit, environment_lists.format_override_marker)
+        return OverridePage(
+            environment=environment_id,
+            count=len(overrides),
+            overrides=list(page.items),
+            overrides_next=_build_next_url(
+                f"{build_environment_url(scope, environment_id)}/overrides", query, page.marker
+            ),
+        )
 
-            def overridden() -> frozenset[str]:
-                with contextlib.suppress(ConfigDBSyncError):
-                    return environment_lists.overridden_places(client().list_overrides(environment), only)
-                return frozenset()
+    def list_findings(
+        self, scope: str | None, environment_id: int, query: SearchQuery, since: datetime | None = None
+    ) -> FindingPage:
+        """Return a page of open findings, and those resolved since ``since`` or in the last seven days (U29)."""
+        owners = self.read_owners(environment_id, scope)
+        last_round = self._findings.read_rounds().get(environment_id) if scope is None else None
+        if scope is None and not owners and last_round is None:
+            self._check_environment_exists(environment_id)
+        visible_sources = None if scope is None else owners
+        changes = self._findings.read_changes(environment_id)
+        findings = environment_lists.build_finding_items(
+            self._findings.list_open(environment_id), visible_sources, changes
+        )
+        findings = environment_lists.filter_findings(findings, query.text)
+        limit = self.context.limits.select_page_size(query.limit)
+        page = _paginate(findings, query.marker, limit, environment_lists.format_finding_marker)
+        since = since or self.clock.now() - _RESOLVED_FINDINGS_PERIOD
+        resolved_findings = self._findings.list_resolved_since(since, environment_id)
+        return FindingPage(
+            environment=environment_id,
+            count=len(findings),
+            last_round=None if last_round is None else representations.build_round_item(last_round),
+            findings=list(page.items),
+            findings_next=_build_next_url(
+                f"{build_environment_url(scope, environment_id)}/findings", query, page.marker
+            ),
+            resolved=environment_lists.build_finding_items(resolved_findings, visible_sources, changes),
+        )
 
-            moment = int(self.clock.monotonic() / _MARKS_S)
-            places = self.history.cache(("overridden", environment, scope), (moment, tuple(owned)), overridden)
-        found = self._findings.list_open(environment)
-        return environment_lists.node_marks(rows, found, places, addresses, only)
+    def lookup(self, environment_id: int, query: LookupQuery) -> LookupView:
+        """Return the value that Puppet reads for a key on a node, and where it comes from (U24). For operators only."""
+        merge = query.merge.value
+        result = self.service.environment(environment_id).lookup(query.key, node=query.node, merge=merge, explain=True)
+        assert result.explanation is not None
+        return LookupView(**msgspec.structs.asdict(result.explanation), environment=environment_id, merge=merge)
 
-    def document(self, place: ResourcePath, resource: Resource, query: DataSourceQuery) -> StatusView:
-        """Return what ``show`` asks for of a data source at a level: its leaves side by side, or its versions."""
-        if query.level is None:
-            raise http_error(400, "show requires a level: level=nodes=<id>, or level= for the root")
-        document = self.service.resolve(build_document_address(resource, parse_level(query.level)))
-        data_source = registry_views.build_data_source_view(place.tenant, resource)
-        item = {**msgspec.to_builtins(data_source), "level": dict(document.levels)}
-        return StatusView((self._versions if query.show == "history" else self._layers)(document, item, query))
-
-    def read_owners(self, environment: int, scope: str | None) -> dict[str, SourceOwner]:
-        """Return an environment's owned data sources by name."""
-        return self.context.registry.read(lambda one: queries.read_owners(one, environment, scope))
-
-    def _refresh_status(self, scope: str | None, environment: int) -> bool:
-        if self.context.drivers is None:
-            return True
-        tenants = [scope] if scope is not None else self._tenants(environment)
-        fresh = [self.context.refresh(ResourcePath(tenant, environment)) for tenant in tenants]
-        return all(fresh)
-
-    def _tenants(self, environment: int) -> list[str]:
-        page = self.context.registry.read(lambda one: queries.list_environments(one, None, None, 1, only=environment))
-        return [tenant for summary in page.items for tenant, _ in summary.holdings]
-
-    def _check_environment(self, environment: int) -> None:
-        if not self._tenants(environment):
-            raise http_error(404, f"there is no environment {environment}")
-
-    def _runs(self, environment: int, scope: str | None) -> EnvironmentRuns:
-        owned = None if scope is None else self.read_owners(environment, scope)
-        return EnvironmentRuns(self.history.runs, self.history.database, environment, owned)
-
-    @staticmethod
-    def _newest(visible: EnvironmentRuns) -> tuple[StoredRun | None, dict[str, int]]:
-        newest = visible.list_newest(1)
-        return (newest[0] if newest else None), visible.count_failed_nodes(newest)
-
-    def _layers(self, document: Document, item: Mapping[str, Any], query: DataSourceQuery) -> dict[str, Any]:
-        assert self.context.client is not None
+    def get_layers(self, path: ResourcePath, resource: Resource, query: DataSourceQuery) -> LayersView:
+        """Return a page of a data source's keys at a level, each with its value, override and effective value."""
+        address = self._resolve_document(resource, query)
+        client = self._get_client_factory()()
+        all_leaves = list_leaves(*read_levels(client, address.env, address.levels, address.definition))
+        leaves = all_leaves
+        if query.key:
+            leaves = [leaf for leaf in leaves if query.key.casefold() in format_key(leaf.path).casefold()]
         limit = self.context.limits.select_page_size(query.limit, self.context.limits.max_page_size)
-        client = self.context.client()
-        found = list_leaves(*read_levels(client, document.env, document.levels, document.definition))
-        overridden = sum(leaf.is_overridden for leaf in found)
-        counts = {"overridden": overridden, "plain": len(found) - overridden}
-        if query.key is not None:
-            part = query.key.casefold()
-            found = [leaf for leaf in found if part in format_key(leaf.path).casefold()]
-        page = build_page(found[_place_after(list(map(_key, found)), query.marker) :], limit, _key)
-        masker = self.service.load_masker(document.env, document.levels)
-        return representations.layers_view(item, page, limit, counts=counts, query=query.to_parameters(), masker=masker)
+        page = _paginate(leaves, query.marker, limit, lambda leaf: environment_lists.format_marker(leaf.path))
+        masker = self.service.load_masker(address.env, address.levels)
+        return LayersView(
+            **msgspec.structs.asdict(build_data_source_view(path.tenant, resource)),
+            level=dict(address.levels),
+            key_count=len(all_leaves),
+            overridden_count=sum(leaf.is_overridden for leaf in all_leaves),
+            leaves=[representations.build_leaf_item(leaf, masker) for leaf in page.items],
+            leaves_next=_build_next_url(build_url(path), query, page.marker),
+        )
 
-    def _versions(self, document: Document, item: Mapping[str, Any], query: DataSourceQuery) -> dict[str, Any]:
-        assert self.context.client is not None
+    def get_history(self, path: ResourcePath, resource: Resource, query: DataSourceQuery) -> HistoryView:
+        """Return a page of the versions of a data source's overrides or values at a level."""
+        address = self._resolve_document(resource, query)
         kind = query.kind or OVERRIDES
-        limit = self.context.limits.select_page_size(query.limit, _VERSIONS)
         # The marker of a history is a version number.
         before = None if query.marker is None else convert_query({"marker": query.marker}, NumberedPageQuery).marker
-        client = self.context.client()
-        masker = self.service.load_masker(document.env, document.levels)
-        found, marker = queries.list_version_changes(
-            self.history, client, document, kind, masker=masker, before=before, limit=limit
+        page = queries.list_version_changes(
+            self.history,
+            self._get_client_factory()(),
+            address,
+            kind,
+            masker=self.service.load_masker(address.env, address.levels),
+            before=before,
+            limit=self.context.limits.select_page_size(query.limit, _VERSIONS_PER_PAGE),
         )
-        return representations.history_view(item, kind, found, marker, limit, query=query.to_parameters())
+        return HistoryView(
+            **msgspec.structs.asdict(build_data_source_view(path.tenant, resource)),
+            level=dict(address.levels),
+            kind=kind,
+            versions=[representations.build_version_item(entry) for entry in page.items],
+            versions_next=_build_next_url(build_url(path), query, page.marker),
+        )
+
+    def read_owners(self, environment_id: int, scope: str | None) -> dict[str, SourceOwner]:
+        """Return the owners of an environment's data sources, by data source name."""
+        return self.context.registry.read(lambda connection: queries.read_owners(connection, environment_id, scope))
+
+    def _get_client_factory(self) -> Callable[[], ConfigDBClient]:
+        if self.context.client is None:
+            raise http_error(404, "this service is not connected to ConfigDB")
+        return self.context.client
+
+    def _resolve_document(self, resource: Resource, query: DataSourceQuery) -> DocumentAddress:
+        if query.level is None:
+            raise http_error(400, "show requires a level: level=nodes=<id>, or level= for the root")
+        return self.service.resolve(build_document_address(resource, parse_level(query.level)))
+
+    def _compute_marks(
+        self,
+        environment_id: int,
+        scope: str | None,
+        owners: Collection[str],
+        rows: Iterable[NodeRow],
+        addresses: Addresses,
+    ) -> dict[str, tuple[NodeMark, ...]]:
+        visible_sources = None if scope is None else owners
+
+        def fetch_overridden_levels() -> frozenset[str]:
+            if self.context.client is not None:
+                with contextlib.suppress(ConfigDBSyncError):
+                    overrides = self.context.client().list_overrides(environment_id)
+                    return environment_lists.find_overridden_levels(overrides, visible_sources)
+            return frozenset()
+
+        stamp = (self.clock.monotonic() // _OVERRIDE_CACHE_SECONDS, tuple(owners))
+        levels = self.history.cache.get_or_compute(
+            ("overridden", environment_id, scope), stamp, fetch_overridden_levels
+        )
+        open_findings = self._findings.list_open(environment_id)
+        return environment_lists.compute_node_marks(rows, open_findings, levels, addresses, visible_sources)
+
+    def _refresh_status(self, scope: str | None, environment_id: int) -> bool:
+        """Ask the status drivers about the environment, and return whether all of them responded."""
+        if self.context.drivers is None:
+            return True
+        tenants = self._list_tenants(environment_id) if scope is None else [scope]
+        outcomes = [self.context.refresh(ResourcePath(tenant, environment_id)) for tenant in tenants]
+        return all(outcomes)
+
+    def _list_tenants(self, environment_id: int) -> list[str]:
+        page = self.context.registry.read(
+            lambda connection: queries.list_environments(connection, None, None, 1, only_id=environment_id)
+        )
+        return [tenant for environment in page.items for tenant in environment.holdings]
+
+    def _check_environment_exists(self, environment_id: int) -> None:
+        if not self._list_tenants(environment_id):
+            raise http_error(404, f"environment {environment_id} not found")
+
+    def _get_visible_runs(self, environment_id: int, scope: str | None) -> EnvironmentRuns:
+        visible_sources = None if scope is None else self.read_owners(environment_id, scope)
+        return EnvironmentRuns(self.history.runs, self.history.database, environment_id, visible_sources)
+
+    def _find_run(self, environment_id: int, run_id: str) -> StoredRun | None:
+        # The store also accepts ID prefixes and "last", but a URL must name the run exactly.
+        if not run_id.startswith("req-") or len(run_id) != _RUN_ID_LENGTH:
+            return None
+        try:
+            run = self.history.runs.find(run_id)
+        except SettingsError:
+            return None
+        return run if run.environment == environment_id else None
+
+    def _read_last_runs(self, environment_ids: list[int], scope: str | None) -> dict[int, RunItem]:
+        """Return the last visible run of each environment that has one."""
+        if scope is None:
+            runs = list(self.history.runs.get_latest_by_environment(environment_ids).values())
+            failure_counts = self.history.runs.count_failed_nodes([run.id for run in runs])
+        else:
+            runs, failure_counts = [], {}
+            for environment_id in environment_ids:
+                visible_runs = self._get_visible_runs(environment_id, scope)
+                newest_runs = visible_runs.list_newest(1)
+                runs += newest_runs
+                failure_counts |= visible_runs.count_failed_nodes(newest_runs)
+        return {run.environment: representations.build_run_item(run, failure_counts, scope) for run in runs}
 
 
-def _rank(row: NodeRow, marks: Mapping[str, Collection[str]]) -> int:
-    """Return where a node comes in the matrix: those with errors first, then drifted and overridden ones."""
+def _rank_node(row: NodeRow, marks: Mapping[str, Collection[str]]) -> int:
+    """Return a sort key that puts failed nodes first, then drifted ones, then overridden ones."""
     if row.failed or row.problems or SyncState.ERROR in row.states:
         return 0
-    found = marks.get(row.node, ())
-    return 1 if "drifted" in found else 2 if found else 3
+    if row.node in marks:
+        return 1 if "drifted" in marks[row.node] else 2
+    return 3
 
 
-def _key(leaf: Leaf) -> str:
-    return json.dumps(list(leaf.path), separators=(",", ":"))
+def _paginate(items: Sequence[T], marker: str | None, limit: int, get_marker: Callable[[T], str]) -> Page[T]:
+    """Return the page after the item that ``marker`` names, or the first page if there is no such item."""
+    markers = [] if marker is None else [get_marker(item) for item in items]
+    start = markers.index(marker) + 1 if marker in markers else 0
+    return build_page(items[start:], limit, get_marker)
 
 
-def _place_after(markers: Sequence[str], marker: str | None) -> int:
-    """Return the index of the first item after the one that the marker names; 0 if there is no such item."""
-    return markers.index(marker) + 1 if marker in markers else 0
+def _build_next_url(url: str, query: Query, marker: str | None) -> str | None:
+    """Return the URL of the page after ``marker`` with the same parameters, or None if there is no such page."""
+    parameters = {name: value for name, value in query.to_parameters().items() if name != "marker"}
+    return build_next_url(url, marker, **parameters)

@@ -1,6 +1,7 @@
-"""An environment's overrides and the watch's findings, as the API lists them (U25, U27, U29).
+"""Builds, filters and redacts the lists of an environment's overrides and findings (U25, U27, U29).
 
-Owners see what is about their own data sources alone (T12): ``owned`` are their names, None for an operator.
+A tenant sees only what concerns its own data sources (T12). ``visible_sources`` has their names, or is None for
+operators.
 """
 
 from __future__ import annotations
@@ -9,7 +10,6 @@ import json
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
 
 import msgspec
 
@@ -18,135 +18,157 @@ from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.model import OverrideSummary
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.results import OverrideStatus
-from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.states import OWN_LEVEL, NodeState
 from configdb_sync.store.findings import FindingKind, StoredFinding
 from configdb_sync.store.sync_states import NodeRow
+from configdb_sync.tenant_service.parameters import OverridesQuery
 from configdb_sync.tenant_service.status_page.queries import SourceOwner
-from configdb_sync.tenant_service.status_page.representations import moment_text
+from configdb_sync.tenant_service.status_page.representations import FindingItem, NodeMark, OverrideItem
 
-INEFFECTIVE, ENDING = "ineffective", "ending"
-_DRIFTED = frozenset({FindingKind.DRIFT, FindingKind.WITHHELD})
+_DRIFT_KINDS = frozenset({FindingKind.DRIFT, FindingKind.WITHHELD})
 _CAUSE = re.compile(r"( is (?:blocked|shadowed) by )(.*)", re.DOTALL)
-Item = dict[str, Any]
 
 
-def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner], *, is_tenant: bool) -> Item:
-    """Return the JSON form of a rule or raw override. For a tenant, ``owners`` has only its own data sources."""
-    is_ineffective = status.is_ineffective  # It depends on the winning rules, which are hidden from tenants below.
+def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner], *, is_tenant: bool) -> OverrideItem:
+    """Return the representation of a rule or raw override. For a tenant, ``owners`` has only its own data sources."""
+    record = status.to_record()
     if is_tenant:
         states = {
             node_id: NodeState(state.state, state.cause and _redact_cause(state.cause, owners))
             for node_id, state in status.nodes.items()
         }
-        status = replace(status, nodes=states)
-    item, override = (
-        msgspec.json.decode(msgspec.json.encode(status.to_record())) | {"ineffective": is_ineffective},
-        status.override,
-    )
-    if isinstance(override, Rule):
-        item |= {"created_at": moment_text(override.created_at), "expires_at": moment_text(override.expires_at)}
-    owner = owners.get(item["data_source"])
-    return item | {"tenant": owner and owner.tenant, "manager": None if is_tenant else item["manager"]}
+        # Keep the original verdict, which depends on winning rules that the redacted states no longer have.
+        record = msgspec.structs.replace(
+            replace(status, nodes=states).to_record(), ineffective=record.ineffective, manager=None
+        )
+    owner = owners.get(record.data_source or "")
+    return OverrideItem(**msgspec.structs.asdict(record), tenant=owner.tenant if owner else None)
 
 
-def override_marker(item: Mapping[str, Any]) -> str:
-    """Return what identifies an override within its environment, for the next page."""
-    identity = [item["applies_to"], item["data_source"], item["key"], item["expires_at"] is not None]
-    return json.dumps(identity, separators=(",", ":"))
+def format_override_marker(override: OverrideItem) -> str:
+    """Return the pagination marker that identifies an override within its environment."""
+    return format_marker([override.applies_to, override.data_source, override.key, override.expires_at is not None])
 
 
-def filter_overrides(items: Iterable[Item], text: str, only: str) -> list[Item]:
-    """Return the items that contain ``text``, ignoring case. ``only`` is ``INEFFECTIVE``, ``ENDING`` or empty."""
+def filter_overrides(overrides: Iterable[OverrideItem], query: OverridesQuery) -> list[OverrideItem]:
+    """Return the overrides that match the ``text`` and ``only`` parameters."""
 
-    def is_match(item: Item) -> bool:
-        if (only == INEFFECTIVE and not item["ineffective"]) or (only == ENDING and item["expires_at"] is None):
+    def is_match(override: OverrideItem) -> bool:
+        if query.only == "ineffective" and not override.ineffective:
             return False
-        parts = [item[name] or "" for name in ("applies_to", "data_source", "author", "reason")]
-        parts += [format_key(item["key"]), json.dumps(item["value"], ensure_ascii=False)]
-        return any(text.casefold() in part.casefold() for part in parts)
+        if query.only == "temporary" and override.expires_at is None:
+            return False
+        fields = [override.applies_to, override.data_source, override.author, override.reason]
+        return _contains_text(
+            [*fields, format_key(override.key), json.dumps(override.value, ensure_ascii=False)], query.text
+        )
 
-    return list(filter(is_match, items))
+    return list(filter(is_match, overrides))
 
 
-def finding_items(
-    found: Iterable[StoredFinding], owned: Collection[str] | None, changes: Mapping[str, Sequence[str]]
-) -> list[Item]:
-    """Return findings as the API shows them; ``changes``: how files differ, by the identity of the finding."""
+def build_finding_items(
+    stored_findings: Iterable[StoredFinding],
+    visible_sources: Collection[str] | None,
+    changes: Mapping[str, Sequence[str]],
+) -> list[FindingItem]:
+    """Return the representations of the visible findings. ``changes`` has the file differences by finding ID."""
     return [
-        {
-            "kind": one.finding.kind.value,
-            "text": _redact_finding(one.finding.text, owned),
-            "node": one.finding.node or None,
-            "data_source": one.finding.data_source or None,
-            "level": one.finding.level or None,
-            "key": one.finding.key or None,
-            "count": one.finding.count,
-            "changes": list(changes.get(one.finding.id, ())),
-            "first_seen_at": moment_text(one.first_seen),
-            "last_seen_at": moment_text(one.last_seen),
-            "settled_at": moment_text(one.resolved_at),
-        }
-        for one in found
-        if owned is None or one.finding.data_source in owned
+        FindingItem(
+            kind=stored.finding.kind.value,
+            text=_redact_finding(stored.finding.text, visible_sources),
+            node=stored.finding.node or None,
+            data_source=stored.finding.data_source or None,
+            level=stored.finding.level or None,
+            key=stored.finding.key or None,
+            count=stored.finding.count,
+            changes=list(changes.get(stored.finding.id, ())),
+            first_seen_at=stored.first_seen,
+            last_seen_at=stored.last_seen,
+            resolved_at=stored.resolved_at,
+        )
+        for stored in stored_findings
+        if _is_visible(stored.finding.data_source, visible_sources)
     ]
 
 
-def finding_marker(item: Mapping[str, Any]) -> str:
-    """Return what names a finding within its environment, for the next page."""
-    return json.dumps([item[name] for name in ("kind", "node", "data_source", "level", "key")], separators=(",", ":"))
+def format_finding_marker(finding: FindingItem) -> str:
+    """Return the pagination marker that identifies a finding within its environment."""
+    return format_marker([finding.kind, finding.node, finding.data_source, finding.level, finding.key])
 
 
-def chosen_findings(items: Iterable[Item], text: str) -> list[Item]:
-    """Return the findings that contain a text, whatever its case."""
-    named = ("kind", "text", "node", "data_source", "level", "key")
+def filter_findings(findings: Iterable[FindingItem], text: str | None) -> list[FindingItem]:
+    """Return the findings that contain ``text``, ignoring case."""
+    return [
+        finding
+        for finding in findings
+        if _contains_text(
+            [
+                finding.kind,
+                finding.text,
+                finding.node,
+                finding.data_source,
+                finding.level,
+                finding.key,
+                *finding.changes,
+            ],
+            text,
+        )
+    ]
 
-    def wanted(item: Item) -> bool:
-        parts = [*(item[name] or "" for name in named), *item["changes"]]
-        return any(text.casefold() in part.casefold() for part in parts)
 
-    return [item for item in items if wanted(item)]
+def format_marker(fields: Sequence[object]) -> str:
+    """Combine the fields that identify a list item into a pagination marker."""
+    return json.dumps(fields, separators=(",", ":"))
 
 
-def overridden_places(found: Iterable[OverrideSummary], owned: Collection[str] | None) -> frozenset[str]:
-    """Return the innermost levels, as places, that have overrides."""
+def find_overridden_levels(
+    overrides: Iterable[OverrideSummary], visible_sources: Collection[str] | None
+) -> frozenset[str]:
+    """Return the innermost level of each visible override as a path, such as ``/nodes/46/``."""
     return frozenset(
-        format_level_path(parse_level_path(one.level_path)[-1:])
-        for one in found
-        if owned is None or one.data_source in owned
+        format_level_path(parse_level_path(override.level_path)[-1:])
+        for override in overrides
+        if _is_visible(override.data_source, visible_sources)
     )
 
 
-def node_marks(
+def compute_node_marks(
     rows: Iterable[NodeRow],
-    found: Iterable[StoredFinding],
-    overridden: Collection[str],
+    open_findings: Iterable[StoredFinding],
+    overridden_levels: Collection[str],
     addresses: Addresses,
-    owned: Collection[str] | None,
-) -> dict[str, tuple[str, ...]]:
-    """Return by node whether it is ``drifted``, by the watch's last round, or ``overridden``: has overrides of its own.
-
-    ``overridden``: the levels that have overrides. Nodes without a mark are left out.
-    """
-    drifted = {
-        one.finding.node
-        for one in found
-        if one.finding.kind in _DRIFTED and (owned is None or one.finding.data_source in owned)
+    visible_sources: Collection[str] | None,
+) -> dict[str, tuple[NodeMark, ...]]:
+    """Return the marks of the nodes that have drifted or that have overrides at their own level, by node ID."""
+    drifted_ids = {
+        stored.finding.node
+        for stored in open_findings
+        if stored.finding.kind in _DRIFT_KINDS and _is_visible(stored.finding.data_source, visible_sources)
     }
-    marks = {}
+    marks: dict[str, tuple[NodeMark, ...]] = {}
     for row in rows:
-        levels = addresses.resolve_node(row.node, row.fqdn) if overridden else None
-        own = levels is not None and format_level_path(levels[-1:]) in overridden
-        of_node = (*(["drifted"] if row.node in drifted else []), *(["overridden"] if own else []))
-        if of_node:
-            marks[row.node] = of_node
+        if row.node in drifted_ids:
+            marks[row.node] = ("drifted",)
+        levels = addresses.resolve_node(row.node, row.fqdn) if overridden_levels else None
+        if levels is not None and format_level_path(levels[-1:]) in overridden_levels:
+            marks[row.node] = (*marks.get(row.node, ()), "overridden")
     return marks
 
 
-def _redact_finding(text: str, owned: Collection[str] | None) -> str:
-    return text if owned is None else _CAUSE.sub(lambda match: match[1] + _redact_cause(match[2], owned), text)
+def _contains_text(fields: Iterable[str | None], text: str | None) -> bool:
+    return not text or any(text.casefold() in field.casefold() for field in fields if field)
 
 
-def _redact_cause(cause: str, owned: Collection[str]) -> str:
+def _is_visible(data_source: str, visible_sources: Collection[str] | None) -> bool:
+    return visible_sources is None or data_source in visible_sources
+
+
+def _redact_finding(text: str, visible_sources: Collection[str] | None) -> str:
+    if visible_sources is None:
+        return text
+    return _CAUSE.sub(lambda match: match[1] + _redact_cause(match[2], visible_sources), text)
+
+
+def _redact_cause(cause: str, visible_sources: Collection[str]) -> str:
     """Hide a cause that might name another tenant's data source or rule (T12)."""
-    return cause if cause in owned or cause == OWN_LEVEL else "another data source or override"
+    return cause if cause in visible_sources or cause == OWN_LEVEL else "another data source or override"

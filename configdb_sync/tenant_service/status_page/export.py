@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from contextlib import closing
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta
-
-import msgspec
+from datetime import timedelta
 
 from configdb_sync.api.session import Session
 from configdb_sync.common.exit_codes import ExitCode
@@ -16,48 +14,12 @@ from configdb_sync.tenant_service.context import ApiLimits, ServiceContext
 from configdb_sync.tenant_service.parameters import NumberedPageQuery
 from configdb_sync.tenant_service.status_page.api import StatusApi
 from configdb_sync.tenant_service.status_page.queries import StatusHistory
+from configdb_sync.tenant_service.status_page.representations import EnvironmentStatus
 from configdb_sync.tenant_service.status_page.single_file import render_single_file
 from configdb_sync.tenant_service.status_page.summary import render_summary
 
 _NO_LIMIT = 1_000_000
 """The page size for all lists, because a file cannot have a second page."""
-
-
-class LastRunStatus(msgspec.Struct, frozen=True):
-    """The last run of an environment. The number of nodes is null if the run has no report."""
-
-    run: str
-    started_at: datetime
-    outcome: str
-    nodes: int | None
-    nodes_failed: int | None
-
-
-class OwnerStatus(msgspec.Struct, frozen=True):
-    """A tenant that owns data sources of an environment. The home tenant gets the new ones."""
-
-    tenant: str
-    home: bool
-    resource_count: int
-    status: str | None
-
-
-class EnvironmentStatus(msgspec.Struct, frozen=True):
-    """An environment with the combined status of its data sources, and the number of its open findings."""
-
-    environment: int
-    status: str | None
-    status_details: str | None
-    resource_count: int
-    findings: int
-    tenants: list[OwnerStatus]
-    last_run: LastRunStatus | None
-
-    @property
-    def has_failed(self) -> bool:
-        """Whether a data source has an error or the last run failed."""
-        has_failed_run = self.last_run is not None and self.last_run.outcome not in {ExitCode.OK.name, RUNNING}
-        return has_failed_run or self.status == "ERROR"
 
 
 @dataclass(frozen=True)
@@ -71,9 +33,15 @@ class StatusExport:
     @property
     def exit_code(self) -> ExitCode:
         """``PARTIAL`` if an environment has failed, else ``DRIFT`` if there are findings, else ``OK``."""
-        if any(environment.has_failed for environment in self.environments):
+        if any(map(_has_failed, self.environments)):
             return ExitCode.PARTIAL
-        return ExitCode.DRIFT if any(environment.findings for environment in self.environments) else ExitCode.OK
+        return ExitCode.DRIFT if any(environment.finding_count for environment in self.environments) else ExitCode.OK
+
+
+def _has_failed(environment: EnvironmentStatus) -> bool:
+    last_run = environment.last_run
+    has_failed_run = last_run is not None and last_run.outcome not in {ExitCode.OK.name, RUNNING}
+    return has_failed_run or environment.status == "ERROR"
 
 
 def export_status(
@@ -85,9 +53,9 @@ def export_status(
     with closing(session.open_registry()) as registry, session.open_client() as client:
         context = ServiceContext(registry, ApiLimits(max_page_size=_NO_LIMIT), client=lambda: client)
         api = StatusApi(context, StatusHistory(session, registry.database))
-        views = api.list_environments(NumberedPageQuery(limit=_NO_LIMIT)).view["environments"]
+        views = api.list_environments(NumberedPageQuery(limit=_NO_LIMIT)).environments
         if environment_id is not None:
-            views = [view for view in views if view["environment"] == environment_id]
+            views = [view for view in views if view.environment == environment_id]
             if not views:
                 raise SettingsError(
                     f"environment {environment_id} has had no run",
@@ -95,7 +63,7 @@ def export_status(
                 )
         summary_lines = None if summary_period is None else render_summary(api, views, now - summary_period, now)
         return StatusExport(
-            environments=msgspec.convert(views, list[EnvironmentStatus], from_attributes=True),
-            html=render_single_file(api, now, environment_id) if with_html else None,
+            environments=views,
+            html=render_single_file(api, views, now) if with_html else None,
             summary=None if summary_lines is None else "".join(f"{line}\n" for line in summary_lines),
         )

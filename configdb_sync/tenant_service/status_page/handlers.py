@@ -21,7 +21,7 @@ from configdb_sync.tenant_service.parameters import (
     SearchQuery,
 )
 from configdb_sync.tenant_service.routing import Request
-from configdb_sync.tenant_service.status_page.api import StatusApi, StatusView
+from configdb_sync.tenant_service.status_page.api import StatusApi
 from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import compute_body_etag
 from configdb_sync.web.responses import ApiResponse, encode_json_body
@@ -39,11 +39,11 @@ def open_status_api(request: Request[Any]) -> StatusApi:
     return StatusApi(context, context.history)
 
 
-def _respond(request: Request[Any], status: StatusView) -> ApiResponse:
-    body = encode_json_body(msgspec.to_builtins(status.view))
+def _respond(request: Request[Any], view: msgspec.Struct, *, is_fresh: bool = True) -> ApiResponse:
+    body = encode_json_body(view)
     etag = compute_body_etag(body)
     headers = (("ETag", f'"{etag}"'), ("Cache-Control", "no-cache"))
-    return respond_conditionally(request, etag, headers, lambda: body, is_fresh=status.fresh)
+    return respond_conditionally(request, etag, headers, lambda: body, is_fresh=is_fresh)
 
 
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
@@ -53,8 +53,8 @@ def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Show the status of each node and data source."""
-    api = open_status_api(request)
-    return _respond(request, api.get_matrix(request.match.tenant, request.environment, request.query))
+    result = open_status_api(request).get_matrix(request.match.tenant, request.environment, request.query)
+    return _respond(request, result.view, is_fresh=result.is_fresh)
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
@@ -90,4 +90,5 @@ def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
     """Show the layers or the history of a data source at a level."""
     api = open_status_api(request)
     resource = request.context.registry.get_data_source(request.resource)
-    return _respond(request, api.document(request.resource, resource, request.query))
+    get_view = api.get_history if request.query.show == "history" else api.get_layers
+    return _respond(request, get_view(request.resource, resource, request.query))

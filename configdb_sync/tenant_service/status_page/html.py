@@ -1,7 +1,7 @@
-"""From JSON values to HTML: all values are escaped, and a page loads nothing from elsewhere.
+"""Renders the Jinja templates. All values are escaped, and a page loads nothing from other URLs.
 
-Each page contains the one stylesheet and the small script, and its content security policy names their digests: no
-other style or script has any effect, whatever a value contains.
+Each page embeds the stylesheet and the script. The content security policy lists their hashes, so an injected style or
+script has no effect.
 """
 
 from __future__ import annotations
@@ -9,25 +9,25 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
-from collections.abc import Collection, Mapping, Sequence
-from datetime import datetime
+from collections.abc import Collection, Sequence
+from datetime import UTC, datetime
 from functools import cache
 from pathlib import Path
 from typing import Any
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup
+from msgspec import UNSET
 
 from configdb_sync.common.names import format_names, parse_level_path, sanitize_line
 from configdb_sync.common.package import __version__
-from configdb_sync.sync.render.wording import format_printable_key
-from configdb_sync.tenant_service.status_page.links import Links, format_level, quote_level
+from configdb_sync.sync.render.wording import format_count, format_printable_key
+from configdb_sync.tenant_service.status_page.links import Links, quote_level
+from configdb_sync.tenant_service.status_page.representations import MatrixColumn, MatrixView
 
 TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
 MAX_VALUE_LENGTH = 400
-"""Characters of one value that are shown; a longer one is cut, with its length."""
-
-_WORDS = {"ACTIVE": "in sync", "BUILD": "a run is at work", "ERROR": "failed", None: "unknown"}
+"""Longer values are truncated and followed by their length."""
 
 
 @cache
@@ -41,28 +41,27 @@ def _hash_asset(text: str) -> str:
 
 @cache
 def build_security_policy(*, served: bool = True) -> str:
-    """Return the content security policy. In a file it can't say who may frame it, and forms go nowhere."""
-    parts = [
+    """Return the content security policy. A standalone file has no forms and cannot use ``frame-ancestors``."""
+    directives = [
         "default-src 'none'",
         f"style-src 'sha256-{_hash_asset(_read_asset('style.css'))}'",
         f"script-src 'sha256-{_hash_asset(_read_asset('script.js'))}'",
         "img-src data:",
         "base-uri 'none'",
-        "form-action 'self'" if served else "form-action 'none'",
-        *(["frame-ancestors 'none'"] if served else []),
     ]
-    return "; ".join(parts)
+    directives += ["form-action 'self'", "frame-ancestors 'none'"] if served else ["form-action 'none'"]
+    return "; ".join(directives)
 
 
 def escape_invisible(value: Any) -> Any:
-    """Return a value as a page shows it: invisible characters and those that change the direction are escaped."""
+    """Escape control characters and text direction marks in a string. Other values are returned unchanged."""
     if isinstance(value, str) and not isinstance(value, Markup) and not value.isprintable():
         return sanitize_line(value)
     return value
 
 
 def format_value(value: Any) -> str:
-    """Return a value as one line of JSON, cut if long: for people, not to be parsed."""
+    """Format a value as one line of JSON for display, truncating it if it is long."""
     text = json.dumps(value, ensure_ascii=False)
     if len(text) <= MAX_VALUE_LENGTH:
         return text
@@ -70,72 +69,70 @@ def format_value(value: Any) -> str:
 
 
 def format_duration(seconds: float | None) -> str:
-    """Return ``0.4 s``, ``12 s``, ``3 min 5 s``, ``2 h 10 min``."""
+    """Format a duration, such as ``0.4 s``, ``3 min 5 s`` or ``2 h 10 min``."""
     if seconds is None:
         return ""
     if seconds < 10:
         return f"{seconds:.1f} s"
-    whole = round(seconds)
-    if whole < 60:
-        return f"{whole} s"
-    if whole < 3600:
-        return f"{whole // 60} min {whole % 60} s"
-    return f"{whole // 3600} h {whole % 3600 // 60} min"
+    minutes, seconds = divmod(round(seconds), 60)
+    hours, minutes = divmod(minutes, 60)
+    if hours:
+        return f"{hours} h {minutes} min"
+    return f"{minutes} min {seconds} s" if minutes else f"{seconds} s"
 
 
-def format_size(number: int | None) -> str:
-    """Return ``512 B``, ``1.5 kB``, ``20 MB``."""
-    if number is None:
+def format_size(byte_count: int | None) -> str:
+    """Format a size, such as ``512 B`` or ``1.5 kB``."""
+    if byte_count is None:
         return ""
-    found, unit = float(number), "B"
+    size, unit = float(byte_count), "B"
     for unit in ("B", "kB", "MB", "GB", "TB"):
-        if found < 1000 or unit == "TB":
+        if size < 1000 or unit == "TB":
             break
-        found /= 1000
-    return f"{found:.0f} {unit}" if unit == "B" or found >= 100 else f"{found:.1f} {unit}"
+        size /= 1000
+    return f"{size:.0f} {unit}" if unit == "B" or size >= 100 else f"{size:.1f} {unit}"
 
 
-def _format_time(text: str | None) -> str:
-    """Return a time of the API (ISO 8601, UTC) to the second."""
-    return "" if text is None else text[:19].replace("T", " ")
+def _format_time(time: datetime | str) -> str:
+    """Format a time or an ISO 8601 string in UTC, to the second."""
+    time = datetime.fromisoformat(time) if isinstance(time, str) else time
+    return f"{time.astimezone(UTC):%Y-%m-%d %H:%M:%S}"
 
 
 def add_break_points(name: str) -> Markup:
-    """Return a name that may wrap after each slash."""
+    """Allow a line break after each slash in a name."""
     return Markup("/<wbr>").join(escape_invisible(part) for part in name.split("/"))
 
 
-def format_age(text: str | None, now: datetime | None) -> str:
-    """Return how long ago a time of the API was: ``just now``, ``5 min ago``, ``3 days ago``; empty without ``now``.
+def format_age(time: datetime, now: datetime | None) -> str:
+    """Format how long ago a time was, such as ``5 min ago``.
 
-    A file is read later than it is written: it has no ages.
+    Returns an empty string if ``now`` is None, as for a standalone file that will be read later.
     """
-    if text is None or now is None:
+    if now is None:
         return ""
-    then = datetime.fromisoformat(text.removesuffix("Z") + "+00:00")
-    seconds = (now - then).total_seconds()
+    seconds = int((now - time).total_seconds())
     if seconds < 60:
         return "just now"
-    for length, unit in ((86400, "day"), (3600, "hour"), (60, "min")):
-        if seconds >= length:
-            number = int(seconds // length)
-            return f"{number} {unit}{'s' if number > 1 and unit != 'min' else ''} ago"
-    return ""
+    if seconds < 3600:
+        return f"{seconds // 60} min ago"
+    count, unit = (seconds // 3600, "hour") if seconds < 86400 else (seconds // 86400, "day")
+    return f"{format_count(count, unit)} ago"
 
 
-def get_status_class(outcome: str | None) -> str:
-    """Return which of the four colours a status or the outcome of a run has."""
-    if outcome in {"ACTIVE", "OK", "done"}:
+def get_status_class(status: str | None) -> str:
+    """Return the CSS class for a status or for the outcome of a run."""
+    if status in {"ACTIVE", "OK", "done"}:
         return "ok"
-    if outcome in {"BUILD", "RUNNING"}:
+    if status in {"BUILD", "RUNNING"}:
         return "busy"
-    return "none" if outcome in {None, "", "null"} else "bad"
+    return "none" if status in {None, "", "null"} else "bad"
 
 
 @cache
 def get_jinja_environment() -> Environment:
-    """Return Jinja's environment: it escapes everything, and an unknown name is an error."""
-    made = Environment(
+    """Return the Jinja environment. It escapes all output and raises an error for an undefined name."""
+    environment = Environment(
         loader=FileSystemLoader(TEMPLATE_DIRECTORY),
         autoescape=True,
         undefined=StrictUndefined,
@@ -143,77 +140,84 @@ def get_jinja_environment() -> Environment:
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    made.filters |= {
+    environment.filters |= {
         "value": format_value,
         "key": format_printable_key,
-        "level": format_level,
-        "level_query": quote_level,
+        "quote_level": quote_level,
         "parse_level": lambda path: dict(parse_level_path(path)),
         "names": format_names,
-        "broken": add_break_points,
+        "count_of": format_count,
+        "breakable": add_break_points,
         "duration": format_duration,
         "size": format_size,
         "time": _format_time,
-        "ago": format_age,
-        "tone": get_status_class,
-        "word": lambda status: _WORDS.get(status, ""),
+        "age": format_age,
+        "status_class": get_status_class,
     }
-    made.globals |= {
-        "style": Markup(_read_asset("style.css")),  # noqa: S704  # the product's own
-        "script": Markup(_read_asset("script.js")),  # noqa: S704
+    # Unlike "is defined", this test fails for a misspelled field instead of silently returning false.
+    environment.tests["present"] = lambda value: value != UNSET
+    environment.globals |= {
+        "style": Markup(_read_asset("style.css")),  # noqa: S704  # shipped with the package
+        "script": Markup(_read_asset("script.js")),  # noqa: S704  # shipped with the package
         "version": __version__,
     }
-    return made
+    return environment
 
 
-def render(template: str, **values: Any) -> str:
-    """Return a page."""
-    return get_jinja_environment().get_template(template).render(**values)
+def render(template: str, **variables: Any) -> str:
+    """Render a template."""
+    return get_jinja_environment().get_template(template).render(**variables)
 
 
-def build_base_context(now: datetime, *, user: str = "", sign_out: bool = False) -> dict[str, Any]:
-    """Return what every page has: the time, the user, whether it offers to sign out."""
-    return {"policy": None, "now": now, "trail": [], "sign_out": sign_out, "user": user}
+def _get_macro(template: str, name: str) -> Any:
+    return getattr(get_jinja_environment().get_template(template).module, name)
 
 
-Column = tuple[Mapping[str, Any], "str | None"]
-"""A data source as the API represents it, and the address of its page, None if it has none."""
+def build_base_context(now: datetime, *, user: str = "", can_sign_out: bool = False) -> dict[str, Any]:
+    """Return the variables that ``base.html`` needs."""
+    return {"policy": None, "now": now, "breadcrumbs": [], "can_sign_out": can_sign_out, "user": user}
+
+
+Column = tuple[MatrixColumn, "str | None"]
+"""A data source and the URL of its page, if it has one."""
 
 
 class CellRenderer:
-    """The cells of a matrix's rows. Most nodes of an environment look alike, so each look is rendered once.
+    """Renders the cells of matrix rows. Most nodes have the same statuses, so each combination is rendered only once.
 
-    ``columns`` are the data sources that some row has; ``left`` are the others. ``joint``: see ``Links``.
+    ``columns`` has the data sources that occur in at least one row, and ``empty_columns`` has the others.
     """
 
-    _PLACE = Markup("\0")
+    # NUL marks where each link needs the node's level. It is escaped everywhere else, so it cannot occur in the text.
+    _LEVEL_PLACEHOLDER = Markup("\0")
 
-    def __init__(self, columns: Sequence[Column], looks: Collection[tuple[str | None, ...]], joint: str) -> None:
-        self._render = get_jinja_environment().get_template("cells.html").module.cells  # type: ignore[attr-defined]
-        self._shown = [place for place in range(len(columns)) if any(look[place] for look in looks)]
-        self._joint = joint
-        self._looks: dict[tuple[object, ...], str] = {}
-        self.columns = [columns[place] for place in self._shown]
-        self.left = [column for place, column in enumerate(columns) if place not in self._shown]
+    def __init__(
+        self, columns: Sequence[Column], status_rows: Collection[tuple[str | None, ...]], level_separator: str
+    ) -> None:
+        self._render_cells = _get_macro("cells.html", "cells")
+        self._indexes = [index for index in range(len(columns)) if any(statuses[index] for statuses in status_rows)]
+        self._level_separator = level_separator
+        self._cache: dict[tuple[object, ...], str] = {}
+        self.columns = [columns[index] for index in self._indexes]
+        self.empty_columns = [column for index, column in enumerate(columns) if index not in self._indexes]
 
-    def __call__(self, statuses: Sequence[str | None], level: str | None) -> Markup:
-        """Return a node's cells; ``level``: its level path, percent-encoded, None if it is unknown."""
-        look = (*statuses, level is None)
-        if look not in self._looks:
-            cells = [(*column, statuses[place]) for column, place in zip(self.columns, self._shown, strict=True)]
-            self._looks[look] = str(self._render(cells, self._PLACE if level is not None else None, self._joint))
-        # NUL is the placeholder for the node's part of each address: no text in the page can contain it.
-        return Markup(self._looks[look].replace("\0", level or ""))  # noqa: S704  # percent-encoded
+    def render(self, statuses: Sequence[str | None], level: str | None) -> Markup:
+        """Render the cells of a node. ``level`` is its percent-encoded level path, or None if that is unknown."""
+        key = (*statuses, level is None)
+        if key not in self._cache:
+            cells = [(url, statuses[index]) for (_, url), index in zip(self.columns, self._indexes, strict=True)]
+            placeholder = None if level is None else self._LEVEL_PLACEHOLDER
+            self._cache[key] = str(self._render_cells(cells, placeholder, self._level_separator))
+        return Markup(self._cache[key].replace("\0", level or ""))  # noqa: S704  # the level is percent-encoded
 
 
-def render_matrix(view: Mapping[str, Any], links: Links) -> Markup:
-    """Return the matrix as a table."""
-    number = view["environment"]
+def render_matrix(view: MatrixView, links: Links) -> Markup:
+    """Render the matrix as a table."""
     columns: list[Column] = [
-        (source, None if source["tenant"] is None else links.source(source["tenant"], number, source["name"]))
-        for source in view["data_sources"]
+        (source, None if source.tenant is None else links.data_source(source.tenant, view.environment, source.name))
+        for source in view.data_sources
     ]
-    cells = CellRenderer(columns, {tuple(row["statuses"]) for row in view["nodes"]}, links.joint)
-    rows = [(row, cells(row["statuses"], quote_level(row["level"]))) for row in view["nodes"]]
-    table: Markup = get_jinja_environment().get_template("parts.html").module.matrix(view, cells, rows, links.joint)  # type: ignore[attr-defined]
+    renderer = CellRenderer(columns, {row.statuses for row in view.nodes}, links.level_separator)
+    rows = [(row, renderer.render(row.statuses, quote_level(row.level))) for row in view.nodes]
+    table: Markup = _get_macro("macros.html", "matrix")(view, renderer, rows, links.level_separator)
     return table

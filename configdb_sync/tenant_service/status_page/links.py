@@ -19,12 +19,12 @@ SIGN_IN_URL = f"{ROOT_URL}/sign-in"
 class Links:
     """Builds the URLs that templates link to. A method returns None if there is no such page.
 
-    ``scope`` is the tenant whose pages are shown, or None for operators. ``joint`` separates a data source's URL from
-    its level.
+    ``scope`` is the tenant whose pages are shown, or None for operators. ``level_separator`` goes between a data
+    source's URL and a level.
     """
 
     scope: str | None
-    joint: str = "?level="
+    level_separator: str = "?level="
 
     def environments(self) -> str:
         """Return the URL of the list of environments."""
@@ -66,8 +66,8 @@ class Links:
         """Return the URL of the lookup form. Only operators have it, because a key may be in any tenant's data."""
         return self._build_subpage_url(environment, "lookup") if self.scope is None else None
 
-    def source(self, tenant: str, environment: int, name: str) -> str | None:
-        """Return the URL of a data source. Append ``joint`` and a level to it."""
+    def data_source(self, tenant: str, environment: int, name: str) -> str | None:
+        """Return the URL of a data source. Append ``level_separator`` and a level to it."""
         return f"{self.tenant(tenant)}/environments/{environment}/resources/{quote_path(name)}"
 
     def _build_subpage_url(self, environment: int, subpage: str) -> str:

@@ -29,12 +29,12 @@ from configdb_sync.tenant_service.parameters import (
 )
 from configdb_sync.tenant_service.routing import Match, Request, Router
 from configdb_sync.tenant_service.status_page import html
-from configdb_sync.tenant_service.status_page.api import StatusView
 from configdb_sync.tenant_service.status_page.handlers import open_status_api
 from configdb_sync.tenant_service.status_page.links import ROOT_URL, SIGN_IN_URL, Links
 from configdb_sync.tenant_service.status_page.queries import StatusHistory
+from configdb_sync.tenant_service.status_page.representations import HistoryView, LayersView
 from configdb_sync.tenant_service.status_page.sessions import Sessions
-from configdb_sync.tenant_service.status_page.sign_in import SAFE, SignIn, page_answer
+from configdb_sync.tenant_service.status_page.sign_in import SECURITY_HEADERS, SignIn, html_response
 from configdb_sync.tenant_service.urls import add_query
 from configdb_sync.web.access import Access, Caller
 from configdb_sync.web.errors import HTTPError, http_error
@@ -95,7 +95,7 @@ def authenticate(
     try:
         if "HTTP_X_AUTH_TOKEN" in environ or "HTTP_AUTHORIZATION" in environ:
             return access.authenticate(environ, match.resource)
-        return context.sign_in.caller(environ, match.resource)
+        return context.sign_in.authenticate(environ, match.resource)
     except HTTPError as error:
         if error.status != 401:
             raise
@@ -118,35 +118,35 @@ def _check_loopback_host(environ: Environ) -> None:
 def render_error(context: ServiceContext, error: HTTPError, request_id: str) -> ApiResponse:
     """Return the error page, or a bare redirect."""
     if error.status < 400:
-        return ApiResponse(error.status, headers=(*error.headers, *SAFE))
-    variables = {"title": HTTPStatus(error.status).phrase, "what": error.message, "request": request_id}
+        return ApiResponse(error.status, headers=(*error.headers, *SECURITY_HEADERS))
+    variables = {"title": HTTPStatus(error.status).phrase, "message": error.message, "request_id": request_id}
     body = html.render("error.html", **html.build_base_context(context.clock.now()), **variables)
-    return page_answer(body, error.status, error.headers)
+    return html_response(body, error.status, error.headers)
 
 
-def _render(request: Request[Any], template: str, trail: Sequence[Breadcrumb], **variables: Any) -> ApiResponse:
+def _render(request: Request[Any], template: str, breadcrumbs: Sequence[Breadcrumb], **variables: Any) -> ApiResponse:
     context, caller = request.context, request.caller
     user = "" if caller.name == "token" else caller.name
     defaults = {
-        **html.build_base_context(context.clock.now(), user=user, sign_out=context.sign_in is not None),
-        "trail": trail,
+        **html.build_base_context(context.clock.now(), user=user, can_sign_out=context.sign_in is not None),
+        "breadcrumbs": breadcrumbs,
         "links": Links(request.match.tenant),
-        "here": request.match.build_url(),
+        "page_url": request.match.build_url(),
         "query": dict.fromkeys(request.query.__struct_fields__, "") | request.query.to_parameters(),
     }
-    return page_answer(html.render(template, **(defaults | variables)))
+    return html_response(html.render(template, **(defaults | variables)))
 
 
 def _render_environment_page(
-    request: Request[Any], template: str, status: StatusView, *subpages: Breadcrumb, **variables: Any
+    request: Request[Any], template: str, view: msgspec.Struct | None, *subpages: Breadcrumb, **variables: Any
 ) -> ApiResponse:
     links, environment = Links(request.match.tenant), request.environment
-    trail = [
+    breadcrumbs = [
         ("Environments", links.environments()),
         (f"Environment {environment}", links.environment(environment) if subpages else None),
         *subpages,
     ]
-    return _render(request, template, trail, view=status.view, fresh=status.fresh, environment=environment, **variables)
+    return _render(request, template, breadcrumbs, view=view, environment=environment, **variables)
 
 
 def _build_more_url(request: Request[Any], next_api_url: str | None) -> str | None:
@@ -160,9 +160,9 @@ def _build_more_url(request: Request[Any], next_api_url: str | None) -> str | No
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render all environments, or those of a tenant."""
     tenant = request.match.tenant
-    view = open_status_api(request).list_environments(request.query, tenant).view
-    more_url = _build_more_url(request, view["environments_next"])
-    return _render(request, "environments.html", [("Environments", None)], view=view, scope=tenant, more=more_url)
+    view = open_status_api(request).list_environments(request.query, tenant)
+    more_url = _build_more_url(request, view.environments_next)
+    return _render(request, "environments.html", [("Environments", None)], view=view, scope=tenant, more_url=more_url)
 
 
 def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:
@@ -172,8 +172,8 @@ def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:
         request,
         "tenants.html",
         [("Environments", ROOT_URL), ("Tenants", None)],
-        view=msgspec.to_builtins(page),
-        more=_build_more_url(request, page.tenants_next),
+        view=page,
+        more_url=_build_more_url(request, page.tenants_next),
         recoverable=request.query.recoverable == "true",
     )
 
@@ -181,90 +181,101 @@ def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:
 def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render the audit trail."""
     page = read_audit_page(request)
-    trail = [("Environments", ROOT_URL), ("Audit trail", None)]
+    breadcrumbs = [("Environments", ROOT_URL), ("Audit trail", None)]
     more_url = _build_more_url(request, page.entries_next)
-    return _render(request, "audit.html", trail, view=msgspec.to_builtins(page), more=more_url)
+    return _render(request, "audit.html", breadcrumbs, view=page, more_url=more_url)
 
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Render the status of each node and data source."""
     api, tenant = open_status_api(request), request.match.tenant
     query = msgspec.structs.replace(request.query, limit=request.query.limit or NODES_PER_PAGE)
-    status = api.get_matrix(tenant, request.environment, query)
-    table = api.history.cache(
+    result = api.get_matrix(tenant, request.environment, query)
+    table = api.history.cache.get_or_compute(
         ("table", tenant, request.environment, query),
-        (status.stamp, status.view["data_sources"]),
-        lambda: html.render_matrix(status.view, Links(tenant)),
+        (result.stamp, result.view.data_sources),
+        lambda: html.render_matrix(result.view, Links(tenant)),
     )
-    more_url = _build_more_url(request, status.view["nodes_next"])
-    return _render_environment_page(request, "environment.html", status, table=table, more=more_url)
+    more_url = _build_more_url(request, result.view.nodes_next)
+    return _render_environment_page(
+        request, "environment.html", result.view, table=table, is_fresh=result.is_fresh, more_url=more_url
+    )
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render an environment's runs."""
-    status = open_status_api(request).list_runs(request.match.tenant, request.environment, request.query)
-    more_url = _build_more_url(request, status.view["runs_next"])
-    return _render_environment_page(request, "runs.html", status, ("Runs", None), more=more_url)
+    view = open_status_api(request).list_runs(request.match.tenant, request.environment, request.query)
+    more_url = _build_more_url(request, view.runs_next)
+    return _render_environment_page(request, "runs.html", view, ("Runs", None), more_url=more_url)
 
 
 def show_run(request: Request[Query]) -> ApiResponse:
     """Render a run."""
-    status = open_status_api(request).get_run(request.match.tenant, request.environment, request.run)
-    fqdns = {node["node"]: node["fqdn"] for node in status.view["done"]}
+    view = open_status_api(request).get_run(request.match.tenant, request.environment, request.run)
+    fqdns = {node.node: node.fqdn for node in view.nodes}
     subpages = ("Runs", Links(request.match.tenant).runs(request.environment)), (request.run[:12], None)
-    return _render_environment_page(request, "run.html", status, *subpages, names=fqdns)
+    return _render_environment_page(request, "run.html", view, *subpages, fqdns=fqdns)
 
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """Render an environment's overrides."""
-    status = open_status_api(request).list_overrides(request.match.tenant, request.environment, request.query)
-    more_url = _build_more_url(request, status.view["overrides_next"])
-    return _render_environment_page(request, "overrides.html", status, ("Overrides", None), more=more_url)
+    view = open_status_api(request).list_overrides(request.match.tenant, request.environment, request.query)
+    more_url = _build_more_url(request, view.overrides_next)
+    return _render_environment_page(request, "overrides.html", view, ("Overrides", None), more_url=more_url)
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """Render the findings of the watch."""
-    status = open_status_api(request).list_findings(request.match.tenant, request.environment, request.query)
-    more_url = _build_more_url(request, status.view["findings_next"])
-    return _render_environment_page(request, "findings.html", status, ("Findings", None), more=more_url)
+    view = open_status_api(request).list_findings(request.match.tenant, request.environment, request.query)
+    more_url = _build_more_url(request, view.findings_next)
+    return _render_environment_page(request, "findings.html", view, ("Findings", None), more_url=more_url)
 
 
 def look_up_key(request: Request[LookupFormQuery]) -> ApiResponse:
     """Render the lookup form, and the result once it is filled in."""
-    form, status = request.query, StatusView({})
+    form, view = request.query, None
     if form.node and form.key:
         query = LookupQuery(node=form.node, key=form.key, merge=form.merge)
-        status = open_status_api(request).lookup(request.environment, query)
-    return _render_environment_page(request, "lookup.html", status, ("Lookup", None))
+        view = open_status_api(request).lookup(request.environment, query)
+    return _render_environment_page(request, "lookup.html", view, ("Lookup", None))
 
 
 def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
     """Render the layers or the history of a data source, by default the layers at the root level."""
     query = msgspec.structs.replace(request.query, show=request.query.show or "layers", level=request.query.level or "")
     resource = request.context.registry.get_data_source(request.resource)
-    view = open_status_api(request).document(request.resource, resource, query).view
+    api = open_status_api(request)
+    view: LayersView | HistoryView
+    if query.show == "history":
+        view = api.get_history(request.resource, resource, query)
+        current_tab, next_api_url = view.kind, view.versions_next
+    else:
+        view = api.get_layers(request.resource, resource, query)
+        current_tab, next_api_url = "layers", view.leaves_next
     # Operators arrive from the list of all environments, not from a tenant's.
     links = Links(None if request.caller.admin else request.resource.tenant)
-    trail = [
+    breadcrumbs = [
         ("Environments", links.environments()),
         (f"Environment {request.environment}", links.environment(request.environment)),
         (resource.name, None),
     ]
     level_url = add_query(request.match.build_url(), {"level": query.level})
     tabs = [
-        ("layers", "Side by side", level_url),
-        ("overrides", "History of the override", f"{level_url}&show=history&kind=overrides"),
-        ("values", "History of the values", f"{level_url}&show=history&kind=values"),
+        ("layers", "Values and overrides", level_url),
+        ("overrides", "Override history", f"{level_url}&show=history&kind=overrides"),
+        ("values", "Value history", f"{level_url}&show=history&kind=values"),
     ]
-    shows_layers = query.show == "layers"
-    variables = {
-        "view": view,
-        "links": links,
-        "tabs": tabs,
-        "shown": "layers" if shows_layers else view["kind"],
-        "more": _build_more_url(request, view["leaves_next" if shows_layers else "versions_next"]),
-    }
-    return _render(request, "document.html", trail, **variables)
+    more_url = _build_more_url(request, next_api_url)
+    return _render(
+        request,
+        "document.html",
+        breadcrumbs,
+        view=view,
+        links=links,
+        tabs=tabs,
+        current_tab=current_tab,
+        more_url=more_url,
+    )
 
 
 def show_sign_in_form(request: Request[SignInQuery]) -> ApiResponse:

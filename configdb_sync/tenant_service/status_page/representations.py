@@ -1,6 +1,7 @@
-"""JSON representations of environments, nodes, runs and documents. Pure.
+"""The response bodies of the status API, which the HTML pages render too.
 
-``scope`` as in ``queries``: only operators see who runs what, where, and how much it transferred.
+``scope`` is a tenant ID, or None for operators. Fields that default to ``UNSET`` are shown only to operators, unless
+their class says otherwise.
 """
 
 from __future__ import annotations
@@ -8,314 +9,474 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
-from functools import cache, lru_cache
-from typing import Any
+from functools import cache
+from typing import Literal
 
+import msgspec
+from msgspec import UNSET, UnsetType
+
+from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.addresses import Addresses
+from configdb_sync.overrides.results import OverrideRecord
+from configdb_sync.queries.explanation import Explanation
 from configdb_sync.store.findings import WatchRound
 from configdb_sync.store.runs import RunNode, StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncState
-from configdb_sync.sync.effective_leaves import Leaf, serialize_leaf
-from configdb_sync.sync.render.outputs import ReportOutput
-from configdb_sync.tenant_service import representations
-from configdb_sync.tenant_service.status_page.queries import EnvironmentSummary, NodeMatrix, SourceOwner, VersionChanges
+from configdb_sync.sync.effective_leaves import Leaf
+from configdb_sync.sync.render.outputs import ProblemOutput, ReportOutput, UnsafeChangeOutput
+from configdb_sync.tenant_service.representations import Body, Count, DataSourceView, SelfLink
+from configdb_sync.tenant_service.status_page.queries import EnvironmentHoldings, SourceOwner, VersionChanges
 from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.queries import Page
-from configdb_sync.tenants.status import format_status
-from configdb_sync.web.requests import percent_encode
+from configdb_sync.tenants.status import StatusName, format_status
+
+NodeMark = Literal["drifted", "overridden"]
 
 
-def _base(scope: str | None, environment: int) -> str:
-    """Return the URL below which an environment's resources are: a tenant's, or an operator's."""
-    return f"/environments/{environment}" if scope is None else build_url(ResourcePath(scope, environment))
+class RunItem(Body, kw_only=True):
+    """A run. A tenant's counts and outcome cover only its own nodes."""
+
+    id: str
+    environment: Count
+    kind: str
+    stage: str | None
+    started_at: datetime
+    finished_at: datetime | None
+    duration_seconds: float | None
+    outcome: str
+    node_count: Count | None
+    failed_node_count: Count
+    links: SelfLink
+    author: str | UnsetType = UNSET
+    host: str | UnsetType = UNSET
+    source: str | UnsetType = UNSET
+    exit_code: int | UnsetType | None = UNSET
+    uploads: Count | UnsetType | None = UNSET
+    writes: Count | UnsetType | None = UNSET
+    problem_count: Count | UnsetType | None = UNSET
+    transferred_bytes: Count | UnsetType | None = UNSET
+    digest: str | UnsetType | None = UNSET
 
 
-def environments_view(
-    page: Page[EnvironmentSummary],
-    limit: int,
-    failed: Mapping[str, int],
-    *,
-    findings: Mapping[int, int],
-    scope: str | None,
-) -> dict[str, Any]:
-    """Return a page of environments; ``failed``: how many nodes failed, by run; ``findings``: how many are open, by
-    environment, for operators."""
-    more = [{"findings": findings.get(one.environment, 0)} if scope is None else {} for one in page.items]
-    items = [_environment_item(one, failed, scope) for one in page.items]
-    return {
-        "environments": [item | counted for item, counted in zip(items, more, strict=True)],
-        "environments_next": _next("/environments", page.marker, limit),
-    }
+class RunPage(Body, kw_only=True):
+    """A page of runs, newest first."""
+
+    runs: list[RunItem]
+    runs_next: str | None
 
 
-def _environment_item(one: EnvironmentSummary, failed: Mapping[str, int], scope: str | None) -> dict[str, Any]:
-    base = _base(scope, one.environment)
-    return {
-        "environment": one.environment,
-        "status": format_status(one.counts.status),
-        "status_details": one.counts.details,
-        "resource_count": one.counts.size,
-        "tenants": [
-            {
-                "tenant": tenant,
-                "home": holding.home,
-                "resource_count": holding.counts.size,
-                "status": format_status(holding.status),
-                "links": {"self": build_url(ResourcePath(tenant, one.environment))},
-            }
-            for tenant, holding in one.holdings
+class RunNodeItem(Body, kw_only=True):
+    """The result of a run on one node."""
+
+    node: str
+    fqdn: str | None
+    outcome: str
+    uploads: Count | UnsetType = UNSET
+    writes: Count | UnsetType = UNSET
+    problem_count: Count | UnsetType = UNSET
+
+
+class UnsafeChangeItem(UnsafeChangeOutput, frozen=True):
+    """A change on a node that was withheld because it removes too many keys."""
+
+    node: str
+
+
+class RunView(RunItem, kw_only=True):
+    """A run with its result on each node."""
+
+    nodes: list[RunNodeItem]
+    fatal_error: ProblemOutput | UnsetType | None = UNSET
+    problems: list[ProblemOutput] | UnsetType = UNSET
+    unsafe_changes: list[UnsafeChangeItem] | UnsetType = UNSET
+    unsafe_digest: str | UnsetType | None = UNSET
+    unattempted_nodes: list[str] | UnsetType = UNSET
+
+
+class TenantShare(Body, kw_only=True):
+    """A tenant's share of an environment. New data sources go to the tenant that is the home."""
+
+    tenant: str
+    home: bool
+    data_source_count: Count
+    status: StatusName | None
+    links: SelfLink
+
+
+class EnvironmentLinks(Body, kw_only=True):
+    """The URLs of an environment's status resources."""
+
+    matrix: str
+    runs: str
+    overrides: str
+    findings: str
+
+
+class EnvironmentStatus(Body, kw_only=True):
+    """The status of an environment, with its last run and the number of open findings."""
+
+    environment: Count
+    status: StatusName | None
+    status_details: str | None
+    data_source_count: Count
+    tenants: list[TenantShare]
+    last_run: RunItem | None
+    links: EnvironmentLinks
+    finding_count: Count | UnsetType = UNSET
+
+
+class EnvironmentPage(Body, kw_only=True):
+    """A page of environments."""
+
+    environments: list[EnvironmentStatus]
+    environments_next: str | None
+
+
+class MatrixColumn(Body, kw_only=True):
+    """A data source in the matrix. One that no tenant owns has no status and no links."""
+
+    name: str
+    tenant: str | None = None
+    status: StatusName | None = None
+    status_details: str | None = None
+    links: SelfLink | None = None
+
+
+class NodeProblemItem(Body, kw_only=True):
+    """A problem from a node's last run. The data source is null if it affects the whole node."""
+
+    data_source: str | None
+    message: str
+
+
+class MatrixRow(Body, kw_only=True):
+    """A node in the matrix. Its statuses are in the order of the matrix's data sources."""
+
+    node: str
+    fqdn: str | None
+    level: dict[str, str] | None
+    statuses: tuple[str | None, ...]
+    run: str | None
+    run_started_at: datetime | None
+    run_failed: bool
+    marks: tuple[NodeMark, ...]
+    problems: list[NodeProblemItem]
+
+
+class MatrixView(Body, kw_only=True):
+    """A page of the status of each node and data source. The counts cover the nodes of all pages."""
+
+    environment: Count
+    node_count: Count
+    document_counts: dict[str, Count]
+    last_run: RunItem | None
+    data_sources: list[MatrixColumn]
+    nodes: list[MatrixRow]
+    nodes_next: str | None
+
+
+class OverrideItem(OverrideRecord, frozen=True):
+    """A rule or raw override with its masked value, and the tenant that owns its data source."""
+
+    tenant: str | None = None
+
+
+class OverridePage(Body, kw_only=True):
+    """A page of overrides. The count covers all pages."""
+
+    environment: Count
+    count: Count
+    overrides: list[OverrideItem]
+    overrides_next: str | None
+
+
+class FindingItem(Body, kw_only=True):
+    """A problem that the watch found. The changes show how a file differs, with secrets masked."""
+
+    kind: str
+    text: str
+    node: str | None
+    data_source: str | None
+    level: str | None
+    key: str | None
+    count: Count
+    changes: list[str]
+    first_seen_at: datetime
+    last_seen_at: datetime
+    resolved_at: datetime | None
+
+
+class WatchRoundItem(Body, kw_only=True):
+    """A round of the watch."""
+
+    started_at: datetime
+    finished_at: datetime
+    outcome: str
+    text: str
+
+
+class FindingPage(Body, kw_only=True):
+    """A page of open findings, and those resolved recently. Only operators see the last round."""
+
+    environment: Count
+    count: Count
+    last_round: WatchRoundItem | None
+    findings: list[FindingItem]
+    findings_next: str | None
+    resolved: list[FindingItem]
+
+
+class LookupView(Explanation, frozen=True, kw_only=True):
+    """The result of a lookup on one node, and the documents that have the key. Secrets are masked."""
+
+    environment: Count
+    merge: str
+
+
+class LeafItem(Body, kw_only=True):
+    """A key in the values, the override and the effective data. Each is omitted if it lacks the key."""
+
+    key: list[str]
+    values: Json = UNSET
+    override: Json = UNSET
+    effective: Json = UNSET
+    overridden: bool
+    level: str | None
+    override_level: str | None
+
+
+class LayersView(DataSourceView, kw_only=True):
+    """A page of a data source's keys at a level, overridden ones first. The counts cover all keys."""
+
+    level: dict[str, str]
+    key_count: Count
+    overridden_count: Count
+    leaves: list[LeafItem]
+    leaves_next: str | None
+
+
+class KeyChangeItem(Body, kw_only=True):
+    """A changed key. The values are masked and shortened texts, or null if the key is absent."""
+
+    key: list[str]
+    before: str | None
+    after: str | None
+
+
+class VersionItem(Body, kw_only=True):
+    """A version of a document. The changes are null if the previous version is no longer stored."""
+
+    version: Count
+    time: datetime
+    author: str | None
+    run: str | None
+    comment: str | None
+    changes: list[KeyChangeItem] | None
+    omitted_change_count: Count
+
+
+class HistoryView(DataSourceView, kw_only=True):
+    """A page of the versions of a data source's values or overrides at a level, newest first."""
+
+    level: dict[str, str]
+    kind: str
+    versions: list[VersionItem]
+    versions_next: str | None
+
+
+def build_environment_url(scope: str | None, environment_id: int) -> str:
+    """Return the base URL of an environment's status resources, for operators or for a tenant."""
+    return f"/environments/{environment_id}" if scope is None else build_url(ResourcePath(scope, environment_id))
+
+
+def build_environment_status(
+    environment: EnvironmentHoldings, last_run: RunItem | None, finding_count: int, scope: str | None
+) -> EnvironmentStatus:
+    """Return the status of an environment."""
+    environment_id, counts = environment.environment_id, environment.counts
+    url = build_environment_url(scope, environment_id)
+    return EnvironmentStatus(
+        environment=environment_id,
+        status=format_status(counts.status),
+        status_details=counts.details,
+        data_source_count=counts.size,
+        tenants=[
+            TenantShare(
+                tenant=tenant,
+                home=holding.home,
+                data_source_count=holding.counts.size,
+                status=format_status(holding.status),
+                links=SelfLink(self=build_environment_url(tenant, environment_id)),
+            )
+            for tenant, holding in environment.holdings.items()
         ],
-        "last_run": None if one.newest is None else _run_item(one.newest, failed, scope),
-        "links": {name: f"{base}/{name}" for name in ("matrix", "runs", "overrides", "findings")},
-    }
+        last_run=last_run,
+        links=EnvironmentLinks(
+            matrix=f"{url}/matrix", runs=f"{url}/runs", overrides=f"{url}/overrides", findings=f"{url}/findings"
+        ),
+        finding_count=finding_count if scope is None else UNSET,
+    )
 
 
-def _run_item(run: StoredRun, failed: Mapping[str, int], scope: str | None) -> dict[str, Any]:
-    found: dict[str, Any] = {
-        "run": run.id,
-        "environment": run.environment,
-        "kind": run.kind,
-        "stage": run.stage,
-        "started_at": moment_text(run.started),
-        "finished_at": moment_text(run.finished),
-        "seconds": run.seconds,
-        "outcome": run.outcome,
-        "nodes": run.nodes,
-        "nodes_failed": failed.get(run.id, 0),
-        "links": {"self": f"{_base(scope, run.environment)}/runs/{run.id}"},
-    }
-    if scope is None:
-        names = ("author", "host", "source", "exit", "uploads", "writes", "problems", "bytes", "digest")
-        found |= {name: getattr(run, name) for name in names}
-    return found
-
-
-def runs_view(
-    environment: int, page: Page[StoredRun], limit: int, *, failed: Mapping[str, int], scope: str | None
-) -> dict[str, Any]:
-    """Return a page of runs, newest first."""
-    base = f"{_base(scope, environment)}/runs"
-    runs = [_run_item(run, failed, scope) for run in page.items]
-    return {"runs": runs, "runs_next": _next(base, page.marker, limit)}
-
-
-def run_view(
-    run: StoredRun,
-    nodes: Sequence[RunNode],
-    report: Mapping[str, Any] | None,
-    *,
-    failed: Mapping[str, int],
-    names: Mapping[str, Sequence[str]],
-    scope: str | None,
-) -> dict[str, Any]:
-    """Return a run: what it did with each node; operators also see its problems and what it withheld.
-
-    ``names``: the FQDNs under which nodes were seen.
-    """
-
-    def of_node(node: RunNode) -> dict[str, Any]:
-        return {"node": node.node, "fqdn": next(iter(names.get(node.node, ())), None)}
-
-    found = _run_item(run, failed, scope)
+def build_run_item(run: StoredRun, failure_counts: Mapping[str, int], scope: str | None) -> RunItem:
+    """Return the summary of a run. ``failure_counts`` has the number of failed nodes by run ID."""
+    tenant_item = RunItem(
+        id=run.id,
+        environment=run.environment,
+        kind=run.kind,
+        stage=run.stage,
+        started_at=run.started,
+        finished_at=run.finished,
+        duration_seconds=run.seconds,
+        outcome=run.outcome,
+        node_count=run.nodes,
+        failed_node_count=failure_counts.get(run.id, 0),
+        links=SelfLink(self=f"{build_environment_url(scope, run.environment)}/runs/{run.id}"),
+    )
     if scope is not None:
-        return found | {"done": [of_node(node) | {"outcome": node.outcome} for node in nodes]}
-    reported = report["json"] if report and ReportOutput.from_stored(report["json"]) else {}
-    problems = [problem for node in reported.get("nodes", ()) for problem in node["problems"]]
-    unsafe = [
-        {"node": node["node"], **one} for node in reported.get("nodes", ()) for one in node.get("unsafe_changes", ())
+        return tenant_item
+    return msgspec.structs.replace(
+        tenant_item,
+        author=run.author,
+        host=run.host,
+        source=run.source,
+        exit_code=run.exit,
+        uploads=run.uploads,
+        writes=run.writes,
+        problem_count=run.problems,
+        transferred_bytes=run.bytes,
+        digest=run.digest,
+    )
+
+
+def build_run_view(
+    run: RunItem,
+    nodes: Sequence[RunNode],
+    report: ReportOutput | None,
+    fqdns: Mapping[str, Sequence[str]],
+    scope: str | None,
+) -> RunView:
+    """Return a run with its result on each node. ``fqdns`` has the known names of each node."""
+    node_items = [
+        RunNodeItem(
+            node=node.node,
+            fqdn=next(iter(fqdns.get(node.node, ())), None),
+            outcome=node.outcome,
+            uploads=node.uploads if scope is None else UNSET,
+            writes=node.writes if scope is None else UNSET,
+            problem_count=node.problems if scope is None else UNSET,
+        )
+        for node in nodes
     ]
-    return found | {
-        "done": [of_node(node) | vars(node) for node in nodes],
-        "stopped": reported.get("fatal_error"),
-        "trouble": problems,
-        "withheld": unsafe,
-        "withheld_digest": reported.get("unsafe_digest"),
-        "not_attempted": reported.get("unattempted_nodes", []),
-    }
+    tenant_view = RunView(**msgspec.structs.asdict(run), nodes=node_items)
+    if scope is not None:
+        return tenant_view
+    node_reports = report.nodes if report else []
+    return msgspec.structs.replace(
+        tenant_view,
+        fatal_error=report.fatal_error if report else None,
+        problems=[problem for node in node_reports for problem in node.problems],
+        unsafe_changes=[
+            UnsafeChangeItem(**msgspec.structs.asdict(change), node=node.node)
+            for node in node_reports
+            for change in node.unsafe_changes
+        ],
+        unsafe_digest=report.unsafe_digest if report else None,
+        unattempted_nodes=report.unattempted_nodes if report else [],
+    )
 
 
-def _source_item(source: SourceOwner) -> dict[str, Any]:
-    resource = source.resource
-    links = {}
-    if source.tenant is not None and resource is not None:
-        links["self"] = build_url(ResourcePath(source.tenant, resource.environment, source.name))
-    return {
-        "name": source.name,
-        "tenant": source.tenant,
-        "status": format_status(None if resource is None else resource.status),
-        "status_details": resource and resource.details,
-        "links": links,
-    }
+def build_matrix_column(name: str, owner: SourceOwner | None) -> MatrixColumn:
+    """Return a data source as a column of the matrix."""
+    if owner is None:
+        return MatrixColumn(name=name)
+    return MatrixColumn(
+        name=name,
+        tenant=owner.tenant,
+        status=format_status(owner.resource.status),
+        status_details=owner.resource.details,
+        links=SelfLink(self=build_url(ResourcePath(owner.tenant, owner.resource.environment, name))),
+    )
 
 
-def matrix_view(
-    found: NodeMatrix,
-    newest: StoredRun | None,
-    nodes: list[dict[str, Any]],
-    *,
-    counts: Mapping[str, int],
-    marker: str | None,
-    failed: Mapping[str, int],
-    scope: str | None,
-    query: Mapping[str, str],
-) -> dict[str, Any]:
-    """Return an environment's nodes by data sources; ``nodes``: those of this page, which ``query`` selected.
+def build_matrix_rows(
+    rows: Sequence[NodeRow], addresses: Addresses, marks: Mapping[str, tuple[NodeMark, ...]]
+) -> list[MatrixRow]:
+    """Return nodes as rows of the matrix."""
 
-    ``counts``: how many documents of all nodes have which status.
-    """
-    environment = found.matrix.environment
-    return {
-        "environment": environment,
-        "node_count": len(found.matrix.rows),
-        "counts": dict(counts),
-        "last_run": None if newest is None else _run_item(newest, failed, scope),
-        "data_sources": [_source_item(source) for source in found.sources],
-        "nodes": nodes,
-        "nodes_next": _next(f"{_base(scope, environment)}/matrix", marker, None, query),
-    }
+    @cache  # most rows have the same states
+    def format_states(states: tuple[SyncState | None, ...]) -> tuple[str | None, ...]:
+        return tuple(None if state is None else state.value for state in states)
 
-
-def overrides_view(
-    environment: int,
-    count: int,
-    page: Page[dict[str, Any]],
-    limit: int,
-    *,
-    query: Mapping[str, str],
-    scope: str | None,
-) -> dict[str, Any]:
-    """Return a page of an environment's overrides; ``count``: how many there are on all pages."""
-    base = f"{_base(scope, environment)}/overrides"
-    following = _next(base, page.marker, limit, query)
-    return {"environment": environment, "count": count, "overrides": list(page.items), "overrides_next": following}
-
-
-def findings_view(
-    environment: int,
-    count: int,
-    page: Page[dict[str, Any]],
-    limit: int,
-    *,
-    settled: list[dict[str, Any]],
-    last_round: WatchRound | None,
-    query: Mapping[str, str],
-    scope: str | None,
-) -> dict[str, Any]:
-    """Return a page of what the watch found, and what was settled lately; only operators see its last round."""
-    shown = None
-    if last_round is not None and scope is None:
-        shown = {
-            "started_at": moment_text(last_round.started),
-            "finished_at": moment_text(last_round.finished),
-            "outcome": last_round.outcome,
-            "text": last_round.text,
-        }
-    return {
-        "environment": environment,
-        "count": count,
-        "last_round": shown,
-        "findings": list(page.items),
-        "findings_next": _next(f"{_base(scope, environment)}/findings", page.marker, limit, query),
-        "settled": settled,
-    }
-
-
-def document_counts(rows: Iterable[NodeRow]) -> dict[str, int]:
-    """Return how many documents have which status, in this order: ``ERROR``, ``BUILD``, ``ACTIVE``."""
-    sums: Counter[str] = Counter()
-    for look, number in Counter(row.states for row in rows).items():
-        sums.update({state.value: number * look.count(state) for state in look if state is not None})
-    return {word: sums[word] for word in ("ERROR", "BUILD", "ACTIVE")}
-
-
-def node_items(
-    rows: Sequence[NodeRow], addresses: Addresses, marks: Mapping[str, Sequence[str]]
-) -> list[dict[str, Any]]:
-    """Return nodes as the matrix shows them; ``marks``: by node, ``drifted`` and ``overridden``."""
-
-    @cache  # most rows are alike
-    def statuses(states: tuple[SyncState | None, ...]) -> list[str | None]:
-        return [None if state is None else state.value for state in states]
-
-    def level(row: NodeRow) -> dict[str, str] | None:
+    def resolve_level(row: NodeRow) -> dict[str, str] | None:
         levels = addresses.resolve_node(row.node, row.fqdn)
         return None if levels is None else dict(levels)
 
     return [
-        {
-            "node": row.node,
-            "fqdn": row.fqdn,
-            "level": level(row),
-            "statuses": statuses(row.states),
-            "run": row.run,
-            "run_started_at": moment_text(row.time),
-            "run_failed": row.failed,
-            "marks": list(marks.get(row.node, ())),
-            "problems": [{"data_source": one.data_source, "what": one.message} for one in row.problems],
-        }
+        MatrixRow(
+            node=row.node,
+            fqdn=row.fqdn,
+            level=resolve_level(row),
+            statuses=format_states(row.states),
+            run=row.run,
+            run_started_at=row.time,
+            run_failed=row.failed,
+            marks=marks.get(row.node, ()),
+            problems=[
+                NodeProblemItem(data_source=problem.data_source, message=problem.message) for problem in row.problems
+            ],
+        )
         for row in rows
     ]
 
 
-def layers_view(
-    item: Mapping[str, Any],
-    page: Page[Leaf],
-    limit: int,
-    *,
-    counts: Mapping[str, int],
-    query: Mapping[str, str],
-    masker: Masker,
-) -> dict[str, Any]:
-    """Return a page of a data source's leaves at a level, secrets masked; ``item``: its representation."""
-    return {
-        **item,
-        "counts": dict(counts),
-        "leaves": [serialize_leaf(leaf, masker) for leaf in page.items],
-        "leaves_next": _next(item["links"]["self"], page.marker, limit, query),
-    }
+def count_documents(rows: Iterable[NodeRow]) -> dict[str, int]:
+    """Return the number of documents in each status, most urgent first."""
+    counts = Counter(state for row in rows for state in row.states)
+    return {state.value: counts[state] for state in (SyncState.ERROR, SyncState.BUILD, SyncState.ACTIVE)}
 
 
-def history_view(
-    item: Mapping[str, Any],
-    kind: str,
-    found: Iterable[VersionChanges],
-    marker: int | None,
-    limit: int,
-    *,
-    query: Mapping[str, str],
-) -> dict[str, Any]:
-    """Return a page of a document's versions, newest first, each with its changes, secrets masked."""
-    versions = [
-        {
-            "version": one.version.number,
-            "time": one.version.time,
-            "author": one.version.author,
-            "run": one.version.run,
-            "comment": one.version.comment,
-            "changes": None
-            if one.changes is None
-            else [{"key": list(change.path), "before": change.before, "after": change.after} for change in one.changes],
-            "more_changes": one.omitted_count,
-        }
-        for one in found
-    ]
-    following = _next(item["links"]["self"], None if marker is None else str(marker), limit, query)
-    return {**item, "kind": kind, "versions": versions, "versions_next": following}
+def build_round_item(watch_round: WatchRound) -> WatchRoundItem:
+    """Return the representation of a watch round."""
+    return WatchRoundItem(
+        started_at=watch_round.started,
+        finished_at=watch_round.finished,
+        outcome=watch_round.outcome,
+        text=watch_round.text,
+    )
 
 
-@lru_cache(maxsize=1024)
-def moment_text(time: datetime | None) -> str | None:
-    """Return a time as the APIs write it; None if there is none."""
-    return None if time is None else representations.format_microseconds(int(time.timestamp() * 1_000_000))
+def build_leaf_item(leaf: Leaf, masker: Masker) -> LeafItem:
+    """Return the representation of a leaf, with secrets masked."""
+
+    def mask(value: Json) -> Json:
+        return UNSET if value is ABSENT else masker.mask(leaf.path, value)
+
+    return LeafItem(
+        key=list(leaf.path),
+        values=mask(leaf.values),
+        override=mask(leaf.override),
+        effective=mask(leaf.effective),
+        overridden=leaf.is_overridden,
+        level=leaf.level,
+        override_level=leaf.override_level,
+    )
 
 
-def _next(base: str, marker: str | None, limit: int | None, query: Mapping[str, str] | None = None) -> str | None:
-    if marker is None:
-        return None
-    asked = {name: value for name, value in (query or {}).items() if name not in {"limit", "marker"}}
-    if limit is not None:
-        asked["limit"] = str(limit)
-    asked["marker"] = marker
-    return f"{base}?{'&'.join(f'{name}={percent_encode(value)}' for name, value in asked.items())}"
+def build_version_item(entry: VersionChanges) -> VersionItem:
+    """Return the representation of a version."""
+    changes = None
+    if entry.changes is not None:
+        changes = [
+            KeyChangeItem(key=list(change.path), before=change.before, after=change.after) for change in entry.changes
+        ]
+    return VersionItem(
+        version=entry.version.number,
+        time=datetime.fromisoformat(entry.version.time),
+        author=entry.version.author,
+        run=entry.version.run,
+        comment=entry.version.comment,
+        changes=changes,
+        omitted_change_count=entry.omitted_count,
+    )

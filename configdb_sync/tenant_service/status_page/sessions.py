@@ -1,20 +1,21 @@
-"""Sessions of browsers, which can't send ``X-Auth-Token``: signing in gives them a cookie (T12).
+"""Cookie sessions for browsers, which cannot send ``X-Auth-Token`` (T12).
 
-The cookie is accepted for reading pages and for nothing else. With ``--auth token`` it isn't the token but a proof of
-having it, valid for some hours: a stolen cookie allows reading and no change. With Keystone it is one of the user's
-tokens; Keystone ends it, and the same rules apply as for ``X-Auth-Token``. Signing out ends either cookie
-(``EndedSessions``), and Keystone revokes its token.
+A session cookie is accepted only for viewing pages. With ``--auth token``, the cookie is signed with the token but does
+not contain it, so a stolen cookie gives read access for a few hours at most. With Keystone, the cookie is one of the
+user's tokens and is checked like ``X-Auth-Token``. Signing out revokes either kind.
 """
 
 from __future__ import annotations
 
-import base64
-import binascii
+import hashlib
 import hmac
 import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Protocol
+from typing import Any, Protocol
+
+import msgspec
+from itsdangerous import BadData, Signer, base64_decode, base64_encode
 
 from configdb_sync.common.clock import generate_message_id
 from configdb_sync.errors import AccessError, ConfigDBSyncError, SettingsError
@@ -29,50 +30,57 @@ from configdb_sync.web.errors import HTTPError, http_error
 log = logging.getLogger(__name__)
 
 SESSION_SECONDS = 8 * 3600
-"""Seconds for which a proof of a token is valid."""
+SESSION_EXPIRED_MESSAGE = "your session has expired; sign in again"
+
 _MAX_COOKIE_BYTES = 3800
-"""Bytes of a cookie's value: browsers drop a cookie of more than 4096 bytes in all."""
+"""The longest cookie value. Browsers drop a cookie that exceeds 4096 bytes including its name and attributes."""
+_MAX_KEYSTONE_TOKEN_SECONDS = 30 * 24 * 3600
+"""An upper bound for the lifetime of a Keystone token."""
 
 
 @dataclass(frozen=True)
 class FormField:
-    """A field of the sign-in form; ``secret``: shown as dots. ``value``: its initial value."""
+    """A field of the sign-in form. ``value`` is its initial value."""
 
     name: str
     label: str
-    secret: bool = False
+    is_secret: bool = False
     value: str = ""
 
 
+_TENANT_FIELD = FormField("tenant", "Tenant ID")
+
+
 class Sessions(Protocol):
-    """A way to sign in."""
+    """A sign-in method. ``now`` is a Unix timestamp, and ``address`` is the client's address."""
 
     @property
-    def tenants(self) -> bool:
-        """Whether each tenant signs in by itself, so that the form asks for it."""
+    def per_tenant(self) -> bool:
+        """Whether users sign in to one tenant rather than as operators."""
 
     @property
     def fields(self) -> tuple[FormField, ...]:
-        """The form's fields."""
+        """The fields of the sign-in form."""
 
     def begin(self, form: Mapping[str, str], now: float) -> str:
-        """Return the cookie's value. Raises ``RefusalError`` 401 for wrong input, 503."""
+        """Check the submitted credentials and return a cookie value. Raises ``HTTPError`` 401 or 503."""
 
-    def authenticate(self, cookie: str, place: ResourcePath | None, now: float, address: str) -> Caller:
-        """Return who calls with a cookie, from which address.
-
-        Raises ``RefusalError`` 401 for a cookie that is invalid or over, 503.
-        """
+    def authenticate(self, cookie: str, resource: ResourcePath | None, now: float, address: str) -> Caller:
+        """Return the caller that a cookie identifies. Raises ``HTTPError`` 401 if it is invalid or expired, or 503."""
 
     def end(self, cookie: str, now: float, address: str) -> float:
-        """Revoke the cookie wherever else it is accepted; return until when it would have been valid.
+        """Revoke a cookie with any external issuer, and return the time when it would have expired.
 
-        Raises ``RefusalError`` 401 for an invalid cookie, 503 if its validity is unknown.
+        Raises ``HTTPError`` 401 if the cookie is invalid, or 503 if it cannot be checked.
         """
 
+    def get_session_id(self, cookie: str) -> str:
+        """Return the part of a valid cookie that identifies its session."""
+        return cookie
+
     def read_tenant(self, form: Mapping[str, str]) -> str | None:
-        """Return the tenant that signs in, whose pages are shown first; None for operators."""
-        if not self.tenants:
+        """Return the tenant ID from the form, or None for operators."""
+        if not self.per_tenant:
             return None
         try:
             return paths.validate_tenant_id(form.get("tenant", ""))
@@ -80,122 +88,110 @@ class Sessions(Protocol):
             raise build_unauthorized_error(error.message) from None
 
 
-def build_unauthorized_error(what: str = "sign in to see this") -> HTTPError:
-    """Return the 401 to raise."""
-    return http_error(401, what, ("WWW-Authenticate", 'Bearer realm="tenants"'))
+def build_unauthorized_error(message: str = "sign in to see this page") -> HTTPError:
+    """Return a 401 error."""
+    return http_error(401, message, ("WWW-Authenticate", 'Bearer realm="tenants"'))
+
+
+class _SessionPayload(msgspec.Struct, array_like=True):
+    """The signed content of a cookie. The nonce separates sessions that start within the same second."""
+
+    tenant: str | None
+    expires_at: int
+    nonce: str
 
 
 @dataclass(frozen=True)
 class TokenSessions(Sessions):
-    """Sessions of those who have the token: ``token`` returns a tenant's, or for None the operators'; ``access``
-    checks it.
-
-    ``tenants``: each tenant has its own token, and the form asks for the tenant.
-    """
+    """Sessions for holders of a token. ``get_token`` returns a tenant's token, or the operators' token for None."""
 
     access: Access
-    token: Callable[[str | None], str] = field(repr=False)
-    tenants: bool = False
+    get_token: Callable[[str | None], str] = field(repr=False)
+    per_tenant: bool = False
 
     @property
     def fields(self) -> tuple[FormField, ...]:
-        """The form's fields."""
-        first = (FormField("tenant", "Tenant ID"),) if self.tenants else ()
-        return (*first, FormField("token", "Token", secret=True))
+        """The fields of the sign-in form."""
+        token_field = FormField("token", "Token", is_secret=True)
+        return (_TENANT_FIELD, token_field) if self.per_tenant else (token_field,)
 
     def begin(self, form: Mapping[str, str], now: float) -> str:
-        """Return the proof of having the token."""
+        """Check the token and return a signed cookie value."""
         tenant = self.read_tenant(form)
-        given, wanted = form.get("token", "").strip().encode("utf-8", "replace"), self.token(tenant).encode("utf-8")
-        if not hmac.compare_digest(given, wanted):
-            raise build_unauthorized_error("that is not the token which is asked for here")
-        until, nonce = str(int(now) + SESSION_SECONDS), generate_message_id()
-        return ".".join([_packed(tenant or ""), until, nonce, self._proof(tenant, until, nonce)])
+        submitted_token = form.get("token", "").strip().encode("utf-8", "replace")
+        if not hmac.compare_digest(submitted_token, self.get_token(tenant).encode("utf-8")):
+            raise build_unauthorized_error("the token is not valid")
+        payload = _SessionPayload(tenant, int(now) + SESSION_SECONDS, generate_message_id())
+        return self._create_signer(tenant).sign(base64_encode(msgspec.json.encode(payload))).decode("ascii")
 
-    def authenticate(self, cookie: str, place: ResourcePath | None, now: float, address: str) -> Caller:
-        """Return the operator, or the tenant's user."""
-        tenant, _ = self._read(cookie, now)
-        if tenant is not None and (place is None or place.tenant != tenant):
-            raise build_unauthorized_error("this session is another tenant's")
-        return self.access.authenticate({"HTTP_X_AUTH_TOKEN": self.token(tenant), "REMOTE_ADDR": address}, place)
+    def authenticate(self, cookie: str, resource: ResourcePath | None, now: float, address: str) -> Caller:
+        """Return the operator or the tenant's user."""
+        tenant = self._verify(cookie, now).tenant
+        if tenant is not None and (resource is None or resource.tenant != tenant):
+            raise build_unauthorized_error("you are signed in to a different tenant")
+        return self.access.authenticate({"HTTP_X_AUTH_TOKEN": self.get_token(tenant), "REMOTE_ADDR": address}, resource)
 
     def end(self, cookie: str, now: float, address: str) -> float:
-        """Return the end that the cookie names."""
+        """Return the expiry time of a valid cookie."""
         del address
-        return self._read(cookie, now)[1]
+        return self._verify(cookie, now).expires_at
 
-    def _read(self, cookie: str, now: float) -> tuple[str | None, float]:
-        """Return the tenant and the end of a cookie that is valid now. Raises ``RefusalError`` 401."""
-        parts = cookie.split(".")
-        if len(parts) != 4 or not (parts[1].isascii() and parts[1].isdigit()) or len(parts[1]) > 12:
+    def get_session_id(self, cookie: str) -> str:
+        """Return the signed payload.
+
+        The signature is left out because several Base64 spellings of it are accepted, and using another one must not
+        undo a sign-out.
+        """
+        return cookie.rpartition(".")[0]
+
+    def _verify(self, cookie: str, now: float) -> _SessionPayload:
+        try:
+            # The payload has to be decoded first, because its tenant selects the signing key.
+            payload = msgspec.json.decode(base64_decode(self.get_session_id(cookie)), type=_SessionPayload)
+            self._create_signer(payload.tenant).unsign(cookie)
+        except (BadData, msgspec.DecodeError, UnicodeError, RecursionError):
+            raise build_unauthorized_error() from None
+        if self.per_tenant != (payload.tenant is not None):
             raise build_unauthorized_error()
-        tenant = _unpacked(parts[0]) if self.tenants else None
-        if tenant is None and (self.tenants or parts[0]):
-            raise build_unauthorized_error()
-        # The proof first: only a valid one makes the time trustworthy.
-        proof = self._proof(tenant, parts[1], parts[2]).encode("ascii")
-        if not hmac.compare_digest(parts[3].encode("utf-8"), proof):
-            raise build_unauthorized_error()
-        if int(parts[1]) <= now:
-            raise build_unauthorized_error("the session is over; sign in again")
-        return tenant, float(parts[1])
+        if payload.expires_at <= now:
+            raise build_unauthorized_error(SESSION_EXPIRED_MESSAGE)
+        return payload
 
-    def _proof(self, tenant: str | None, until: str, nonce: str) -> str:
-        # The nonce distinguishes two sessions that began in the same second: signing out ends one of them.
-        text = f"status page\0{until}\0{nonce}\0{tenant or ''}"
-        return hmac.new(self.token(tenant).encode("utf-8"), text.encode("utf-8"), "sha256").hexdigest()
-
-
-def _packed(text: str) -> str:
-    return base64.urlsafe_b64encode(text.encode("utf-8")).decode("ascii").rstrip("=")
-
-
-def _unpacked(text: str) -> str | None:
-    try:
-        found = base64.b64decode(text.encode("ascii") + b"=" * (-len(text) % 4), altchars=b"-_", validate=True)
-        return paths.validate_tenant_id(found.decode("utf-8"))
-    except (ValueError, binascii.Error, InvalidNameError):
-        return None
+    def _create_signer(self, tenant: str | None) -> Signer:
+        return Signer(self.get_token(tenant), salt="status page", key_derivation="hmac", digest_method=hashlib.sha256)
 
 
 LogIn = Callable[[Mapping[str, str]], str]
-"""Returns a token of Keystone for ``OS_*`` variables. Raises ``AccessError``, ``UnavailableError``."""
+"""Returns a Keystone token for a set of ``OS_*`` variables. Raises ``AccessError`` or ``UnavailableError``."""
 Revoke = Callable[[str], None]
-"""Has Keystone revoke a token. Raises ``ConfigDBSyncError``."""
-_MAX_TOKEN_SECONDS = 30 * 24 * 3600
-"""Seconds after which no Keystone token is valid any more, whatever Keystone is configured to."""
+"""Revokes a Keystone token. Raises ``ConfigDBSyncError``."""
 
 
 @dataclass(frozen=True)
 class KeystoneSessions(Sessions):
-    """Sessions of Keystone's users. ``access``: the endpoint's own; it checks the token for every page."""
+    """Sessions for Keystone users. The endpoint's ``access`` checks the token on every page."""
 
     cloud: Cloud
     access: Access
     log_in: LogIn
-    tenants: bool = False
+    per_tenant: bool = False
     revoke: Revoke = field(default=lambda _: None)
 
     @property
     def fields(self) -> tuple[FormField, ...]:
-        """The form's fields."""
-        first = (FormField("tenant", "Tenant ID"),) if self.tenants else ()
-        return (
-            *first,
-            FormField("username", "User"),
-            FormField("password", "Password", secret=True),
-            FormField("project", "Project"),
-            FormField("domain", "Domain", value=self._domain),
-        )
-
-    @property
-    def _domain(self) -> str:
-        # If the service knows its domain only by ID, the field stays empty, which selects that domain.
+        """The fields of the sign-in form."""
+        # If the service's domain is configured by ID, leave the field empty. An empty field selects that domain.
         domain = self.cloud.user_domain
-        return domain.value if domain.attribute == "name" else ""
+        login_fields = (
+            FormField("username", "User"),
+            FormField("password", "Password", is_secret=True),
+            FormField("project", "Project"),
+            FormField("domain", "Domain", value=domain.value if domain.attribute == "name" else ""),
+        )
+        return (_TENANT_FIELD, *login_fields) if self.per_tenant else login_fields
 
     def begin(self, form: Mapping[str, str], now: float) -> str:
-        """Log in at Keystone and return the token."""
+        """Log in to Keystone and return the token."""
         del now
         domain_name = form.get("domain", "").strip()
         domain = Domain("name", domain_name) if domain_name else self.cloud.user_domain
@@ -212,43 +208,46 @@ class KeystoneSessions(Sessions):
         try:
             token = self.log_in({name: value for name, value in environ.items() if value})
         except (AccessError, SettingsError):
-            raise build_unauthorized_error(f"Keystone refused this user, password and project in {domain}") from None
+            raise build_unauthorized_error(f"Keystone rejected this user, password or project in {domain}") from None
         except ConfigDBSyncError as error:
-            raise http_error(503, "Keystone can't be asked now", ("Retry-After", "5")) from error
-        if (
-            len(token) > _MAX_COOKIE_BYTES
-            or not (token.isascii() and token.isprintable())
-            or set(token) & set(' ",;\\')
-        ):
-            raise http_error(503, "Keystone's tokens are of a kind that no cookie holds; use the API with X-Auth-Token")
+            raise http_error(503, "Keystone is unavailable", ("Retry-After", "5")) from error
+        if not _fits_in_cookie(token):
+            raise http_error(503, "Keystone's token does not fit in a cookie; use the API with X-Auth-Token instead")
         return token
 
-    def authenticate(self, cookie: str, place: ResourcePath | None, now: float, address: str) -> Caller:
-        """Return the user that Keystone names."""
+    def authenticate(self, cookie: str, resource: ResourcePath | None, now: float, address: str) -> Caller:
+        """Return the user that the token belongs to."""
         del now
-        return self.access.authenticate({"HTTP_X_AUTH_TOKEN": cookie, "REMOTE_ADDR": address}, place)
+        return self.access.authenticate({"HTTP_X_AUTH_TOKEN": cookie, "REMOTE_ADDR": address}, resource)
 
     def end(self, cookie: str, now: float, address: str) -> float:
-        """Have Keystone revoke the token: Keystone and every other service would accept it too."""
+        """Revoke the token in Keystone, because other services would accept it too."""
         self.authenticate(cookie, None, now, address)
         try:
             self.revoke(cookie)
         except ConfigDBSyncError as error:
-            log.warning("Keystone didn't revoke the token of who signed out; it is refused here alone: %s", error)
-        return now + _MAX_TOKEN_SECONDS
+            log.warning("cannot revoke a signed-out token in Keystone, so other services still accept it: %s", error)
+        return now + _MAX_KEYSTONE_TOKEN_SECONDS
+
+
+def _fits_in_cookie(token: str) -> bool:
+    return (
+        len(token) <= _MAX_COOKIE_BYTES and token.isascii() and token.isprintable() and set(token).isdisjoint(' ",;\\')
+    )
+
+
+def _create_login(environ: Mapping[str, str], limits: TransferLimits) -> Any:
+    # Imported here because keystoneauth is slow to load and only needed with Keystone.
+    from configdb_sync.keystone.login import read_login
+
+    return read_login(environ, limits=limits)
 
 
 def log_in(environ: Mapping[str, str]) -> str:
-    """Return a token by ``OS_*`` variables (``LogIn``)."""
-    # Late: keystoneauth loads slowly, and only signing in needs it.
-    from configdb_sync.keystone.login import read_login
-
-    return read_login(environ, limits=TransferLimits(read=10.0, total=20.0)).get_token()
+    """Return a Keystone token for the credentials in ``OS_*`` variables."""
+    return str(_create_login(environ, TransferLimits(read=10.0, total=20.0)).get_token())
 
 
 def revoke(environ: Mapping[str, str], token: str) -> None:
-    """Have the Keystone of ``OS_*`` variables revoke a token (``Revoke``)."""
-    # Deferred: it loads keystoneauth.
-    from configdb_sync.keystone.login import read_login
-
-    read_login(environ, limits=TransferLimits(read=5.0, total=10.0)).revoke(token)
+    """Revoke a token in the Keystone that the ``OS_*`` variables point to."""
+    _create_login(environ, TransferLimits(read=5.0, total=10.0)).revoke(token)

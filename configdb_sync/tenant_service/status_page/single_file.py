@@ -1,142 +1,154 @@
-"""The status page as one file that needs no service: environments, nodes, runs, and documents."""
+"""The status page as a standalone HTML file with environments, nodes, runs and documents."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any
 
+from configdb_sync.common.names import parse_level_path
 from configdb_sync.errors import ConfigDBSyncError, UnsupportedError
 from configdb_sync.tenant_service.errors import translate_error
 from configdb_sync.tenant_service.parameters import DataSourceQuery, MatrixQuery, NumberedPageQuery
 from configdb_sync.tenant_service.status_page import html
 from configdb_sync.tenant_service.status_page.api import StatusApi
-from configdb_sync.tenant_service.status_page.links import Links
+from configdb_sync.tenant_service.status_page.links import Links, format_level
 from configdb_sync.tenant_service.status_page.queries import SourceOwner
+from configdb_sync.tenant_service.status_page.representations import (
+    EnvironmentStatus,
+    LayersView,
+    MatrixView,
+    RunItem,
+    VersionItem,
+)
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.web.requests import percent_encode
 
 MAX_DOCUMENTS = 100
 MAX_LEAVES = 5000
-"""Limits of an environment's documents in the file; overridden ones go first, the rest is counted."""
-_RUNS = 50
+"""The limits per environment. Overridden documents are included first, and the omitted ones are counted."""
+_MAX_RUNS = 50
 
 
 @dataclass(frozen=True)
 class FileLinks(Links):
-    """Links within the file. ``whole``: numbers of environments with all their documents in it."""
+    """Links to anchors within the file. ``complete_environments`` are those whose documents are all included."""
 
     scope: str | None = None
-    joint: str = "-"
-    whole: set[int] = field(default_factory=set)
+    level_separator: str = "-"
+    complete_environments: set[int] = field(default_factory=set)
 
     def environment(self, environment: int) -> str:
-        """As ``Links``."""
+        """Return the anchor of an environment."""
         return f"#e-{environment}"
 
     def runs(self, environment: int) -> str:
-        """As ``Links``."""
+        """Return the anchor of an environment's runs."""
         return f"#r-{environment}"
 
     def run(self, environment: int, run: str) -> str | None:
-        """As ``Links``: a run has no section of its own."""
+        """Return None, because the file has no section for a single run."""
         del environment, run
         return None
 
     def findings(self, environment: int) -> str:
-        """As ``Links``: findings are not in the file."""
+        """Return an empty string, because the file does not include findings."""
         del environment
         return ""
 
-    def source(self, tenant: str, environment: int, name: str) -> str | None:
-        """As ``Links``."""
+    def data_source(self, tenant: str, environment: int, name: str) -> str | None:
+        """Return the anchor prefix of a data source's documents, unless some of them may be missing."""
         del tenant
-        return f"#d-{environment}-{percent_encode(name)}" if environment in self.whole else None
+        return f"#d-{environment}-{percent_encode(name)}" if environment in self.complete_environments else None
 
 
-def render_single_file(api: StatusApi, now: datetime, only: int | None = None) -> str:
-    """Return the page; ``only``: this environment. Raises ``RefusalError`` 404 if it doesn't exist."""
+@dataclass(frozen=True)
+class _FileDocument:
+    anchor: str
+    level: str
+    layers: LayersView
+    override_versions: list[VersionItem]
+
+
+@dataclass
+class _EnvironmentSection:
+    matrix: MatrixView
+    runs: list[RunItem]
+    table: str = ""
+    documents: list[_FileDocument] = field(default_factory=list)
+    omitted_count: int = 0
+    error_message: str = ""
+
+
+def render_single_file(api: StatusApi, environments: Sequence[EnvironmentStatus], now: datetime) -> str:
+    """Render the file for the given environments."""
     links = FileLinks()
-    listed = api.list_environments(NumberedPageQuery(limit=api.context.limits.max_page_size))
-    numbers = [one["environment"] for one in listed.view["environments"]]
-    if only is not None:
-        listed.view["environments"] = [one for one in listed.view["environments"] if one["environment"] == only]
-        numbers = [only]
-    sections = [_section(api, number, links) for number in numbers]
-    page = {**html.build_base_context(now), "policy": html.build_security_policy(served=False)}
-    return html.render("file.html", **page, view=listed.view, links=links, sections=sections)
+    sections = [_build_section(api, environment.environment, links) for environment in environments]
+    variables = {**html.build_base_context(now), "policy": html.build_security_policy(served=False)}
+    return html.render("file.html", **variables, environments=environments, links=links, sections=sections)
 
 
-def _section(api: StatusApi, number: int, links: FileLinks) -> dict[str, Any]:
-    matrix = api.get_matrix(None, number, MatrixQuery()).view
-    documents, left, trouble = _documents(api, number, matrix)
-    if not left and not trouble:
-        links.whole.add(number)
-    return {
-        "view": matrix,
-        "table": html.render_matrix(matrix, links),
-        "runs": api.list_runs(None, number, NumberedPageQuery(limit=_RUNS)).view["runs"],
-        "documents": documents,
-        "left": left,
-        "trouble": trouble,
-    }
-
-
-def _documents(api: StatusApi, number: int, matrix: dict[str, Any]) -> tuple[list[dict[str, Any]], int, str]:
-    """Return the documents for the file, each with its anchor, how many are left out, and what failed."""
-    found: list[dict[str, Any]] = []
-    leaves = left = 0
+def _build_section(api: StatusApi, environment_id: int, links: FileLinks) -> _EnvironmentSection:
+    section = _EnvironmentSection(
+        matrix=api.get_matrix(None, environment_id, MatrixQuery()).view,
+        runs=api.list_runs(None, environment_id, NumberedPageQuery(limit=_MAX_RUNS)).runs,
+    )
     try:
-        for source, level in _selected(api, number, matrix):
-            if len(found) >= MAX_DOCUMENTS or leaves >= MAX_LEAVES:
-                left += 1
-                continue
-            assert source.tenant is not None
-            assert source.resource is not None
-            place = ResourcePath(source.tenant, number, source.name)
-            query = DataSourceQuery(show="layers", level=level, limit=MAX_LEAVES)
-            try:
-                view = api.document(place, source.resource, query).view
-            except ConfigDBSyncError as error:
-                if translate_error(error).status != 404:
-                    raise
-                left += 1  # The node failed before its first upload.
-                continue
-            leaves += len(view["leaves"])
-            versions: list[dict[str, Any]] = []
-            if any(leaf["override_level"] for leaf in view["leaves"]):
-                versions = api.document(place, source.resource, DataSourceQuery(show="history", level=level)).view[
-                    "versions"
-                ]
-            anchor = f"d-{number}-{percent_encode(source.name)}-{percent_encode(level)}"
-            found.append({"view": view, "versions": versions, "anchor": anchor, "level": level})
+        _add_documents(api, section)
     except ConfigDBSyncError as error:
-        return found, left, str(error)
-    return found, left, ""
+        section.error_message = str(error)
+    if not section.omitted_count and not section.error_message:
+        links.complete_environments.add(environment_id)
+    section.table = html.render_matrix(section.matrix, links)
+    return section
 
 
-def _selected(api: StatusApi, number: int, matrix: dict[str, Any]) -> Iterator[tuple[SourceOwner, str]]:
-    """Yield owned documents as data source and level path: overridden ones, then the nodes' own."""
-    assert api.context.client is not None
-    owned = api.read_owners(number, None).items()
-    known = {name: one for name, one in owned if one.tenant is not None and one.resource and one.resource.definition}
-    done: set[tuple[str, str]] = set()
+def _add_documents(api: StatusApi, section: _EnvironmentSection) -> None:
+    leaf_count = 0
+    for owner, level in _select_documents(api, section.matrix):
+        has_room = len(section.documents) < MAX_DOCUMENTS and leaf_count < MAX_LEAVES
+        document = _read_document(api, owner, level) if has_room else None
+        if document is None:
+            section.omitted_count += 1
+        else:
+            section.documents.append(document)
+            leaf_count += len(document.layers.leaves)
+
+
+def _read_document(api: StatusApi, owner: SourceOwner, level: str) -> _FileDocument | None:
+    resource = owner.resource
+    path = ResourcePath(owner.tenant, resource.environment, resource.name)
     try:
-        notes = api.context.client().list_overrides(number)
+        layers = api.get_layers(path, resource, DataSourceQuery(level=level, limit=MAX_LEAVES))
+    except ConfigDBSyncError as error:
+        if translate_error(error).status != 404:
+            raise
+        return None  # The node failed before its first upload.
+    has_overrides = any(leaf.override_level for leaf in layers.leaves)
+    versions = api.get_history(path, resource, DataSourceQuery(level=level)).versions if has_overrides else []
+    anchor = f"d-{resource.environment}-{percent_encode(resource.name)}-{percent_encode(level)}"
+    return _FileDocument(anchor, level, layers, versions)
+
+
+def _select_documents(api: StatusApi, matrix: MatrixView) -> Iterator[tuple[SourceOwner, str]]:
+    """Yield the owner and level of each owned document: first those with overrides, then those of the nodes."""
+    assert api.context.client is not None
+    owners = {
+        name: owner for name, owner in api.read_owners(matrix.environment, None).items() if owner.resource.definition
+    }
+    try:
+        overrides = api.context.client().list_overrides(matrix.environment)
     except UnsupportedError:
-        notes = []  # this server doesn't list overrides; the documents themselves show them
-    for note in notes:
-        steps = note.level_path.strip("/").split("/") if note.level_path != "/" else []
-        level = ",".join(f"{name}={value}" for name, value in zip(steps[::2], steps[1::2], strict=False))
-        if note.data_source in known:
-            done.add((note.data_source, level))
-            yield known[note.data_source], level
-    names = [source["name"] for source in matrix["data_sources"]]
-    for row in matrix["nodes"]:
-        if row["level"] is None:
-            continue
-        level = ",".join(f"{name}={value}" for name, value in row["level"].items())
-        for name, status in zip(names, row["statuses"], strict=True):
-            if status is not None and name in known and (name, level) not in done:
-                yield known[name], level
+        overrides = []  # This server cannot list overrides, but the nodes' documents still show them.
+    documents = [
+        (override.data_source, format_level(dict(parse_level_path(override.level_path)))) for override in overrides
+    ]
+    documents += [
+        (column.name, format_level(row.level))
+        for row in matrix.nodes
+        for column, status in zip(matrix.data_sources, row.statuses, strict=True)
+        if row.level is not None and status is not None
+    ]
+    for name, level in dict.fromkeys(documents):
+        if name in owners:
+            yield owners[name], level

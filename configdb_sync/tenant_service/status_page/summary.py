@@ -1,11 +1,10 @@
-"""What happened in environments since a time, as Markdown for people who were not there (U14, U27, U29)."""
+"""A Markdown summary of what happened in environments during a period (U14, U27, U29)."""
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Iterator, Mapping
-from datetime import datetime
-from typing import Any
+from collections.abc import Iterable, Iterator
+from datetime import UTC, datetime
 
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.common.names import parse_level_path
@@ -19,82 +18,90 @@ from configdb_sync.tenant_service.parameters import DataSourceQuery, NumberedPag
 from configdb_sync.tenant_service.status_page.api import StatusApi
 from configdb_sync.tenant_service.status_page.html import format_value
 from configdb_sync.tenant_service.status_page.links import format_level
+from configdb_sync.tenant_service.status_page.representations import (
+    EnvironmentStatus,
+    FindingItem,
+    OverrideItem,
+    RunItem,
+)
 from configdb_sync.tenants.paths import ResourcePath
 
 MAX_SECTION_LINES = 50
-"""Lines of one kind, and documents whose history is read; the rest is counted."""
+"""The most lines in a section, and the most documents whose history is read. The rest are only counted."""
 
 
 def render_summary(
-    api: StatusApi, environments: Iterable[Mapping[str, Any]], since: datetime, now: datetime
+    api: StatusApi, environments: Iterable[EnvironmentStatus], since: datetime, now: datetime
 ) -> Iterator[str]:
-    """Yield the lines of a summary of environments, which are as ``StatusApi.environments`` gives them.
+    """Yield the lines of the summary. Raises ``ConfigDBSyncError``.
 
-    Overrides that end within as long a time from now on as has passed since then are named. Raises ``RefusalError``,
-    ``ConfigDBError``, ``StateError``.
+    Overrides count as expiring soon if they expire within another period of the same length.
     """
-    yield f"# ConfigDB from {_minute(since.isoformat())} to {_minute(now.isoformat())} UTC"
-    for one in environments:
-        number = one["environment"]
-        yield from ("", f"## Environment {number}", "")
-        details = f": {format_code(one['status_details'])}" if one["status_details"] else ""
-        yield f"{one['status'] or 'unknown'}{details}, {format_count(one['resource_count'], 'data source')}."
-        yield from _runs(api, number, since)
-        yield from _listed("Overrides changed", [*_rule_changes(api, number, since), *_raw_changes(api, number, since)])
-        overrides = api.list_overrides(None, number, OverridesQuery(limit=api.context.limits.max_page_size)).view[
-            "overrides"
+    limit = api.context.limits.max_page_size
+    yield f"# ConfigDB from {_format_time(since)} to {_format_time(now)} UTC"
+    for environment in environments:
+        environment_id = environment.environment
+        yield from ("", f"## Environment {environment_id}", "")
+        details = f": {format_code(environment.status_details)}" if environment.status_details else ""
+        size = format_count(environment.data_source_count, "data source")
+        yield f"{environment.status or 'unknown'}{details}, {size}."
+
+        runs = api.list_runs(None, environment_id, NumberedPageQuery(limit=limit)).runs
+        yield from _render_runs([run for run in runs if run.started_at >= since])
+
+        changes = [
+            *_describe_rule_changes(api, environment_id, since),
+            *_describe_raw_changes(api, environment_id, since),
         ]
-        ending = [
-            item
-            for item in overrides
-            if item["expires_at"]
-            and not item["expired"]
-            and datetime.fromisoformat(item["expires_at"]) <= now + (now - since)
-        ]
-        yield from _listed(
-            "Overrides that end soon", (f"{_override(item)}, until {_minute(item['expires_at'])}" for item in ending)
-        )
-        ineffective = [item for item in overrides if item["ineffective"]]
-        yield from _listed(
-            "Overrides without effect", (f"{_override(item)}: {format_code(item['state'])}" for item in ineffective)
-        )
-        findings = api.list_findings(None, number, SearchQuery(limit=api.context.limits.max_page_size), since).view
-        yield from _listed("Open findings", map(_finding, findings["findings"]))
-        yield from _listed("Settled findings", map(_finding, findings["settled"]))
+        yield from _render_section("Changed overrides", changes)
+        overrides = api.list_overrides(None, environment_id, OverridesQuery(limit=limit)).overrides
+        yield from _render_overrides(overrides, expiring_before=now + (now - since))
+
+        findings = api.list_findings(None, environment_id, SearchQuery(limit=limit), since)
+        yield from _render_section("Open findings", [_describe_finding(finding) for finding in findings.findings])
+        yield from _render_section("Resolved findings", [_describe_finding(finding) for finding in findings.resolved])
 
 
-def _runs(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
-    runs = [
-        one
-        for one in api.list_runs(None, number, NumberedPageQuery(limit=api.context.limits.max_page_size)).view["runs"]
-        if datetime.fromisoformat(one["started_at"]) >= since
+def _render_runs(runs: list[RunItem]) -> Iterator[str]:
+    failed_runs = [run for run in runs if run.outcome not in {"OK", RUNNING}]
+    file_count = sum(run.writes or 0 for run in runs)
+    yield ""
+    yield (
+        f"{format_count(len(runs), 'run')}, {len(failed_runs)} with problems; "
+        f"{format_count(file_count, 'file')} written on nodes."
+    )
+    lines = [
+        f"{_format_time(run.started_at)}: {run.outcome}, {format_count(run.failed_node_count, 'node')} failed,"
+        f" by {format_code(run.author or '?')} ({format_code(run.id)})"
+        for run in failed_runs
     ]
-    bad = [one for one in runs if one["outcome"] not in {"OK", RUNNING}]
-    written = sum(one["writes"] or 0 for one in runs)
-    yield from (
-        "",
-        f"{format_count(len(runs), 'run')}, {len(bad)} with problems; {format_count(written, 'file')} written on nodes.",
-    )
-    yield from _listed(
-        "Runs with problems",
-        (
-            f"{_minute(one['started_at'])}: {one['outcome']}, {format_count(one['nodes_failed'], 'node')} failed,"
-            f" by {format_code(one['author'])} ({format_code(one['run'])})"
-            for one in bad
-        ),
-    )
+    yield from _render_section("Runs with problems", lines)
 
 
-def _rule_changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
-    """Yield a line for each rule that was set or removed since then, newest first."""
-    with contextlib.suppress(NotFoundError), open_manager(api.service.environment(number).session, number) as manager:
+def _render_overrides(overrides: list[OverrideItem], expiring_before: datetime) -> Iterator[str]:
+    expiring_lines = [
+        f"{_describe_override(override)}, until {_format_time(override.expires_at)}"
+        for override in overrides
+        if override.expires_at and not override.expired and override.expires_at <= expiring_before
+    ]
+    yield from _render_section("Overrides that expire soon", expiring_lines)
+    ineffective_lines = [
+        f"{_describe_override(override)}: {format_code(override.state)}"
+        for override in overrides
+        if override.ineffective
+    ]
+    yield from _render_section("Overrides without effect", ineffective_lines)
+
+
+def _describe_rule_changes(api: StatusApi, environment_id: int, since: datetime) -> Iterator[str]:
+    """Yield a line for each rule that was set or removed in the period, newest first."""
+    session = api.service.environment(environment_id).session
+    with contextlib.suppress(NotFoundError), open_manager(session, environment_id) as manager:
         rule_set = manager.storage.read_rules()
         masker = rule_set.extend_masker(manager.masker)
         for change in reversed(rule_set.history):
             if change.time < since:
                 continue
-            reason = f": {format_code(change.reason)}" if change.reason else ""
-            origin = f"{_minute(change.time.isoformat())} {format_code(change.author)}{reason}"
             before, after = (
                 {
                     rule.id: "removed" if rule.remove else format_value(masker.mask(rule.key, rule.value))
@@ -102,78 +109,79 @@ def _rule_changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]
                 }
                 for rules in (change.removed, change.added)
             )
+            origin = _describe_origin(change.time, change.author, change.reason)
             for rule_id in before | after:
                 scope, key, _ = rule_id
-                values = f"{before.get(rule_id, 'nothing')} -> {after.get(rule_id, 'nothing')}"
-                yield f"{format_code(f'{format_key(key)}: {values}')} for {format_code(str(scope))}, {origin}"
+                difference = _describe_change(key, before.get(rule_id), after.get(rule_id))
+                yield f"{difference} for {format_code(str(scope))}, {origin}"
 
 
-def _raw_changes(api: StatusApi, number: int, since: datetime) -> Iterator[str]:
-    """Yield what each version of the raw overrides since then changed, and whose it is."""
+def _describe_raw_changes(api: StatusApi, environment_id: int, since: datetime) -> Iterator[str]:
+    """Yield a line for each key of a raw override that changed in the period."""
     if api.context.client is None:
         return
     documents = []
-    with contextlib.suppress(UnsupportedError):  # This server lists no overrides.
+    with contextlib.suppress(UnsupportedError):  # Some servers cannot list overrides.
         documents = [
-            one
-            for one in api.context.client().list_overrides(number)
-            if one.time is not None and datetime.fromisoformat(one.time) >= since
+            document
+            for document in api.context.client().list_overrides(environment_id)
+            if document.time is not None and datetime.fromisoformat(document.time) >= since
         ]
     # One rule is rendered into many documents, which must not crowd out the others.
     documents.sort(key=lambda document: document.comment == RENDER_COMMENT)
-    owners = api.read_owners(number, None)
+    owners = api.read_owners(environment_id, None)
     for document in documents[:MAX_SECTION_LINES]:
         owner = owners.get(document.data_source)
-        if owner is None or owner.tenant is None or owner.resource is None or owner.resource.definition is None:
+        if owner is None or owner.resource.definition is None:
             continue
         level = format_level(dict(parse_level_path(document.level_path)))
-        place = ResourcePath(owner.tenant, number, document.data_source)
-        view = api.document(
-            place, owner.resource, DataSourceQuery(show="history", level=level, limit=MAX_SECTION_LINES)
-        ).view
-        where = f"{document.data_source} at {level or 'the root'}"
-        older = view["versions_next"] is not None
-        for version in view["versions"]:
-            if datetime.fromisoformat(version["time"]) < since:
-                older = False
-                break
-            if version["comment"] == RENDER_COMMENT:
-                continue
-            about = f"{_minute(version['time'])} {format_code(version['author'] or '?')}"
-            why = f": {format_code(version['comment'])}" if version["comment"] else ""
-            for change in version["changes"] or ():
-                values = " -> ".join(part or "nothing" for part in (change["before"], change["after"]))
-                key = format_key(tuple(change["key"]))
-                yield f"{format_code(f'{key}: {values}')} in {format_code(where)}, {about}{why}"
-        if older:
-            yield f"and older changes of {format_code(where)}"
-    if omitted := sum(document.comment != RENDER_COMMENT for document in documents[MAX_SECTION_LINES:]):
-        yield f"and of {omitted} more data sources"
+        path = ResourcePath(owner.tenant, environment_id, document.data_source)
+        history = api.get_history(path, owner.resource, DataSourceQuery(level=level, limit=MAX_SECTION_LINES))
+        location = format_code(f"{document.data_source} at {level or 'the root'}")
+        versions = [version for version in history.versions if version.time >= since]
+        for version in versions:
+            if version.comment != RENDER_COMMENT:
+                origin = _describe_origin(version.time, version.author, version.comment)
+                for change in version.changes or ():
+                    yield f"{_describe_change(tuple(change.key), change.before, change.after)} in {location}, {origin}"
+        if history.versions_next is not None and len(versions) == len(history.versions):
+            yield f"and older changes in {location}"
+    if omitted_count := sum(document.comment != RENDER_COMMENT for document in documents[MAX_SECTION_LINES:]):
+        yield f"and changes in {omitted_count} more documents"
 
 
-def _listed(title: str, lines: Iterable[str]) -> Iterator[str]:
-    found = list(lines)
-    if not found:
+def _render_section(title: str, lines: list[str]) -> Iterator[str]:
+    if not lines:
         return
     yield from ("", f"### {title}", "")
-    yield from (f"- {line}" for line in found[:MAX_SECTION_LINES])
-    if len(found) > MAX_SECTION_LINES:
-        yield f"- and {len(found) - MAX_SECTION_LINES} more"
+    yield from (f"- {line}" for line in lines[:MAX_SECTION_LINES])
+    if len(lines) > MAX_SECTION_LINES:
+        yield f"- and {len(lines) - MAX_SECTION_LINES} more"
 
 
-def _override(item: Mapping[str, Any]) -> str:
-    value = " removed" if item["remove"] else f" = {format_value(item['value'])}"
-    source = f" in {format_code(item['data_source'])}" if item["data_source"] else ""
-    author = "raw" if item["kind"] == "raw" else format_code(item["author"])
-    reason = f", {format_code(item['reason'])}" if item["reason"] else ""
-    return f"{format_code(format_key(item['key']) + value)} for {format_code(item['applies_to'])}{source}, {author}{reason}"
+def _describe_change(key: tuple[str, ...], before: str | None, after: str | None) -> str:
+    return format_code(f"{format_key(key)}: {before or 'nothing'} -> {after or 'nothing'}")
 
 
-def _finding(item: Mapping[str, Any]) -> str:
-    about = [f"node {item['node']}" if item["node"] else "", item["data_source"], item["level"], item["key"]]
-    where = " ".join(format_code(part) for part in about if part)
-    return f"{item['kind']}{f' {where}' if where else ''}: {format_code(item['text'])}, since {_minute(item['first_seen_at'])}"
+def _describe_origin(time: datetime, author: str | None, reason: str | None) -> str:
+    origin = f"{_format_time(time)} {format_code(author or '?')}"
+    return f"{origin}: {format_code(reason)}" if reason else origin
 
 
-def _minute(text: str) -> str:
-    return text[:16].replace("T", " ")
+def _describe_override(override: OverrideItem) -> str:
+    value = " removed" if override.remove else f" = {format_value(override.value)}"
+    assignment = format_code(format_key(override.key) + value)
+    source = f" in {format_code(override.data_source)}" if override.data_source else ""
+    author = "raw" if override.kind == "raw" else format_code(override.author or "?")
+    reason = f", {format_code(override.reason)}" if override.reason else ""
+    return f"{assignment} for {format_code(override.applies_to)}{source}, {author}{reason}"
+
+
+def _describe_finding(finding: FindingItem) -> str:
+    location = [finding.node and f"node {finding.node}", finding.data_source, finding.level, finding.key]
+    subject = " ".join([finding.kind, *(format_code(part) for part in location if part)])
+    return f"{subject}: {format_code(finding.text)}, since {_format_time(finding.first_seen_at)}"
+
+
+def _format_time(time: datetime) -> str:
+    return f"{time.astimezone(UTC):%Y-%m-%d %H:%M}"

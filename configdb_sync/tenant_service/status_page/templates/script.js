@@ -1,23 +1,23 @@
-// Narrows a table down while one types; without it the form does the same. "/" goes to the field.
+// Filter the table while the user types. Without JavaScript, submitting the form does the same. "/" focuses the field.
 (() => {
-  const field = document.querySelector("input[data-rows]");
+  const field = document.querySelector("input[data-table]");
   if (!field) return;
-  const rows = [...document.querySelectorAll(`#${field.dataset.rows} tbody tr`)];
-  const texts = rows.map((row) => (row.dataset.name ?? row.cells[0].textContent).toLowerCase());
-  const told = document.getElementById("told");
-  let waiting = 0;
-  const narrow = () => {
-    const part = field.value.toLowerCase();
-    let shown = 0;
-    rows.forEach((row, place) => {
-      row.hidden = !texts[place].includes(part);
-      shown += row.hidden || row.className === "why" ? 0 : 1;
+  const rows = [...document.querySelectorAll(`#${field.dataset.table} tbody tr`)];
+  const searchTexts = rows.map((row) => (row.dataset.search ?? row.cells[0].textContent).toLowerCase());
+  const countLabel = document.getElementById("match-count");
+  let timer = 0;
+  const filterRows = () => {
+    const query = field.value.toLowerCase();
+    let matchCount = 0;
+    rows.forEach((row, index) => {
+      row.hidden = !searchTexts[index].includes(query);
+      if (!row.hidden && row.className !== "problems") matchCount += 1;
     });
-    if (told) told.textContent = `${shown} shown`;
+    if (countLabel) countLabel.textContent = `${matchCount} shown`;
   };
   field.addEventListener("input", () => {
-    clearTimeout(waiting);
-    waiting = setTimeout(narrow, 120);
+    clearTimeout(timer);
+    timer = setTimeout(filterRows, 120);
   });
   document.addEventListener("keydown", (event) => {
     if (event.key === "/" && !/^(INPUT|SELECT|TEXTAREA)$/.test(document.activeElement.tagName)) {
@@ -26,35 +26,35 @@
     }
   });
 })();
-// Of the matrix's many links one is a Tab stop; arrow keys move between them.
+// Make the matrix a single tab stop, and move between its links with the arrow keys.
 (() => {
   const body = document.querySelector("#matrix tbody");
   if (!body) return;
-  let current;
-  const stop = (link) => {
-    if (current) current.tabIndex = -1;
-    current = link;
-    current.tabIndex = 0;
+  let currentLink;
+  const setTabStop = (link) => {
+    if (currentLink) currentLink.tabIndex = -1;
+    currentLink = link;
+    currentLink.tabIndex = 0;
   };
-  const links = body.querySelectorAll("td.s a");
+  const links = body.querySelectorAll("td.cell a");
   for (const link of links) link.tabIndex = -1;
-  if (links.length) stop(links[0]);
+  if (links.length) setTabStop(links[0]);
   body.addEventListener("focusin", (event) => {
-    if (event.target.matches("td.s a")) stop(event.target);
+    if (event.target.matches("td.cell a")) setTabStop(event.target);
   });
   const steps = { ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRight: [0, 1] };
   body.addEventListener("keydown", (event) => {
     const step = steps[event.key];
-    let cell = event.target.closest("td.s");
+    let cell = event.target.closest("td.cell");
     if (!step || !cell) return;
     event.preventDefault();
-    const rows = [...body.rows].filter((row) => !row.hidden && row.className !== "why");
-    let row = rows.indexOf(cell.parentElement);
-    let place = cell.cellIndex;
+    const rows = [...body.rows].filter((row) => !row.hidden && row.className !== "problems");
+    let rowIndex = rows.indexOf(cell.parentElement);
+    let columnIndex = cell.cellIndex;
     do {
-      row += step[0];
-      place += step[1];
-      cell = rows[row]?.cells[place];
+      rowIndex += step[0];
+      columnIndex += step[1];
+      cell = rows[rowIndex]?.cells[columnIndex];
     } while (cell && !cell.querySelector("a"));
     cell?.querySelector("a")?.focus();
   });
