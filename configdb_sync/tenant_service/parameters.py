@@ -95,7 +95,9 @@ class DataSourceQuery(ShowQuery, frozen=True, kw_only=True):
     show: Literal["layers", "history"] | None = None
     kind: Literal["overrides", "values"] | None = None
     key: Text | None = None
-    marker: Annotated[Text, Meta(description="From leaves_next or versions_next; requires show.")] | None = None
+    marker: Annotated[Text, Meta(description="A key with show=layers, a version number with show=history.")] | None = (
+        None
+    )
 
 
 class LevelQuery(Query, frozen=True, kw_only=True):

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 import sqlalchemy as sa
+from cachetools import TTLCache
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.errors import ConfigDBSyncError
@@ -35,8 +36,12 @@ class TaskOwners:
     clock: Clock
     author: str
     _run: str | None = None
-    _owners_cache: tuple[float, frozenset[str], dict[str, str]] | None = None
     _lock: threading.Lock = field(default_factory=threading.Lock, repr=False)
+
+    def __post_init__(self) -> None:
+        self._owners_cache: TTLCache[int, tuple[frozenset[str], dict[str, str]]] = TTLCache(
+            1, _OWNER_CACHE_SECONDS, timer=self.clock.monotonic
+        )
 
     def get_home_tenant(self, environment: int, recorded: str | None, setting: str) -> str:
         """Return the registry's home tenant, else the one recorded in ConfigDB unless purged, else ``setting``."""
@@ -56,11 +61,11 @@ class TaskOwners:
     def check(self, environment: int, data_source: str, home: str) -> None:
         """Raise ``ConfigDBSyncError`` if the name is invalid or the owner is marked for deletion."""
         paths.validate_data_source(data_source)
-        now = self.clock.monotonic()
         with self._lock:
-            if self._owners_cache is None or now - self._owners_cache[0] > _OWNER_CACHE_SECONDS:
-                self._owners_cache = (now, *self._read_owners(environment))
-            _, deleted_tenants, owners = self._owners_cache
+            cache_entry = self._owners_cache.get(environment)
+            if cache_entry is None:
+                cache_entry = self._owners_cache[environment] = self._read_owners(environment)
+        deleted_tenants, owners = cache_entry
         owner = owners.get(data_source, home)
         if owner in deleted_tenants:
             raise ConfigDBSyncError(
