@@ -65,14 +65,13 @@ class _NodeApplier:
 
     def __post_init__(self) -> None:
         work = self.work
-        names = {document.data_source for document in work.documents}
-        records = self.context.records
+        data_sources = {document.data_source for document in work.documents}
         self._record_writer = RecordWriter(
-            records,
+            self.context.records,
             self.node_id,
             work.records,
             work.remote,
-            names,
+            data_sources,
             outdated_sources=work.outdated_sources,
             hierarchy=work.hierarchy,
         )
@@ -231,20 +230,14 @@ class _NodeApplier:
             with self._guard_step(document, "write"):
                 prepared_writes[document.data_source] = prepare_write(document)
         failpoints.hit("before-record")
-        self._record_writer.save(
-            {name: prepared_write.pending_record for name, prepared_write in prepared_writes.items()}
-        )
+        self._record_writer.save({name: write.pending_record for name, write in prepared_writes.items()})
         try:
             self._record_writer.publish()
         except ConfigDBSyncError as error:
-            self._fail_documents(
-                error,
-                [
-                    document
-                    for document in self.active_documents
-                    if document.decision.file_action is not FileAction.NONE
-                ],
-            )
+            documents_to_write = [
+                document for document in self.active_documents if document.decision.file_action is not FileAction.NONE
+            ]
+            self._fail_documents(error, documents_to_write)
         failpoints.hit("after-record")
         confirmed_records: dict[str, Record] = {}
         for document in self.active_documents.copy():
@@ -309,29 +302,21 @@ class _NodeApplier:
         plan, remote = self.work.plan, self.work.remote
         if self.work.files_digest is None or remote is None or plan.inventory_node is None or self.is_ledger_changed:
             return None
-        if (
-            plan.problems
-            or self.problems
-            or plan.unsafe_changes
-            or plan.moves
-            or plan.stranded_overrides
-            or self.written_sources
-        ):
+        has_problems = plan.problems or self.problems or plan.unsafe_changes
+        if has_problems or plan.moves or plan.stranded_overrides or self.written_sources:
             return None
         state = remote.compute_state(self.work.files_digest, self.etags)
-        synced_sources = (*plan.unchanged_sources, *(change.data_source for change in plan.changes))
         if state is None:
             return None
-        rules_digest = self.context.rules.compute_digest(plan.inventory_node, self.work.rule_set)
         return NodeFingerprint(
-            state,
-            plan.inventory_node,
-            rules_digest,
-            synced_sources,
-            plan.undeclared_files,
-            plan.notes,
-            self.work.data_sources,
-            plan.warnings,
+            state=state,
+            node=plan.inventory_node,
+            rules_digest=self.context.rules.compute_digest(plan.inventory_node, self.work.rule_set),
+            unchanged_sources=(*plan.unchanged_sources, *(change.data_source for change in plan.changes)),
+            undeclared_files=plan.undeclared_files,
+            notes=plan.notes,
+            required_sources=self.work.data_sources,
+            warnings=plan.warnings,
         )
 
 
@@ -349,9 +334,8 @@ def check_effective(
     if etags is not None and etags.effective == decision.effective_digest:
         return
     effective = client.get_effective(address.env, address.levels, address.definition)
-    if hash_document(_omit_keys(effective, ignored_keys)) != hash_document(
-        _omit_keys(decision.effective, ignored_keys)
-    ):
+    expected_digest = hash_document(_omit_keys(decision.effective, ignored_keys))
+    if hash_document(_omit_keys(effective, ignored_keys)) != expected_digest:
         raise UnexpectedResponseError(
             "ConfigDB's effective data does not match its values and overrides:"
             f" {_describe_difference(decision.effective, effective)}",
@@ -448,11 +432,7 @@ def _add_override(overrides: dict[str, Json], move: OverrideMove) -> dict[str, J
 
 def _remove_override(overrides: dict[str, Json], move: OverrideMove) -> dict[str, Json]:
     # If someone has changed the override since it was copied, leave it for the next run.
-    return (
-        {key: value for key, value in overrides.items() if key != move.stem}
-        if _has_override(overrides, move)
-        else overrides
-    )
+    return _omit_keys(overrides, {move.stem}) if _has_override(overrides, move) else overrides
 
 
 def _format_origin(move: OverrideMove) -> str:

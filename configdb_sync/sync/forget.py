@@ -130,22 +130,20 @@ class NodeCollector:
             has_name_only = any(not self._records[candidate.id][source] for source in removed_node.sources)
             if not (has_data or has_name_only or removed_node.rules or candidate.id in indexed_ids):
                 continue
-            if self._census.is_partial and (
-                not removed_node.sources or set(removed_node.other_sources) - {NAILGUN_LOCATION}
-            ):
+            has_other_source = bool(set(removed_node.other_sources) - {NAILGUN_LOCATION})
+            if self._census.is_partial and (has_other_source or not removed_node.sources):
                 unproven_ids.append(candidate.id)
             else:
                 nodes.append(removed_node)
         notes = []
         if unproven_ids:
             message = f"the last sync's directory cannot show that these nodes are gone: {format_names(unproven_ids)}"
-            error = SettingsError(message, hint="pass a `source` or set `nailgun`")
+            error = SettingsError(message, hint="list the existing nodes with `source` or `nailgun`")
             if names:
                 raise error
             notes.append(str(error))
-        if names and (
-            unknown_ids := {node.id for node in candidates} - {removed_node.node.id for removed_node in nodes}
-        ):
+        unknown_ids = {node.id for node in candidates} - {removed_node.node.id for removed_node in nodes}
+        if names and unknown_ids:
             raise SettingsError(
                 f"there is nothing to forget about node {format_names(sorted(unknown_ids))}",
                 hint="see `configdb-sync node list`",
@@ -257,16 +255,14 @@ class NodeCollector:
             definition = self._storage.definitions.get(name)
             if definition is None or not node.levels:
                 return {}, {}
-            return cache.read(node.levels, definition, "values", etags), cache.read(
-                node.levels, definition, "overrides", etags
-            )
+            values = cache.read(node.levels, definition, "values", etags)
+            return values, cache.read(node.levels, definition, "overrides", etags)
 
         local_records = self._records.get(node.id, {})
         stored_records, ledger_document = read_documents(RECORDS_DATA_SOURCE)
         ledger = Ledger.from_document(ledger_document)
-        for name in sorted(
-            {*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY_KEY}
-        ):
+        names = {*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY_KEY}
+        for name in sorted(names):
             values, overrides = read_documents(name)
             records: list[Record | DigestRecord | None] = [by_name.get(name) for by_name in local_records.values()]
             records.append(parse_digest_record(stored_records.get(name)))
@@ -282,13 +278,12 @@ class NodeCollector:
             is_recorded = name in stored_records or any(name in local_records[source] for source in sources)
             if digests or is_recorded:
                 raw_keys = tuple(key for key, block in overrides.items() if not ledger.owns(name, key, block))
+                last_change = self._last_changes.get((name, format_level_path(node.levels[-1:]))) if raw_keys else None
                 yield StaleDocument(
                     data_source=name,
                     value_count=len(removable_keys),
                     raw_keys=raw_keys,
-                    last_change=self._last_changes.get((name, format_level_path(node.levels[-1:])))
-                    if raw_keys
-                    else None,
+                    last_change=last_change,
                     retained_keys=tuple(sorted(retained_keys)),
                     has_record=is_recorded and not retained_keys,
                     digests=digests,

@@ -218,7 +218,7 @@ class RunSession:
     keep_runs: int = 50
 
     def sync(self) -> Report:
-        """Execute and record the run. Raises ``BusyError`` if the lock is not released, and what ``Run.sync`` raises."""
+        """Execute and record the run. Raises ``BusyError`` if the lock stays taken, and what ``Run.sync`` raises."""
         with self._lock_environment() as deadline:
             journal = self._open_journal()
             journal.begin()

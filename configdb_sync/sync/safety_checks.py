@@ -60,7 +60,7 @@ def build_unsafe_error(change: UnsafeChange) -> UnsafeError:
     keys = ", ".join(change.removed_keys[:5]) + (", ..." if len(change.removed_keys) > 5 else "")
     return UnsafeError(
         f"withheld a change that {change.reason} ({keys})",
-        hint="review it with `configdb-sync plan`, then allow it with `configdb-sync approve DIGEST`",
+        hint="review it with `configdb-sync plan`, which shows how to approve it",
     )
 
 

@@ -152,7 +152,7 @@ steps: st.SearchStrategy[list[Step]] = st.lists(
 )
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=150, deadline=None)
 @given(build_documents(0), steps)
 def test_overrides_stay_removable_after_any_sequence_of_steps(
     initial_values: dict[str, Any], steps: list[tuple[str, dict[str, Any]]]

@@ -98,7 +98,7 @@ def test_post_stage_fails_only_if_the_policy_says_so() -> None:
     assert evaluate_error(settings_error, ExitCode.USAGE, Stage.MAIN, frozenset()) == WARNING_RESULT
 
 
-def test_a_run_without_failures_is_ok() -> None:
+def test_run_without_failures_is_ok() -> None:
     assert evaluate_report(build_report(("1", None)), Stage.POST, DEFAULT_POLICY, None) == DeploymentResult(ExitCode.OK)
 
 

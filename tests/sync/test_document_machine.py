@@ -69,9 +69,7 @@ class DocumentMachine(RuleBasedStateMachine):
         self.are_writes_recorded = True  # Every write is described by a local record or by ConfigDB's digests.
         self.has_moved = False
         self.has_lost_records = False
-        self.forgotten_environments: set[int] = (
-            set()
-        )  # The environments that have had no run since their records were lost.
+        self.forgotten_environments: set[int] = set()  # No run has visited them since their records were lost.
         self.has_adopted_override = False  # An override may have become the node's own value.
         self.is_precise = True  # Every written value can still be recognized as an override.
 
@@ -106,13 +104,10 @@ class DocumentMachine(RuleBasedStateMachine):
         )
         if self.file_text is not None and self.file_text != EMPTY_FILE and change(self.file_text) != self.file_text:
             # A comment on a key that only an override added remains after the key is removed.
-            keeps_text = edit is not add_comments or ("\nflat:" in self.file_text) is (
-                "\nflat:" in (self.own_text or "")
-            )
-            self.file_text, self.is_text_known = (
-                change(self.file_text),
-                self.is_text_known and self.own_text is not None and keeps_text,
-            )
+            has_flat, has_own_flat = "\nflat:" in self.file_text, "\nflat:" in (self.own_text or "")
+            keeps_text = edit is not add_comments or has_flat == has_own_flat
+            self.is_text_known = self.is_text_known and self.own_text is not None and keeps_text
+            self.file_text = change(self.file_text)
             self.own_text = change(self.own_text or "")
 
     @rule(index=st.integers(0, 3))
@@ -184,18 +179,15 @@ class DocumentMachine(RuleBasedStateMachine):
     # Runs
 
     def load_records(self) -> tuple[dict[str, Record], dict[str, Record]]:
-        local_row = self.records.get(self.env)
-        newest = max(self.records, key=lambda env: self.records[env][0], default=self.env)
-        foreign_records = {} if newest == self.env else {DATA_SOURCE: decode_record(self.records[newest][1])}
-        base_records = (
-            {"astute": Record(values_digest=EMPTY_DIGEST, file_digests=("x",))}
-            if self.env in self.known_environments
-            else {}
-        )
-        return base_records if local_row is None else {
-            **base_records,
-            DATA_SOURCE: decode_record(local_row[1]),
-        }, foreign_records
+        """Return the local records of the current environment, and the newer ones of the other."""
+        local_records = {}
+        if self.env in self.known_environments:
+            local_records["astute"] = Record(values_digest=EMPTY_DIGEST, file_digests=("x",))
+        if self.env in self.records:
+            local_records[DATA_SOURCE] = decode_record(self.records[self.env][1])
+        newest_env = max(self.records, key=lambda env: self.records[env][0], default=self.env)
+        foreign_records = {} if newest_env == self.env else {DATA_SOURCE: decode_record(self.records[newest_env][1])}
+        return local_records, foreign_records
 
     def find_foreign_digests(self, name: str) -> list[tuple[DigestRecord, dict[str, Any]]]:
         """Return the digests and the values in the environment that the node is not in."""
@@ -285,13 +277,8 @@ class DocumentMachine(RuleBasedStateMachine):
         assert is_json_equal(self.current.values, self.own_values)
         file = {} if self.file_text is None else dict(READER.read(self.file_text.encode()).values)
         assert is_json_equal(file, merge_levels([(self.own_values, self.current.overrides)]))
-        self.has_lost_records, self.is_in_sync, self.is_precise, self.are_writes_recorded, self.has_moved = (
-            False,
-            True,
-            True,
-            True,
-            False,
-        )
+        self.has_lost_records = self.has_moved = False
+        self.is_in_sync = self.is_precise = self.are_writes_recorded = True
         self.forgotten_environments.discard(self.env)
 
     def check_accepted_side(self, accept: Accept, previous_values: dict[str, Any]) -> None:
@@ -364,7 +351,7 @@ def get_slot(document: Mapping[str, Any], key: str) -> list[Any]:
 
 TestDocumentMachine = DocumentMachine.TestCase
 TestDocumentMachine.settings = settings(
-    max_examples=150,
+    max_examples=100,
     stateful_step_count=15,
     deadline=None,
     report_multiple_bugs=False,

@@ -97,7 +97,7 @@ def test_any_change_invalidates_the_fingerprint(
     elif change == "values":
         run_config(product, "set", "globals", "2", "--key", "use_syslog", "--type", "bool", "--value", "false", env=5)
     elif change == "root":
-        set_override(product, "globals", None, "new_key", 1)
+        set_override(product, "globals", None, "added", 1)
     elif change == "setting":
         options = ("--data-sources", "-nodes")
     else:

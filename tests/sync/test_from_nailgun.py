@@ -102,7 +102,7 @@ class TestFuel9:
         changed_paths = [path for path, facts in snapshot_contents(trees).items() if facts != before[path]]
         assert changed_paths == ["node-46/etc/fuel/cluster/16/astute.yaml"]
 
-    def test_a_rule_follows_nailguns_data_and_reaches_the_first_deployment(
+    def test_rule_follows_nailguns_data_and_reaches_the_first_deployment(
         self, product: Product, mitaka: Nailgun, environment: Callable[[int], Path]
     ) -> None:
         """U21, U32."""

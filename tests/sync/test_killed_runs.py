@@ -150,7 +150,7 @@ def test_masters_that_share_the_database_wait_for_each_other(
 
 
 @pytest.mark.parametrize("stage", [(), ("--stage", "main")])
-def test_hung_run_ends_in_time_with_a_report(tmp_path: Path, stage: tuple[str, ...]) -> None:
+def test_hung_run_ends_in_time_with_a_report(product: Product, tmp_path: Path, stage: tuple[str, ...]) -> None:
     """F5: ConfigDB accepts connections but never responds."""
     trees = create_node_trees(tmp_path / "trees", "1", "2")
     token, report = tmp_path / "token", tmp_path / "report.json"
@@ -160,7 +160,7 @@ def test_hung_run_ends_in_time_with_a_report(tmp_path: Path, stage: tuple[str, .
         url = f"http://127.0.0.1:{server.getsockname()[1]}"
         start_time = time.monotonic()
         result = processes.run(
-            tmp_path / "state",
+            product.state,
             *("sync", "--env", 5, "--from", trees, "--configdb", url, "--configdb-token-file", token),
             *("--time-limit", 2, "--report", report, *stage),
         )
@@ -170,8 +170,7 @@ def test_hung_run_ends_in_time_with_a_report(tmp_path: Path, stage: tuple[str, .
     assert '"kind": "OutOfTime"' in report.read_text()
     if stage:
         assert result.stdout.splitlines()[-1].startswith("failed: the time limit was reached")
-    history = processes.run(tmp_path / "state", "history", "list")
-    assert "OUT_OF_TIME" in history.stdout
+    assert "OUT_OF_TIME" in product("history", "list").out
 
 
 def test_interrupted_run_is_recorded(product: Product, tmp_path: Path) -> None:
@@ -181,6 +180,6 @@ def test_interrupted_run_is_recorded(product: Product, tmp_path: Path) -> None:
         process.send_signal(signal.SIGCONT)
         _, err = process.communicate(timeout=processes.TIMEOUT_SECONDS)
         assert process.returncode == ExitCode.INTERNAL
-        assert "run again to continue" in err
+        assert "interrupted" in err
     assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "INTERRUPTED"
     assert product("sync", "--env", 5, "--from", trees, "--wait", 0).code == ExitCode.OK

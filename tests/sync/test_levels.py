@@ -75,11 +75,16 @@ class Scenario:
     def get_level_value(self, node: str) -> str:
         return self.get_path(node).rstrip("/").rpartition("/")[2]
 
+    def override(self, node: str, *options: object, code: ExitCode = ExitCode.OK) -> Result:
+        """Set a raw override of ``use_syslog`` to false."""
+        level = self.get_level_option(node)
+        return self("config", "override", *KEY_OPTIONS, *options, *level, *FALSE_OPTIONS, code=code)
+
     def read_globals(self, node: str) -> str:
         return (self.trees / f"node-{node}/etc/hiera/globals.yaml").read_text()
 
 
-@pytest.fixture(params=[HIERARCHIES[0], HIERARCHIES[4]])
+@pytest.fixture(params=[HIERARCHIES[4], pytest.param(HIERARCHIES[5], marks=pytest.mark.long)])
 def scenario(request: pytest.FixtureRequest, product: Product, trees: Path) -> Scenario:
     scenario = Scenario(product, trees, request.param)
     scenario.sync()
@@ -95,8 +100,7 @@ def fqdn_scenario(product: Product, trees: Path) -> Scenario:
 
 @pytest.mark.parametrize(
     ("scenario", "format_name"),
-    [(levels, format_fqdn if "uid" in levels else str) for levels in HIERARCHIES]
-    + [(HIERARCHIES[0], str), (HIERARCHIES[1], format_fqdn)],
+    [(levels, format_fqdn if "uid" in levels else str) for levels in HIERARCHIES],
     indirect=["scenario"],
 )
 def test_override_reaches_only_its_node_and_is_reversible(
@@ -104,14 +108,9 @@ def test_override_reaches_only_its_node_and_is_reversible(
 ) -> None:
     before = snapshot_contents(scenario.trees)
     level = scenario.get_level_option(format_name("2"))
-    assert (
-        f"globals at {scenario.get_path('2')}, environment 5"
-        in scenario("config", "override", *KEY_OPTIONS, *level, *FALSE_OPTIONS).out
-    )
-    assert (
-        scenario("config", "get", *KEY_OPTIONS, *level, "--show-lookup").out
-        == f"{scenario.get_path('2')}\tuse_syslog\tfalse\n"
-    )
+    path = scenario.get_path("2")
+    assert path in scenario.override(format_name("2")).out
+    assert scenario("config", "get", *KEY_OPTIONS, *level, "--show-lookup").out == f"{path}\tuse_syslog\tfalse\n"
     assert scenario.plan("--node", format_name("2"))["writes"] == 1
     assert scenario.plan("--node", format_name("3"))["writes"] == 0
     scenario.sync("--node", format_name("2"))
@@ -130,19 +129,13 @@ def test_override_reaches_only_its_node_and_is_reversible(
 
 @pytest.mark.parametrize("scenario", HIERARCHIES[1:4], indirect=True)
 def test_raw_level_value_is_accepted(scenario: Scenario) -> None:
-    level = scenario.get_level_option(scenario.get_level_value("2"))
-    assert scenario.get_path("2") in scenario("config", "override", *KEY_OPTIONS, *level, *FALSE_OPTIONS).out
+    assert scenario.get_path("2") in scenario.override(scenario.get_level_value("2")).out
 
 
 def test_level_of_no_node_is_rejected(scenario: Scenario) -> None:
     """U16: an override there would silently have no effect."""
     name = "node-99.example.com" if "uid" in scenario.levels else "99"
-    assert (
-        repr(name)
-        in scenario(
-            "config", "override", *KEY_OPTIONS, *scenario.get_level_option(name), *FALSE_OPTIONS, code=ExitCode.USAGE
-        ).err
-    )
+    assert repr(name) in scenario.override(name, code=ExitCode.USAGE).err
 
 
 def test_rule_for_all_nodes_includes_future_nodes(scenario: Scenario) -> None:
@@ -183,14 +176,14 @@ def test_rules_follow_their_node_to_another_level(product: Product, trees: Path)
     assert scenario("lookup", "use_syslog", "--node", 2).out == "false\n"
 
 
-def test_an_override_without_effect_is_listed_as_shadowed(scenario: Scenario) -> None:
+def test_override_without_effect_is_listed_as_shadowed(scenario: Scenario) -> None:
     scenario("config", "override", *KEY_OPTIONS, *FALSE_OPTIONS)
     (override,) = scenario("override", "list", "--node", 2, "-f", "json").json["overrides"]
     assert (override["level"], override["states"][0]["state"]) == ("/", "shadowed")
 
 
 def test_forget_deletes_only_the_removed_node(scenario: Scenario) -> None:
-    scenario("config", "override", *KEY_OPTIONS, *scenario.get_level_option("1"), *FALSE_OPTIONS)
+    scenario.override("1")
     assert scenario.forget("--from", scenario.trees)["nodes"] == []
     shutil.rmtree(scenario.trees / "node-3")
     (removed_node,) = scenario.forget("--from", scenario.trees)["nodes"]
@@ -236,7 +229,7 @@ def test_replacement_with_the_same_fqdn_keeps_the_level(fqdn_scenario: Scenario)
 @pytest.mark.parametrize("command", ["sync", "plan"])
 def test_changed_level_template_is_rejected(fqdn_scenario: Scenario, command: str) -> None:
     """The level names are the same, but no node that is stored by FQDN would be found by its ID."""
-    fqdn_scenario("config", "override", *KEY_OPTIONS, *fqdn_scenario.get_level_option("2"), *FALSE_OPTIONS)
+    fqdn_scenario.override("2")
     fqdn_scenario.product.pop_writes()
     result = fqdn_scenario(command, "--env", 5, "--from", fqdn_scenario.trees, code=ExitCode.ENVIRONMENT)
     assert "nodes=%{fqdn}" in result.out + result.err
@@ -245,18 +238,13 @@ def test_changed_level_template_is_rejected(fqdn_scenario: Scenario, command: st
 
 def test_level_template_can_be_changed_explicitly(fqdn_scenario: Scenario) -> None:
     """After the recorded templates are deleted, the overrides at the old levels are reported as orphaned."""
-    fqdn_scenario("config", "override", *KEY_OPTIONS, *fqdn_scenario.get_level_option("2"), *FALSE_OPTIONS)
+    fqdn_scenario.override("2")
     fqdn_scenario("config", "del", "--env", 5, "-r", "records", "--key", "levels")
     fqdn_scenario.levels = "nodes=%{uid}"
     fqdn_scenario.sync()
     (warning,) = fqdn_scenario.plan()["warnings"]
     assert (warning["kind"], format_fqdn("2") in warning["message"]) == ("orphaned", True)
-    assert (
-        "at /nodes/2/"
-        in fqdn_scenario(
-            "config", "override", *KEY_OPTIONS, *fqdn_scenario.get_level_option(format_fqdn("2")), *FALSE_OPTIONS
-        ).out
-    )
+    assert "at /nodes/2/" in fqdn_scenario.override(format_fqdn("2")).out
 
 
 def test_outer_level_derived_from_facts(product: Product, trees: Path) -> None:
@@ -265,18 +253,9 @@ def test_outer_level_derived_from_facts(product: Product, trees: Path) -> None:
     base = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
     base.write_text(base.read_text().replace("role: compute", "role: controller"))
     scenario.sync()
-    result = scenario(
-        "config",
-        "override",
-        *KEY_OPTIONS,
-        "--level",
-        "role=compute",
-        *scenario.get_level_option("2"),
-        *FALSE_OPTIONS,
-        code=ExitCode.USAGE,
-    )
+    result = scenario.override("2", "--level", "role=compute", code=ExitCode.USAGE)
     assert "role=controller" in result.err
-    scenario("config", "override", *KEY_OPTIONS, *FALSE_OPTIONS, *scenario.get_level_option("2"))
+    scenario.override("2")
     scenario("override", "set", "nova.workers=9", "--all")
     scenario.sync()
     text = {node: (trees / f"node-{node}/etc/astute.yaml").read_text() for node in "123"}

@@ -45,7 +45,7 @@ def test_node_with_a_different_id_in_nailgun_fails_alone(product: Product, nailg
     nailgun.get_node("2")["id"] = 12
     code, nodes = sync(product, nailgun, trees)
     assert code == ExitCode.PARTIAL
-    assert "uid 2" in join_problems(nodes["2"])
+    assert "as 12" in join_problems(nodes["2"])
     (note,) = nodes["12"]["notes"]
     assert note.startswith("skipped:")
     assert str(trees) in note

@@ -71,7 +71,7 @@ def test_outside_nodes_are_skipped_without_nailgun(
     assert result.out.splitlines()[-1].startswith("ok:")
 
 
-def test_a_spare_node_is_skipped_without_the_masters_files(
+def test_spare_node_is_skipped_without_the_masters_files(
     product: Product, bus: dict[str, Tree], tmp_path: Path
 ) -> None:
     (tmp_path / f"etc/fuel/cluster/{ENV}/astute.yaml").unlink()
@@ -82,7 +82,7 @@ def test_a_spare_node_is_skipped_without_the_masters_files(
 
 
 @pytest.mark.parametrize("damage", DAMAGED_TREES)
-def test_a_node_that_fuel_has_reached_needs_files(product: Product, bus: dict[str, Tree], damage: str) -> None:
+def test_node_that_fuel_has_reached_needs_files(product: Product, bus: dict[str, Tree], damage: str) -> None:
     bus["3"] = Tree(DAMAGED_TREES[damage])
     assert run_stage(product).code == ExitCode.PARTIAL
 
@@ -106,7 +106,7 @@ def test_nailguns_status_decides_about_a_node_without_files(
 
 
 @pytest.mark.parametrize("status", ["provisioned", "stopped", "error"])
-def test_a_broken_node_outside_the_deployment_only_warns(
+def test_broken_node_outside_the_deployment_only_warns(
     product: Product, bus: dict[str, Tree], nailgun: Nailgun, status: str
 ) -> None:
     nailgun.set_all_statuses("deploying").get_node("3")["status"] = status
@@ -117,7 +117,7 @@ def test_a_broken_node_outside_the_deployment_only_warns(
 
 
 @pytest.mark.parametrize("node_id", ["3", "8"])
-def test_a_node_that_the_user_names_is_not_skipped(product: Product, bus: dict[str, Tree], node_id: str) -> None:
+def test_node_that_the_user_names_is_not_skipped(product: Product, bus: dict[str, Tree], node_id: str) -> None:
     bus[node_id] = Tree(PROVISIONED_FILES)
     assert product("sync", "--env", ENV, "--from", "mcollective", "--node", node_id).code != ExitCode.OK
 
@@ -136,7 +136,7 @@ def test_slow_node_is_discovered_again(product: Product, monkeypatch: pytest.Mon
     assert ": 3 nodes, 6 documents uploaded" in run_stage(product).out
 
 
-def test_a_skipped_node_keeps_its_open_problems(product: Product, bus: dict[str, Tree]) -> None:
+def test_skipped_node_keeps_its_open_problems(product: Product, bus: dict[str, Tree]) -> None:
     bus["3"].put("/etc/hiera/globals.yaml", File(b"a: ["))
     run_stage(product)
     del bus["3"]
@@ -144,14 +144,14 @@ def test_a_skipped_node_keeps_its_open_problems(product: Product, bus: dict[str,
     assert "ERROR" in product("status", "--env", ENV).out
 
 
-def test_the_watch_does_not_report_an_undeployed_node(product: Product, bus: dict[str, Tree]) -> None:
+def test_watch_does_not_report_an_undeployed_node(product: Product, bus: dict[str, Tree]) -> None:
     bus["3"] = Tree(PROVISIONED_FILES)
     run_stage(product)
     result = product("watch", "--env", ENV, "--from", "mcollective")
     assert result.code == ExitCode.OK, result.out + result.err
 
 
-def test_the_watch_keeps_the_drift_of_a_skipped_node(product: Product, bus: dict[str, Tree]) -> None:
+def test_watch_keeps_the_drift_of_a_skipped_node(product: Product, bus: dict[str, Tree]) -> None:
     run_stage(product)
     assert product("config", "override", "--env", ENV, "--level", "nodes=3", "--set", "debug=true").code == ExitCode.OK
     watch = ("watch", "--env", ENV, "--from", "mcollective")

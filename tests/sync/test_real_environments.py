@@ -43,9 +43,7 @@ def map_data_sources(report: Any) -> dict[tuple[str, str], str]:
     }
 
 
-pytestmark = pytest.mark.parametrize("number", ENVIRONMENTS)
-
-
+@pytest.mark.parametrize("number", ENVIRONMENTS)
 def test_first_sync_uploads_everything_and_the_second_is_idle(
     number: int, environment: Callable[[int], Path], product: Product
 ) -> None:
@@ -74,6 +72,7 @@ def test_first_sync_uploads_everything_and_the_second_is_idle(
     assert snapshot(root) == before
 
 
+@pytest.mark.parametrize("number", [16, 7, *(pytest.param(number, marks=pytest.mark.long) for number in (37, 13))])
 def test_override_changes_only_its_key_and_is_reversible(
     number: int, environment: Callable[[int], Path], product: Product
 ) -> None:

@@ -124,7 +124,7 @@ def test_only_changed_documents_are_fetched(product: Product, trees: Path) -> No
     assert counts["other"] == 6 + 2  # the level above
 
 
-def test_an_override_reaches_its_file_and_leaves_it_again(product: Product, trees: Path) -> None:
+def test_override_is_written_and_removed_without_etags(product: Product, trees: Path) -> None:
     product.mimics_tuning_box = True
     sync(product, trees)
     before = snapshot_contents(trees)

@@ -41,7 +41,7 @@ def test_long_tenants_with_a_common_prefix_get_distinct_names() -> None:
     )
 
 
-def test_a_document_may_lose_a_share_of_its_keys_but_never_all() -> None:
+def test_document_may_lose_some_keys_but_never_all() -> None:
     before = {str(number): number for number in range(10)}
     half = {str(number): number for number in range(5)}
     assert find_excessive_loss(before, half, 0.5) == ()
@@ -90,7 +90,7 @@ def hold_lock(directory: Path, lock_acquired: Event) -> None:
         time.sleep(600)
 
 
-def test_the_kernel_frees_the_lock_of_a_killed_run(tmp_path: Path) -> None:
+def test_kernel_frees_the_lock_of_a_killed_run(tmp_path: Path) -> None:
     context = multiprocessing.get_context("spawn")
     lock_acquired = context.Event()
     process = context.Process(target=hold_lock, args=(tmp_path, lock_acquired))

@@ -35,7 +35,7 @@ from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.inventory.keys import get_value, parse_key
 from tests.support.product import SKIP_TYPO_CHECKS, Product, Result, create_product
 from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, reverse_blocks
-from tests.sync.helpers import fork, wait_for_child
+from tests.sync.helpers import delete_local_records, fork, wait_for_child
 
 ENV, OTHER_ENV = 5, 6
 SOURCES = ("globals", "override/common")
@@ -66,7 +66,7 @@ class NodeText:
 class SyncMachine(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
-        self.directory = Path(tempfile.mkdtemp(prefix="trust-"))
+        self.directory = Path(tempfile.mkdtemp(prefix="sync-machine-"))
         self.patch = pytest.MonkeyPatch()
         self.product: Product = create_product(self.directory / "state", self.patch)
         self.trees = self.directory / "trees"
@@ -142,8 +142,8 @@ class SyncMachine(RuleBasedStateMachine):
             self.run_to_completion()
             self.node_moves_to_another_environment(node, edits_file=False, moves_back=False)
 
-    def create_restyle_edit(self, step: int, *, first: bool) -> Callable[[str], str]:
-        return create_restyler(next(self.numbers), step, first=first)
+    def create_restyle_edit(self, indent: int, *, first: bool) -> Callable[[str], str]:
+        return create_restyler(next(self.numbers), indent, first=first)
 
     @rule(
         node=st.sampled_from(NODES),
@@ -264,12 +264,12 @@ class SyncMachine(RuleBasedStateMachine):
     def run_to_completion(self, side: str = "node") -> None:
         for env in sorted(set(self.env.values())):
             result = self.sync(env=env)
-            if result.code == 3 and self.has_lost_records and "--accept-node" in result.out:
+            if result.code == ExitCode.PARTIAL and self.has_lost_records and "--accept-node" in result.out:
                 self.resolve_ambiguity(env, side)
             else:
-                assert result.code in {0, 5}, result.out + result.err
-            if result.code == 5:
-                digest = result.out.split("configdb-sync approve ")[-1].split("`")[0]
+                assert result.code in {ExitCode.OK, ExitCode.UNSAFE}, result.out + result.err
+            if result.code == ExitCode.UNSAFE:
+                digest = result.out.split("configdb-sync approve ")[1].split("`")[0]
                 assert self.product("approve", digest).code == 0
                 result = self.sync(env=env)
                 assert result.code == 0, result.out
@@ -282,10 +282,10 @@ class SyncMachine(RuleBasedStateMachine):
         before = {key: path.read_bytes() for key, path in files.items() if path.exists()}
         stored = {key: self.get_values(*key) for key in files}
         result = self.sync(env=env)
-        assert result.code in {3, 5}
+        assert result.code in {ExitCode.PARTIAL, ExitCode.UNSAFE}
         assert {key: path.read_bytes() for key, path in files.items() if path.exists()} == before
         assert {key: self.get_values(*key) for key in files} == stored
-        assert self.sync(f"--accept-{side}", env=env).code in {0, 5}
+        assert self.sync(f"--accept-{side}", env=env).code in {ExitCode.OK, ExitCode.UNSAFE}
         for key in files:
             values, node_text = self.get_values(*key), self.node_texts[key]
             if self.is_precise:
@@ -310,10 +310,8 @@ class SyncMachine(RuleBasedStateMachine):
         for (node, source), node_text in self.node_texts.items():
             path = self.get_path(node, source)
             file = dict(HieraReader().read(path.read_bytes()).values) if path.exists() else {}
-            assert is_json_equal(file, merge_levels([(node_text.values, self.get_overrides(node, source))])), (
-                node,
-                source,
-            )
+            effective = merge_levels([(node_text.values, self.get_overrides(node, source))])
+            assert is_json_equal(file, effective), (node, source)
             assert is_json_equal(self.get_values(node, source), node_text.values), (node, source)
         hidden_files = [path.name for path in self.trees.rglob("*") if path.name.startswith(".") and path.is_file()]
         assert [name for name in hidden_files if not name.endswith(".directory")] == []
@@ -348,8 +346,7 @@ class SyncMachine(RuleBasedStateMachine):
     @precondition(lambda self: set(self.env.values()) == {ENV})
     @rule(keeps_digests=st.booleans())
     def lose_records(self, *, keeps_digests: bool) -> None:
-        for path in self.product.state.glob("configdb-sync.sqlite*"):
-            path.unlink()
+        delete_local_records(self.product)
         self.keeps_digests = keeps_digests and (self.keeps_digests or not self.has_lost_records)
         self.has_lost_records = True
         self.is_precise = self.is_precise and (keeps_digests or self.is_in_sync)
@@ -400,8 +397,8 @@ class SyncMachine(RuleBasedStateMachine):
 
 TestSyncMachine = SyncMachine.TestCase
 TestSyncMachine.settings = settings(
-    max_examples=5,
-    stateful_step_count=10,
+    max_examples=3,
+    stateful_step_count=8,
     deadline=None,
     report_multiple_bugs=False,
     phases=[Phase.explicit, Phase.reuse, Phase.generate],

@@ -34,7 +34,7 @@ Document = dict[str, Any]
 class TakeoverMachine(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
-        self.directory = Path(tempfile.mkdtemp(prefix="taking-over-"))
+        self.directory = Path(tempfile.mkdtemp(prefix="takeover-machine-"))
         self.patch = pytest.MonkeyPatch()
         self.product = create_product(self.directory / "state", self.patch)
         self.numbers = itertools.count(1000)
@@ -110,7 +110,8 @@ class TakeoverMachine(RuleBasedStateMachine):
             self.check_move(before[target], self.read_overrides(*target))
 
     def check_move(self, before: tuple[Document | None, Document], after: tuple[Document | None, Document]) -> None:
-        (directory_override, file_overrides), merged_overrides = before, {**before[1], **(before[0] or {})}
+        directory_override, file_overrides = before
+        merged_overrides = {**file_overrides, **(directory_override or {})}
         if after == before:
             return
         assert directory_override is not None
@@ -146,9 +147,8 @@ class TakeoverMachine(RuleBasedStateMachine):
                 ]
                 assert is_json_equal(self.cloud.read_file(f"{row[0]}/{row[1]}"), merge_levels(levels)), row
                 assert is_json_equal(self.cloud.get_values(row[2]), self.node_values[row]), row
-        assert {
-            directory: self.cloud.get_values(directory) for directory in self.directory_values
-        } == self.directory_values
+        for directory, values in self.directory_values.items():
+            assert self.cloud.get_values(directory) == values
         assert self.cloud.list_paths() == self.paths
         if not conflicting_targets:
             self.product.pop_writes()
