@@ -399,7 +399,7 @@ def test_history_shows_the_origin_and_author_of_a_moved_override(product: Produc
     assert "moved from plugins.ldap, set by Zoë on" in history
     assert "ticket 7" in history
     assert "moved to plugins/ldap" in product("history", "list", *address, "-r", "plugins").out
-    assert "moved from plugins.ldap" in " ".join(product("override", "list", "--env", 5).out.split())
+    assert "moved from plugins.ldap" in " ".join(product("override", "list", "--env", 5, "--details").out.split())
 
 
 def test_every_format_reports_the_takeover(cloud: LcmCloud) -> None:
