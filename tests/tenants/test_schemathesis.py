@@ -51,7 +51,7 @@ def run_schemathesis(api: Api, directory: Path, examples: int) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.needs("package-index")
+@pytest.mark.needs("schemathesis")
 def test_responses_match_the_openapi_document(tmp_path: Path) -> None:
     with run_service(tmp_path / "state", "--drivers", "none", "--public", "127.0.0.1:0", "--rate", "0") as service:
         registry = service.registry
