@@ -176,7 +176,7 @@ def build_content_row(content: DocumentContent) -> dict[str, Any]:
 
 
 def decompress_body(body: bytes | None) -> str:
-    """Return the JSON text in a ``body`` column. None stands for a document that was never written."""
+    """Return the JSON text in a ``body`` column. For None, which means never written, return ``{}``."""
     return "{}" if body is None else zlib.decompress(body).decode("ascii")
 
 

@@ -78,7 +78,7 @@ def test_database_files_are_private(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("url", "fragment"),
     [
-        ("nonsense", "can't be read"),
+        ("nonsense", "invalid"),
         ("mysql://localhost/x", "mysql"),
         ("sqlite://", "memory"),
         ("sqlite:///:memory:", "memory"),
