@@ -9,7 +9,7 @@ import typing
 from collections.abc import Iterable, Iterator
 from functools import cache
 from http import HTTPStatus
-from typing import Annotated, Any
+from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta
@@ -38,7 +38,7 @@ _PATH_VARIABLES: dict[str, Any] = {
     "run": str,
 }
 _ETAG = '(W/)?"[!#-~]*"'
-_ETagList = Annotated[str, Meta(pattern=rf"^(\*|{_ETAG}( *, *{_ETAG})*)$")]
+_ETagList = Literal["*"] | Annotated[str, Meta(pattern=f"^{_ETAG}( *, *{_ETAG})*$")]
 
 
 def show_openapi(request: Request[Query]) -> ApiResponse:
