@@ -40,11 +40,11 @@ def test_removal_leaves_nothing(node: FuelNode, product: Product) -> None:
     installed_state = snapshot_contents(node.root)
     dry_run = product(*REMOVE, "--from", trees, "--dry-run")
     assert (dry_run.code, snapshot_contents(node.root)) == (0, installed_state)
-    assert f"node 1: would remove /etc/hiera.yaml, {SETTINGS}, {CACHE}, " in dry_run.out
+    assert f"node 1: would remove /etc/hiera.yaml, {SETTINGS}, {CACHE}, " in " ".join(dry_run.out.split())
     result = product(*REMOVE, "--from", trees)
-    assert (result.code, result.out) == (
+    assert (result.code, result.out.split()) == (
         0,
-        dry_run.out.replace("would remove", "removed").replace("to remove", "removed"),
+        dry_run.out.replace("would remove", "removed").replace("to remove", "removed").split(),
     )
     assert (find_changed_paths(node.root, before), find_secret_files(node.root)) == ([], [])
     assert not (node.root / "etc/configdb-sync").exists()
