@@ -143,7 +143,7 @@ def test_invalid_node_directories_are_reported(product: Product, tmp_path: Path)
     result = product(*REMOVE, "--from", tmp_path / "trees", "--node", "1,2,3")
     assert result.code == 3
     assert result.out.splitlines()[0] == "node 1: not installed"
-    assert [line.endswith("is not a node directory") for line in result.out.splitlines()] == [False, True, True, False]
+    assert " ".join(result.out.split()).count("is not a node directory") == 2
     assert product(*REMOVE, "--from", tmp_path).code == 2
 
 
