@@ -15,11 +15,11 @@ from tests.tenants.support import CHANGE_INFO, Api, run_service
 
 TIMEOUT_SECONDS = 900
 # Some rules cannot be expressed in a schema: dest must be another tenant, a name must not end in action/move, its
-# slashes are not encoded, and a level may appear only once.
+# slashes are not encoded, a level may appear only once, and a lookup needs a valid node name and key.
 _REJECTION_STATUSES = '"401", "403", "404", "409", "410", "412", "501", "503"'
 _SETTINGS = f"""
 [[operations]]
-include-path-regex = "(/action/move|/[{{]dataSource[}}])$"
+include-path-regex = "(/action/move|/lookup|/[{{]dataSource[}}])$"
 checks.positive_data_acceptance.expected-statuses = ["2xx", "3xx", "400", {_REJECTION_STATUSES}]
 
 [checks.negative_data_rejection]
