@@ -87,7 +87,9 @@ module ConfigdbHiera
         def parse_config(text)
           config = YamlFiles.parse(text) || {}
           reject('it is not a mapping') unless config.is_a?(Hash)
-          reject('it uses version 5; see docs/how-to/hiera-backend.md for the entry to add') if config['version'] || config[:version]
+          if config['version'] || config[:version]
+            reject('it uses version 5; see docs/how-to/hiera-backend.md for the entry to add')
+          end
           config
         rescue YamlFiles::UnreadableError => error
           reject("it is not valid YAML (#{error.message})")
