@@ -86,7 +86,7 @@ def _parse_environment_ids(_context: click.Context, _option: click.Parameter, li
 @with_session(*QUERY_SETTINGS)
 @target_option(
     "--env",
-    "environment_ids",
+    "environments",
     multiple=True,
     callback=_parse_environment_ids,
     metavar="N[,M]",
@@ -105,7 +105,7 @@ def _parse_environment_ids(_context: click.Context, _option: click.Parameter, li
 def diff(
     session: Session,
     *,
-    environment_ids: list[int],
+    environments: list[int],
     node: tuple[str, ...] | None,
     role: tuple[str, ...] | None,
     key: str | None,
@@ -138,12 +138,12 @@ def diff(
         )
     else:
         _reject_options(
-            {"--node": node, "--role": role, "--key": key, "a second environment": len(environment_ids) > 1},
+            {"--node": node, "--role": role, "--key": key, "a second environment": len(environments) > 1},
             "cannot be combined with --data-source, which compares the versions of one document",
             hint="select a node's document with --level nodes=NAME, or omit --data-source to compare nodes",
         )
     with Workspace.from_session(session) as workspace:
-        env, *other_envs = [*map(workspace.environment, environment_ids)] or [workspace.environment()]
+        env, *other_envs = [*map(workspace.environment, environments)] or [workspace.environment()]
         if data_source is None:
             comparison = env.compare(*other_envs, key=key, node=node, role=role)
             _show_comparison(comparison, output, details=details)
