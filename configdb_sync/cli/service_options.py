@@ -17,7 +17,7 @@ from configdb_sync.settings import parsers
 from configdb_sync.settings.loader import PARSERS
 
 _EXCLUDED_PARAMETERS = frozenset(
-    {*PARSERS, "settings_file", "help", "service", "environments", "last", "output_format", "columns"}
+    {*PARSERS, "settings_file", "help", "quiet", "debug", "service", "environments", "last", "output_format", "columns"}
 )
 """Parameters that a service's section cannot set: top-level settings, and options for interactive use."""
 
