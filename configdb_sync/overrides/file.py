@@ -116,7 +116,9 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
                 _convert_dates(document.get("overrides"))
             content = msgspec.convert(document, FileContent)
         except (ValueError, msgspec.ValidationError) as error:
-            raise InvalidFileError(f"the overrides file is invalid: {error}") from None
+            # Backticks mark parameter names in our messages, but msgspec puts them around the file's field names.
+            reason = str(error).replace("`", "'")
+            raise InvalidFileError(f"the overrides file is invalid: {reason}") from None
         check_name(content.name)
     return OverridesFile(content, path, dict(_iter_spellings(text)))
 
