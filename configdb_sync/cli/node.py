@@ -12,7 +12,7 @@ import msgspec
 
 from configdb_sync.api import Environment
 from configdb_sync.cli import completion
-from configdb_sync.cli.help import CommandGroup
+from configdb_sync.cli.help import CommandGroup, replace_parameter_names
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     NAILGUN_SETTINGS,
@@ -228,7 +228,7 @@ def _build_removed_node_row(removed_node: RemovedNode) -> RemovedNodeRow:
 def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator[str]:
     if result.is_environment_gone:
         yield f"Nailgun has no environment {environment_id}. Data that belongs to no single node is kept."
-    yield from (f"Note: {note}" for note in result.notes)
+    yield from (f"Note: {replace_parameter_names(note)}" for note in result.notes)
     for removed_node in result.nodes:
         yield from _format_removed_node(removed_node)
     yield from (f"Failed: {error}" for error in result.errors)
