@@ -23,7 +23,7 @@ from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.rules import Change, Rule
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.render.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
-from configdb_sync.sync.render.wording import format_count
+from configdb_sync.sync.render.wording import format_count, format_leaf_change
 
 SHORT_RUN_ID_LENGTH = 12
 
@@ -347,5 +347,4 @@ def _format_change(details: ChangeDetails) -> Iterator[str]:
 
 
 def _format_leaf(leaf: LeafChange) -> str:
-    sides = " -> ".join(text for text in (leaf.before, leaf.after) if text is not None)
-    return f"  {leaf.sign} {format_key(leaf.path)}: {sides}"
+    return f"  {format_leaf_change(leaf)}"

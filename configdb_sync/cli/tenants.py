@@ -5,23 +5,25 @@ from __future__ import annotations
 import functools
 import re
 import shlex
-import textwrap
 from collections.abc import Callable, Sequence
-from datetime import datetime, timedelta
+from datetime import timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 import msgspec
 
+from configdb_sync.api import Tenants, Workspace
+from configdb_sync.api.session import Session
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import CONNECTION_SETTINGS, target_option, with_session
-from configdb_sync.cli.output import F, output_option, show_json
+from configdb_sync.cli.output import F, output_option, show_json, show_wrapped
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.errors import SettingsError
+from configdb_sync.overrides.expiry import format_time
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.sync.render.wording import format_count
 from configdb_sync.tenant_service.proxy_check import check_service_url
@@ -37,10 +39,6 @@ from configdb_sync.tenants.results import (
     TenantInfo,
     TenantTransfer,
 )
-
-if TYPE_CHECKING:
-    from configdb_sync.api.session import Session
-    from configdb_sync.api.tenants import Tenants
 
 _MAX_RETENTION_DAYS = 36500
 _TIME_PREFIX = re.compile(r"\d{4}(-\d\d(-\d\d(T\d\d(:\d\d(:\d\d(\.\d+)?)?)?)?)?)?")
@@ -106,9 +104,6 @@ def _with_tenants(function: F) -> F:
     @with_session(*CONNECTION_SETTINGS)
     @functools.wraps(function)
     def wrapper(session: Session, **options: Any) -> Any:
-        # Deferred: --help must not load SQLAlchemy.
-        from configdb_sync.api import Workspace
-
         with Workspace.from_session(session) as workspace:
             return function(workspace.tenants, **options)
 
@@ -208,7 +203,7 @@ def show_tenant(
     fields["Status"] = (details.status or "unknown") + (
         f" ({details.status_details})" if details.status_details else ""
     )
-    fields |= {"Created": _format_time(details.created_at), "Updated": _format_time(details.updated_at)}
+    fields |= {"Created": format_time(details.created_at), "Updated": format_time(details.updated_at)}
     for label, value in fields.items():
         click.echo(sanitize_line(f"{label + ':':13}{value}"))
     if table:
@@ -263,7 +258,7 @@ def delete_tenant(tenants: Tenants, *, tenant: str, retention: float) -> None:
     click.echo(f"Marked tenant {tenant!r} for deletion.")
     _show_environments(deletion.environments, "will stop syncing")
     click.echo(f"To undo this, run `configdb-sync tenant recover {shlex.quote(tenant)}`")
-    click.echo(f"before {_format_time(deletion.recoverable_until)}.")
+    click.echo(f"before {format_time(deletion.recoverable_until)}.")
 
 
 @tenant_group.command("recover", example="configdb-sync tenant recover acme")
@@ -307,7 +302,7 @@ def move(
 @tenant_group.command("adopt", example="configdb-sync tenant adopt acme --env 1")
 @_with_tenants
 @_tenant_argument
-@_env_option("The environment's number.  [default: the setting env, else the only environment]")
+@_env_option("The environment's ID.  [default: the setting env, else the only environment]")
 @_data_sources_option("Adopt only this data source; may be repeated.")
 def adopt(tenants: Tenants, *, tenant: str, environment: int | None, data_sources: tuple[str, ...]) -> None:
     """Give a tenant the data sources that have no owner.
@@ -387,7 +382,7 @@ def check_proxy(*, url: str) -> None:
 @click.option("--until", metavar="TIME", callback=_parse_time_prefix, help="End in UTC, which is not included.")
 @table_options(UsageReport, _USAGE)
 def show_usage(*, files: tuple[Path, ...], since: str | None, until: str | None, output: TableOutput) -> ExitCode:
-    """Sum the usage log by tenant, for charge-back.
+    """Sum the usage log by tenant, for chargeback.
 
     FILES are written by `serve tenants --usage-log`; include the rotated ones. If they contain lines that are not usage
     records, those are skipped and the exit code is 3.
@@ -413,10 +408,6 @@ def show_policy(*, file: Path | None) -> None:
         click.echo(f"{file} is valid and has {format_count(len(policy.validate_policy_file(file)), 'rule')}.")
 
 
-def _format_time(time: datetime) -> str:
-    return f"{time:%Y-%m-%d %H:%M} UTC"
-
-
 def _show_environments(environments: Sequence[TenantEnvironment], consequence: str) -> None:
     for environment in environments:
         data_sources = format_count(environment.data_source_count, "data source")
@@ -426,11 +417,8 @@ def _show_environments(environments: Sequence[TenantEnvironment], consequence: s
 def _show_transfer(transfer: TenantTransfer) -> None:
     for environment, names in transfer.data_sources.items():
         home_note = " (home)" if environment in transfer.home_environments else ""
-        line = sanitize_line(f"environment {environment}{home_note}: {', '.join(names) or 'no data sources'}")
-        lines = textwrap.wrap(
-            line, 80, initial_indent="  ", subsequent_indent="    ", break_long_words=False, break_on_hyphens=False
-        )
-        click.echo("\n".join(lines))
+        listing = ", ".join(names) or "no data sources"
+        show_wrapped(sanitize_line(f"  environment {environment}{home_note}: {listing}"), indent="    ")
     for environment in transfer.busy_environments:
         click.echo(f"A run is in progress in environment {environment}; the move would fail now.")
     _show_configdb_changes(transfer.configdb_changes, verbose=False)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json, find_changed_paths, is_json_equal
+from configdb_sync.common.jsonvalues import ABSENT, Document, find_changed_paths, is_json_equal
 from configdb_sync.common.names import LevelPath
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import BASE_SOURCES
@@ -48,10 +48,6 @@ class OverrideWarning:
     message: str
     scope: Scope | LevelPath = ()
     data_source: str | None = None
-
-    def to_json(self) -> dict[str, Json]:
-        """Return the warning as it appears in JSON output."""
-        return {"kind": self.kind.value, "key": list(self.key), "message": self.message}
 
 
 def check_states(

@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Protocol, TypeVar
 
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json, combine_digests, hash_value
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, combine_digests, hash_value, is_json_equal
 from configdb_sync.configdb.level_merge import merge_levels
 from configdb_sync.store.records import OverriddenKey, Record
-from configdb_sync.sync.three_way_merge import is_same_slot, recover_node_values, resolve_by_leaves
+from configdb_sync.sync.three_way_merge import recover_node_values, resolve_by_leaves
 
 T = TypeVar("T")
 
@@ -174,7 +174,7 @@ def decide(
         target = _omit_keys(effective, node_values.unresolved)
         target |= {key: file_values[key] for key in node_values.unresolved if key in file_values}
     is_different = target.keys() != file_values.keys() or any(
-        not is_same_slot(value, file_values[key]) for key, value in target.items()
+        not is_json_equal(value, file_values[key]) for key, value in target.items()
     )
     was_created = file is not None and record is not None and record.created
     if file is None:
@@ -212,8 +212,8 @@ def _find_overridden_keys(node_values: NodeValues, file_values: Document, target
             continue
         node_value = node_values.values.get(key, ABSENT)
         before, after = file_values.get(key, ABSENT), target.get(key, ABSENT)
-        written_values = (before,) if is_same_slot(before, after) else (before, after)
-        if any(not is_same_slot(node_value, value) for value in written_values):
+        written_values = (before,) if is_json_equal(before, after) else (before, after)
+        if any(not is_json_equal(node_value, value) for value in written_values):
             overridden[key] = OverriddenKey(node_value, written_values)
     return overridden
 
@@ -222,6 +222,6 @@ def confirm_overridden_keys(decision: Decision) -> dict[str, OverriddenKey]:
     """Return the keys that are overridden after a successful write, without the file's previous content."""
     overridden = dict(decision.node_values.unresolved)
     for key, state in decision.overridden.items():
-        if key not in overridden and not is_same_slot(state.node_value, state.written_values[-1]):
+        if key not in overridden and not is_json_equal(state.node_value, state.written_values[-1]):
             overridden[key] = OverriddenKey(state.node_value, state.written_values[-1:])
     return overridden

@@ -6,13 +6,12 @@ import functools
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.common.masking import Masker, Path
 from configdb_sync.common.value_format import format_difference, format_masked_value
 from configdb_sync.inventory.keys import is_prefix
 from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.rules import Provenance
-from configdb_sync.sync.three_way_merge import is_same_slot
 
 
 @dataclass(frozen=True)
@@ -76,7 +75,7 @@ def _build_addition(key: str, text: str | None) -> LeafChange:
 
 
 def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: Masker) -> Iterator[LeafChange]:
-    if is_same_slot(before, after):
+    if is_json_equal(before, after):
         return
     old_mapping, new_mapping = _as_mapping(before), _as_mapping(after)
     if not old_mapping and not new_mapping:

@@ -25,13 +25,13 @@ from configdb_sync.common.jsonvalues import (
     JsonOrAbsent,
     dumps_canonical,
     hash_value,
+    is_json_equal,
 )
 from configdb_sync.store.records import OverriddenKey, Record, RecordStore
 from configdb_sync.sync.remote_node import RemoteNode
 from configdb_sync.sync.three_way_merge import (
     LeafPath,
     find_written_leaves,
-    is_same_slot,
     overlay_written_leaves,
     recover_node_value,
 )
@@ -233,7 +233,7 @@ def reconcile_records(
         if (
             key not in overridden
             and key not in ambiguous_keys
-            and not is_same_slot(recover_node_value(state, file_value), file_value)
+            and not is_json_equal(recover_node_value(state, file_value), file_value)
         ):
             ambiguous_keys.append(key)
     return replace(

@@ -8,12 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.common.masking import Path
 from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.sync.three_way_merge import is_same_slot
 
 
 @dataclass(frozen=True)
@@ -43,7 +42,7 @@ class Leaf:
     @property
     def is_overridden(self) -> bool:
         """Whether the effective value differs from the node's own."""
-        return not is_same_slot(self.values, self.effective)
+        return not is_json_equal(self.values, self.effective)
 
 
 def read_levels(

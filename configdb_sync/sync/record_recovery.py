@@ -28,7 +28,7 @@ from configdb_sync.sync.digest_records import (
 )
 from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.remote_node import RemoteNode
-from configdb_sync.sync.three_way_merge import is_same_slot, recover_node_value
+from configdb_sync.sync.three_way_merge import recover_node_value
 
 
 @dataclass(frozen=True)
@@ -180,16 +180,16 @@ def _find_overridden_keys(record: Record, file_values: Document) -> dict[str, Ov
         key: state
         for key, state in record.overridden.items()
         if key in file_values
-        and not is_same_slot(state.node_value, file_values[key])
+        and not is_json_equal(state.node_value, file_values[key])
         and (
             key in record.ambiguous_keys
-            or not is_same_slot(recover_node_value(state, file_values[key]), file_values[key])
+            or not is_json_equal(recover_node_value(state, file_values[key]), file_values[key])
         )
     }
 
 
 def _has_same_node_value(state: OverriddenKey, other: OverriddenKey | None) -> bool:
-    return other is not None and is_same_slot(state.node_value, other.node_value)
+    return other is not None and is_json_equal(state.node_value, other.node_value)
 
 
 def _disown_rewritten_file(source: SourceDocument) -> SourceDocument:

@@ -13,17 +13,11 @@ from types import MappingProxyType
 from typing import TypeAlias
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
+from configdb_sync.inventory.keys import iter_leaves
 from configdb_sync.store.records import OverriddenKey
 
 LeafPath: TypeAlias = tuple[str, ...]
 """The keys that lead to a leaf."""
-
-
-def is_same_slot(first: JsonOrAbsent, second: JsonOrAbsent) -> bool:
-    """Return whether two values are equal, or both ``ABSENT``."""
-    if first is ABSENT or second is ABSENT:
-        return first is second
-    return is_json_equal(first, second)
 
 
 def recover_node_values(file: Document, overridden: Mapping[str, OverriddenKey]) -> dict[str, Json]:
@@ -43,7 +37,7 @@ def recover_node_values(file: Document, overridden: Mapping[str, OverriddenKey])
 
 def recover_node_value(state: OverriddenKey, file_value: JsonOrAbsent) -> JsonOrAbsent:
     """Return the node's own value of an overridden key, given its current value in the file."""
-    if any(is_same_slot(written_value, file_value) for written_value in state.written_values):
+    if any(is_json_equal(written_value, file_value) for written_value in state.written_values):
         return state.node_value
     if file_value is ABSENT:
         return ABSENT
@@ -51,7 +45,7 @@ def recover_node_value(state: OverriddenKey, file_value: JsonOrAbsent) -> JsonOr
     surviving_writes = [
         written_value
         for written_value in state.written_values
-        if not is_same_slot(written_value, state.node_value)
+        if not is_json_equal(written_value, state.node_value)
         and _has_written_leaf(written_value, state.node_value, file_value)
     ]
     return _merge(state.node_value, surviving_writes, file_value) if surviving_writes else file_value
@@ -59,7 +53,7 @@ def recover_node_value(state: OverriddenKey, file_value: JsonOrAbsent) -> JsonOr
 
 def _merge(node_value: JsonOrAbsent, written_values: Sequence[JsonOrAbsent], file_value: JsonOrAbsent) -> JsonOrAbsent:
     """Apply the node's edits, which turned one of ``written_values`` into ``file_value``, to ``node_value``."""
-    if any(is_same_slot(written_value, file_value) for written_value in written_values):
+    if any(is_json_equal(written_value, file_value) for written_value in written_values):
         return node_value
     written_mappings = [written_value for written_value in written_values if isinstance(written_value, dict)]
     if not isinstance(file_value, dict) or not written_mappings:
@@ -99,13 +93,8 @@ def _has_written_leaf(written_value: JsonOrAbsent, node_value: JsonOrAbsent, fil
 
 
 def _iter_leaves(value: JsonOrAbsent, path: LeafPath = ()) -> Iterator[tuple[LeafPath, Json]]:
-    if value is ABSENT:
-        return
-    if isinstance(value, dict) and value:
-        for key, child in value.items():
-            yield from _iter_leaves(child, (*path, key))
-    else:
-        yield path, value
+    if value is not ABSENT:
+        yield from iter_leaves(value, path)
 
 
 def find_written_leaves(state: OverriddenKey) -> dict[LeafPath, list[Json]]:
@@ -118,7 +107,7 @@ def find_written_leaves(state: OverriddenKey) -> dict[LeafPath, list[Json]]:
 
 
 def _find_new_leaves(before: JsonOrAbsent, after: JsonOrAbsent, path: LeafPath = ()) -> Iterator[tuple[LeafPath, Json]]:
-    if is_same_slot(before, after):
+    if is_json_equal(before, after):
         return
     if isinstance(before, dict) and isinstance(after, dict) and after:
         for key, child in after.items():
@@ -189,13 +178,13 @@ def resolve_by_leaves(
             stored_value = state.node_value
         written_values = [
             effective_value,
-            *(value for value in state.written_values if not is_same_slot(value, effective_value)),
+            *(value for value in state.written_values if not is_json_equal(value, effective_value)),
         ]
         node_value = _merge(stored_value, [stored_value, *written_values], file_value)
         if stored_value is not ABSENT:
             values[key] = stored_value
-        if not is_same_slot(node_value, stored_value):
+        if not is_json_equal(node_value, stored_value):
             node_values[key] = node_value
-            override_values = tuple(value for value in written_values if not is_same_slot(value, stored_value))
+            override_values = tuple(value for value in written_values if not is_json_equal(value, stored_value))
             unresolved[key] = OverriddenKey(stored_value, override_values)
     return LeafResolution(values, node_values, unresolved)

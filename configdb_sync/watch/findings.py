@@ -10,6 +10,7 @@ from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.names import natural_sort_key, sanitize_line
 from configdb_sync.errors import BusError, ConfigDBError, ConfigDBSyncError, NailgunError, UnsafeError
 from configdb_sync.hiera.keys import format_key
+from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.rules import DamagedRulesError
 from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.store.runs import RUNNING, StoredRun
@@ -48,7 +49,7 @@ def collect_run_findings(
     if last_run is None:
         return [Finding(environment_id, FindingKind.RUN_MISSING, "there has been no run yet")]
     findings = []
-    started_at = _format_time(last_run.started)
+    started_at = format_time(last_run.started)
     if last_run.outcome not in {ExitCode.OK.name, RUNNING}:
         text = f"the last run {last_run.id} of {started_at} ended with {last_run.outcome}"
         findings.append(Finding(environment_id, FindingKind.RUN_FAILED, text))
@@ -57,7 +58,7 @@ def collect_run_findings(
     for node_id in sorted(last_sync_times, key=natural_sort_key):
         synced_at = last_sync_times[node_id]
         if synced_at is None or synced_at < now - max_run_age:
-            text = "never synced" if synced_at is None else f"last synced on {_format_time(synced_at)}"
+            text = "never synced" if synced_at is None else f"last synced on {format_time(synced_at)}"
             findings.append(Finding(environment_id, FindingKind.NODE_WITHOUT_RUN, text, node=node_id))
     return findings
 
@@ -181,7 +182,3 @@ def abbreviate_names(names: Iterable[str]) -> str:
     short_names = [sanitize_line(name, 60) for name in names]
     suffix = f" and {len(short_names) - _MAX_LISTED_NAMES} more" if len(short_names) > _MAX_LISTED_NAMES else ""
     return f"{', '.join(short_names[:_MAX_LISTED_NAMES])}{suffix}"
-
-
-def _format_time(moment: datetime) -> str:
-    return f"{moment:%Y-%m-%d %H:%M} UTC"

@@ -8,11 +8,10 @@ import hypothesis.strategies as st
 import msgspec
 from hypothesis import given
 
-from configdb_sync.common.jsonvalues import ABSENT, Json
+from configdb_sync.common.jsonvalues import ABSENT, Json, is_json_equal
 from configdb_sync.common.masking import Masker
 from configdb_sync.configdb import level_merge
 from configdb_sync.sync.effective_leaves import Leaf, StoredLevel, list_leaves
-from configdb_sync.sync.three_way_merge import is_same_slot
 from configdb_sync.tenant_service.status_page.representations import build_leaf_item
 
 MASKER = Masker(b"k" * 32)
@@ -83,5 +82,5 @@ def test_leaves_add_up_to_the_effective_data(pairs: list[tuple[dict[str, Json], 
             parent[leaf.path[-1]] = leaf.effective
         if leaf.override_level is None:
             assert leaf.override is ABSENT
-            assert is_same_slot(leaf.values, leaf.effective)
-    assert is_same_slot(document, level_merge.merge_levels(pairs))
+            assert is_json_equal(leaf.values, leaf.effective)
+    assert is_json_equal(document, level_merge.merge_levels(pairs))
