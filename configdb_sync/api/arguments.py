@@ -22,7 +22,7 @@ Names: TypeAlias = str | int | Iterable[str | int]
 
 
 def parse_names(names: Names | None, kind: str) -> tuple[str, ...]:
-    """Return the distinct names, or none for None. ``kind`` is ``node`` or ``role``.
+    """Return the names without duplicates, or () for None. ``kind`` is ``node`` or ``role``.
 
     Raises ``SettingsError`` for an invalid name, and for an empty list, which must never mean all nodes.
     """

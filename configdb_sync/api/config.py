@@ -27,7 +27,7 @@ _KINDS = (VALUES, OVERRIDES)
 
 @dataclass(frozen=True)
 class Config:
-    """The raw documents of one environment, with ConfigDB's meaning: a top-level key is replaced whole.
+    """The raw documents of one environment, with ConfigDB's semantics: a top-level key is replaced as a whole.
 
     ``level`` defaults to the environment's own. A method that writes adds one history entry, which records ``reason``,
     and renders the rules again. It raises ``SettingsError`` or ``UnknownNameError`` for invalid arguments, in which
@@ -145,7 +145,7 @@ class Config:
             node, role: Instead of ``level``, the levels of these nodes and of those that have the role now.
             new_key: Accept keys that no node of the level has.
             new_node: Accept a node that has not been synced yet.
-            change_type: Accept values of another type than those they replace.
+            change_type: Accept values whose type differs from that of the values they replace.
             dry_run: Validate and return the result, but change nothing.
         """
         pairs = list(values.items()) if isinstance(values, Mapping) else values
@@ -257,7 +257,7 @@ def _assign(
             raise SettingsError("a raw document holds only JSON values", hint="use Secret and REMOVE in rules")
         if key is None:
             if len(pairs) > 1:
-                raise SettingsError("both a whole data source and keys are given", hint="keep one of them")
+                raise SettingsError("both a whole data source and keys are given", hint="give only one of them")
             source = _require_data_source(data_source)
             check_value((source,), value)
             return raw_edits.replace_documents(documents, levels, source, kind, value, reason=reason, dry_run=dry_run)

@@ -18,7 +18,7 @@ from configdb_sync.sync.run_options import RunOptions
 def select_node_ids(
     session: Session, environment_id: int, source: str | Path, selection: Selection, *, prefer_stored: bool = False
 ) -> tuple[str, ...]:
-    """Return the IDs of the selected nodes, or none if all are selected. IDs are passed through unchecked.
+    """Return the IDs of the selected nodes, or () if all are selected. IDs are passed through unchecked.
 
     Nailgun is asked first, if it is configured. Otherwise the nodes' files are read, because roles and names may have
     changed since the last sync. ``prefer_stored`` accepts those of the last sync, to avoid reading every node.

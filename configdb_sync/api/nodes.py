@@ -42,7 +42,7 @@ class Replacement:
 
     @property
     def warnings(self) -> list[str]:
-        """What the user still has to do."""
+        """Messages about the steps that are left to the user."""
         moved_rules = self.result.change.removed if self.result.change else ()
         warnings = [
             f"the file {name} still names the old node; update it before applying it again"

@@ -211,7 +211,7 @@ class Overrides:
             keys: Only these top-level keys.
             node, role: Only the overrides at the levels of these nodes.
             reason: For the history, and for the rules that have no reason from an earlier version.
-            digest: That of a dry run. Raises ``PlanChangedError`` if the outcome would now be different.
+            digest: The digest of a dry run. Raises ``PlanChangedError`` if the outcome would now be different.
         """
         paths = [parse_key(key) for key in keys]
         for path in paths:

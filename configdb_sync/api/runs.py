@@ -1,4 +1,4 @@
-"""Assembles a run from a session's settings and clients, and executes it (U14, F5)."""
+"""Assemble a run from a session's settings and clients, and execute it (U14, F5)."""
 
 from __future__ import annotations
 

@@ -56,7 +56,7 @@ class ServiceApi:
         return OverrideStorage.open(self.get_client(), environment_id).extend_masker(self.session.masker, [levels])
 
     def read_effective(self, address: DocumentAddress) -> Document:
-        """Return a document's effective data, with only the values of sensitive rules masked_document."""
+        """Return a document's effective data, with only the values of sensitive rules masked."""
         return self._read_effective(address)[1]
 
     def put_overrides(
@@ -94,7 +94,7 @@ class ServiceApi:
 def _select_raw_blocks(
     body: Document, effective: Document, masked_document: Document, *, rendered: Document
 ) -> dict[str, Json]:
-    """Return the raw overrides in a request body that may be an edited copy of the ``masked`` effective data."""
+    """Return the raw overrides in a request body that may be an edited copy of ``masked_document``."""
     raw_blocks = {}
     for key, submitted_block in body.items():
         block = effective[key] if is_json_equal(submitted_block, masked_document.get(key, ABSENT)) else submitted_block

@@ -125,7 +125,7 @@ class Tenants:
     ) -> TenantTransfer:
         """Move data sources, an environment, or everything a tenant owns to ``destination``: all of it or nothing.
 
-        Raises ``ConfigDBError`` if ConfigDB is unavailable beforehand. If it fails afterwards, the move stands and the
+        Raises ``ConfigDBError`` if ConfigDB is unavailable beforehand. If it fails afterwards, the move is kept and the
         result reports the failure.
         """
         paths = self._build_paths(tenant_id, environment, data_sources)

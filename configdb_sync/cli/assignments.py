@@ -12,7 +12,7 @@ from configdb_sync.overrides.validation import Untyped, unwrap_value
 
 
 def parse_argument(assignment: str, secret_hint: str) -> tuple[KeyPath, Untyped]:
-    """Parse ``KEY=VALUE``. Raises ``SettingsError``, also as ``reject_secrets`` does."""
+    """Parse ``KEY=VALUE``. Raises ``SettingsError`` if it is malformed or contains a secret."""
     key, text = parse_assignment(assignment)
     value, _ = unwrap_value(key, Untyped(text))
     reject_secrets(key, value, secret_hint)

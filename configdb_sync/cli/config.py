@@ -49,7 +49,7 @@ def _value_options(function: F) -> F:
         click.option("--type", "-t", "type_name", type=click.Choice(typed.TYPES), help="Type of the value."),
         click.option("--new-key", is_flag=True, help="Accept a key that no node of the level has."),
         click.option("--new-node", is_flag=True, help="Accept a node that has not been synced yet."),
-        click.option("--change-type", is_flag=True, help="Accept a value of another type than the one it replaces."),
+        click.option("--change-type", is_flag=True, help="Allow the value's type to change."),
     ]
     command: Any = function
     for option in reversed(options):
@@ -146,7 +146,7 @@ def delete_value(env: Environment, **options: Any) -> ExitCode:
 @level_option
 @selection_options
 @_key_option
-@click.option("--set", "assignments", multiple=True, metavar="KEY=VALUE", help="A key and its value; repeat it.")
+@click.option("--set", "assignments", multiple=True, metavar="KEY=VALUE", help="A key and its value; may be repeated.")
 @_value_options
 @reason_option
 @dry_run_option
@@ -184,7 +184,7 @@ def override(
     multiple=True,
     metavar="KEY",
     shell_complete=completion.complete_keys,
-    help=f"{_KEY_HELP} Repeat it.",
+    help=f"{_KEY_HELP} May be repeated.",
 )
 @_all_keys_option
 @reason_option
@@ -192,7 +192,7 @@ def override(
 def remove_override(env: Environment, *, keys: tuple[str, ...], **options: Any) -> ExitCode:
     """Remove raw overrides.
 
-    Of several nodes, those without the override are skipped. To remove a rule, use `configdb-sync override unset`.
+    Selected nodes that lack the override are skipped. To remove a rule, use `configdb-sync override unset`.
     """
     raw_result = env.config.remove_override(*keys, **options)
     return show_raw_result(raw_result, "no longer overridden", dry_run=options["dry_run"])

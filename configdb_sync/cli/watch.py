@@ -97,7 +97,13 @@ _FINDINGS = Table(
 @click.option("--apply", is_flag=True, help="Sync the environments that have drifted.")
 @click.option("--interval", metavar="DURATION", help="Check again after this time, such as 15m, until stopped.")
 @click.option("--jitter", metavar="DURATION", help="Wait a random time, up to this long, before each check.")
-@click.option("--run-age", default="30d", show_default=True, metavar="DURATION", help="Report older last runs.")
+@click.option(
+    "--run-age",
+    default="30d",
+    show_default=True,
+    metavar="DURATION",
+    help="Report environments and nodes not synced for this long.",
+)
 @click.option(
     "--expiring", default="7d", show_default=True, metavar="DURATION", help="Count overrides that expire this soon."
 )

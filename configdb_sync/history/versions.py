@@ -30,7 +30,7 @@ class VersionDiff:
 
 @dataclass(frozen=True)
 class DocumentVersions:
-    """The versions of a document. Version 0 is the empty document, and None stands for the newest.
+    """The versions of a document. Version 0 is the empty document, and None means the newest.
 
     The methods raise ``NoSuchEntryError`` for a version that is not kept, and ``ConfigDBError``.
     """
@@ -80,7 +80,7 @@ class DocumentVersions:
         if version.comment == RENDER_COMMENT or not blocks:
             raise SettingsError(
                 f"version {version.number} changed only what override rules manage",
-                hint="undo the rule change in `configdb-sync history list`, or restore a version with `to`",
+                hint="undo the rule change in `configdb-sync history list`, or use `version` to restore the document",
             )
         originals = {block.key: before.get(block.key, ABSENT) for block in blocks}
         update = partial(restore_blocks, blocks, originals, partial(self._build_conflict, version.number))
@@ -119,7 +119,7 @@ class DocumentVersions:
         origin = self._find_origin(number, key)
         if origin is not None and (origin.run or self.documents.manager.storage.client.keeps_versions):
             return origin.comment == RENDER_COMMENT
-        # The write is no longer kept, or may be another master's on tuning-box. Err towards not freezing a rule.
+        # The write is no longer kept, or may be another master's on tuning-box. If in doubt, do not freeze a rule.
         past_rules = (rule for change in self._rule_set.history for rule in change.removed)
         return any(rule.key[0] == key for rule in (*self._rule_set.rules, *past_rules))
 
@@ -137,5 +137,5 @@ class DocumentVersions:
         writer = f"version {origin.number}" if origin and origin.number > number else "another writer"
         return UndoConflictError(
             f"version {number} cannot be undone: {format_key([block.key])} was changed again by {writer}",
-            hint="undo that first, or restore a whole version with `to`",
+            hint="undo that first, or use `version` to restore the whole document",
         )

@@ -1,4 +1,4 @@
-"""Check that a new rule does what its author means, and give its value the right type (U25). No I/O."""
+"""Check that a new rule does what its author intends, and give its value the right type (U25). No I/O."""
 
 from __future__ import annotations
 

@@ -1,9 +1,8 @@
 """Upload Nailgun's deployment data instead of the nodes' files (U21). Nothing is written to the nodes.
 
-Such an upload does not change the records that are used as a merge base (U18); see
-``docs/design/sync.md``. Nailgun returns one mapping per node, in which Newton's two files are
-already merged. If the files have been synced before, each key stays in the data source that it was in. Otherwise the
-keys that are equal on all nodes go to ``cluster``.
+Such an upload does not change the records that are used as a merge base (U18); see ``docs/design/sync.md``. Nailgun
+returns one mapping per node, in which Newton's two files are already merged. If the files have been synced before, each
+key stays in the data source that it was in. Otherwise the keys that are equal on all nodes go to ``cluster``.
 """
 
 from __future__ import annotations

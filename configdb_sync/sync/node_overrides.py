@@ -76,7 +76,7 @@ def track_stale_values(data: NodeData, stored_values: Documents, records: Mappin
     """Return the node's ledger, updated with what this run's uploads reveal.
 
     Args:
-        previous: The stored values of the data sources that are about to be uploaded.
+        stored_values: The stored values of the data sources that are about to be uploaded.
         records: What earlier runs wrote to the node's files, by data source.
     """
     held_back: set[HeldBackValue] = set()
