@@ -4,19 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import Protocol
 
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.common.clock import Clock, SystemClock
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.tenant_service.metrics import RequestMetrics
-from configdb_sync.tenant_service.status_page.queries import StatusHistory
-from configdb_sync.tenant_service.status_page.sign_in import SignIn
+from configdb_sync.tenant_service.status_history import StatusHistory
 from configdb_sync.tenants.outbox_worker import OutboxWorker
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.results import DEFAULT_RETENTION_DAYS
 from configdb_sync.tenants.rows import MICROSECONDS_PER_DAY
 from configdb_sync.tenants.status_chain import DriverChain
+from configdb_sync.web.access import Caller
+from configdb_sync.web.requests import Environ
+from configdb_sync.web.responses import ApiResponse
 
 
 @dataclass(frozen=True)
@@ -31,6 +34,22 @@ class ApiLimits:
     def select_page_size(self, limit: int | None, default: int | None = None) -> int:
         """Return the page size for a query's ``limit``."""
         return min(limit or default or self.page_size, self.max_page_size)
+
+
+class SignInFlow(Protocol):
+    """How browsers sign in to an endpoint's pages. ``status_page.sign_in.SignIn`` implements it."""
+
+    def authenticate(self, environ: Environ, resource: ResourcePath | None) -> Caller:
+        """Return the caller that the session cookie identifies."""
+
+    def render_form(self, next_url: str | None) -> ApiResponse:
+        """Render the sign-in form."""
+
+    def sign_in(self, environ: Environ, normalize_url: Callable[[str], str | None]) -> ApiResponse:
+        """Handle the submitted form."""
+
+    def sign_out(self, environ: Environ) -> ApiResponse:
+        """End the session."""
 
 
 @dataclass(frozen=True)
@@ -49,7 +68,7 @@ class ServiceContext:
     documents: ServiceApi | None = None
     metrics: RequestMetrics | None = None
     history: StatusHistory | None = None
-    sign_in: SignIn | None = None
+    sign_in: SignInFlow | None = None
     clock: Clock = field(default_factory=SystemClock)
 
     def wake_worker(self) -> None:

@@ -14,8 +14,8 @@ from configdb_sync.keystone import clouds
 from configdb_sync.tenant_service import service
 from configdb_sync.tenant_service.context import ApiLimits
 from configdb_sync.tenant_service.policy import MetricsAccess, Policy, TenantTokenAccess
+from configdb_sync.tenant_service.status_history import StatusHistory
 from configdb_sync.tenant_service.status_page.pages import StatusPage
-from configdb_sync.tenant_service.status_page.queries import StatusHistory
 from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, Sessions, TokenSessions, log_in, revoke
 from configdb_sync.tenants.outbox_worker import LazyClient
 from configdb_sync.tenants.registry import Registry

@@ -17,9 +17,9 @@ from jinja2 import UndefinedError
 
 from configdb_sync.sync.render.outputs import ProblemOutput
 from configdb_sync.tenant_service.representations import SelfLink
+from configdb_sync.tenant_service.status_history import StampedCache
 from configdb_sync.tenant_service.status_page import html
 from configdb_sync.tenant_service.status_page.links import Links
-from configdb_sync.tenant_service.status_page.queries import StampedCache
 from configdb_sync.tenant_service.status_page.representations import (
     MatrixColumn,
     RunNodeItem,

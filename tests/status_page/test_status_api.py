@@ -21,9 +21,9 @@ from configdb_sync.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUNS
 from configdb_sync.store.sync_states import read_matrix
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.parameters import MatrixQuery, NumberedPageQuery, SearchQuery, convert_query
+from configdb_sync.tenant_service.status_history import StatusHistory
 from configdb_sync.tenant_service.status_page import queries
 from configdb_sync.tenant_service.status_page.api import StatusApi
-from configdb_sync.tenant_service.status_page.queries import StatusHistory
 from configdb_sync.tenants.registry import Registry
 from tests.status_page.filled_environment import SOURCES, fill_database
 from tests.support.clocks import ManualClock

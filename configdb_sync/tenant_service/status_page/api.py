@@ -41,8 +41,9 @@ from configdb_sync.tenant_service.parameters import (
     parse_level,
 )
 from configdb_sync.tenant_service.representations import build_data_source_view
+from configdb_sync.tenant_service.status_history import StatusHistory
 from configdb_sync.tenant_service.status_page import environment_lists, queries, representations
-from configdb_sync.tenant_service.status_page.queries import EnvironmentRuns, SourceOwner, StatusHistory
+from configdb_sync.tenant_service.status_page.queries import EnvironmentRuns, SourceOwner
 from configdb_sync.tenant_service.status_page.representations import (
     EnvironmentPage,
     FindingPage,

@@ -12,8 +12,8 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.store.runs import RUNNING
 from configdb_sync.tenant_service.context import ApiLimits, ServiceContext
 from configdb_sync.tenant_service.parameters import NumberedPageQuery
+from configdb_sync.tenant_service.status_history import StatusHistory
 from configdb_sync.tenant_service.status_page.api import StatusApi
-from configdb_sync.tenant_service.status_page.queries import StatusHistory
 from configdb_sync.tenant_service.status_page.representations import EnvironmentStatus
 from configdb_sync.tenant_service.status_page.single_file import render_single_file
 from configdb_sync.tenant_service.status_page.summary import render_summary

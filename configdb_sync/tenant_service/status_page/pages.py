@@ -13,7 +13,7 @@ from urllib.parse import unquote, urlsplit
 import msgspec
 
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.tenant_service.context import ServiceContext
+from configdb_sync.tenant_service.context import ServiceContext, SignInFlow
 from configdb_sync.tenant_service.handlers import read_audit_page, read_tenant_page
 from configdb_sync.tenant_service.parameters import (
     DataSourceQuery,
@@ -28,10 +28,10 @@ from configdb_sync.tenant_service.parameters import (
     TenantListQuery,
 )
 from configdb_sync.tenant_service.routing import Match, Request, Router
+from configdb_sync.tenant_service.status_history import StatusHistory
 from configdb_sync.tenant_service.status_page import html
 from configdb_sync.tenant_service.status_page.handlers import open_status_api
 from configdb_sync.tenant_service.status_page.links import ROOT_URL, SIGN_IN_URL, Links
-from configdb_sync.tenant_service.status_page.queries import StatusHistory
 from configdb_sync.tenant_service.status_page.representations import HistoryView, LayersView
 from configdb_sync.tenant_service.status_page.sessions import Sessions
 from configdb_sync.tenant_service.status_page.sign_in import SECURITY_HEADERS, SignIn, html_response
@@ -293,7 +293,7 @@ def sign_out(request: Request[Query]) -> ApiResponse:
     return _get_sign_in(request).sign_out(request.environ)
 
 
-def _get_sign_in(request: Request[Any]) -> SignIn:
+def _get_sign_in(request: Request[Any]) -> SignInFlow:
     if request.context.sign_in is None:
         raise http_error(404, "this service does not require signing in")
     return request.context.sign_in

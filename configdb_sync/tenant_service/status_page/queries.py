@@ -5,26 +5,18 @@ A ``scope`` is the ID of the tenant whose data may be shown, or None for operato
 
 from __future__ import annotations
 
-import contextlib
-import threading
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Hashable, Sequence
-from dataclasses import dataclass, field, replace
-from functools import cached_property
-from typing import Any, TypeVar
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
 
 import sqlalchemy as sa
-from cachetools import LRUCache
 from sqlalchemy import Connection
 
-from configdb_sync.api.session import Session
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.masking import Masker
-from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
-from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.inventory.storage import load_addresses
 from configdb_sync.store import tenant_schema
 from configdb_sync.store.database import Database
 from configdb_sync.store.runs import DIED, FAILED, INTERRUPTED, RUNNING, Problem, RunNode, RunStore, StoredRun
@@ -32,6 +24,7 @@ from configdb_sync.store.schema import OPEN_PROBLEMS, RECORDS, RUN_NODES
 from configdb_sync.store.sync_states import NodeRow, SyncMatrix, SyncState, read_matrix, read_matrix_version
 from configdb_sync.sync.diff import LeafChange, diff_documents
 from configdb_sync.sync.version_history import get_history_provider
+from configdb_sync.tenant_service.status_history import StatusHistory
 from configdb_sync.tenants.queries import Page, build_page
 from configdb_sync.tenants.rows import IS_LIVE, Holding, Resource, parse_holding, parse_resource
 from configdb_sync.tenants.status import StatusCounts
@@ -41,56 +34,6 @@ MAX_LISTED_CHANGES = 200
 """How many changes of a version are listed. The rest are only counted."""
 
 _UNFINISHED_OUTCOMES = frozenset({RUNNING, DIED, INTERRUPTED})
-
-T = TypeVar("T")
-
-
-class StampedCache:
-    """A thread-safe LRU cache whose entries are valid as long as the caller passes an equal stamp."""
-
-    def __init__(self, max_entries: int = 16) -> None:
-        self._entries: LRUCache[Hashable, tuple[object, Any]] = LRUCache(max_entries)
-        self._lock = threading.Lock()
-
-    def get_or_compute(self, key: Hashable, stamp: object, compute: Callable[[], T]) -> T:
-        """Return the cached value for ``key``, or compute and store it if it is missing or its stamp differs."""
-        with self._lock:
-            entry = self._entries.get(key)
-        if entry is None or entry[0] != stamp:
-            entry = stamp, compute()
-            with self._lock:
-                self._entries[key] = entry
-        value: T = entry[1]
-        return value
-
-
-@dataclass(frozen=True)
-class StatusHistory:
-    """The recorded runs and versions in the state database, with a cache for data derived from them."""
-
-    session: Session = field(repr=False)
-    database: Database
-    cache: StampedCache = field(default_factory=StampedCache, repr=False, compare=False)
-
-    @cached_property
-    def runs(self) -> RunStore:
-        """The recorded runs."""
-        return RunStore(self.database, self.session.clock)
-
-    def get_addresses(
-        self, environment_id: int, get_client: Callable[[], ConfigDBClient] | None, stamp: object
-    ) -> Addresses:
-        """Return the mapping from nodes to ConfigDB levels that the environment's runs recorded.
-
-        Falls back to the settings if none is recorded or ConfigDB is unavailable. ``stamp`` must change after a run.
-        """
-        levels = self.session.settings.levels
-        if get_client is not None:
-            with contextlib.suppress(ConfigDBSyncError):
-                return self.cache.get_or_compute(
-                    ("levels", environment_id), stamp, lambda: load_addresses(get_client(), environment_id, levels)
-                )
-        return Addresses(environment_id, levels)
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,70 @@
+"""Access to the recorded runs for the status routes and pages, with a cache that all requests share."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections.abc import Callable, Hashable
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Any, TypeVar
+
+from cachetools import LRUCache
+
+from configdb_sync.api.session import Session
+from configdb_sync.configdb.addresses import Addresses
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.inventory.storage import load_addresses
+from configdb_sync.store.database import Database
+from configdb_sync.store.runs import RunStore
+
+T = TypeVar("T")
+
+
+class StampedCache:
+    """A thread-safe LRU cache whose entries are valid as long as the caller passes an equal stamp."""
+
+    def __init__(self, max_entries: int = 16) -> None:
+        self._entries: LRUCache[Hashable, tuple[object, Any]] = LRUCache(max_entries)
+        self._lock = threading.Lock()
+
+    def get_or_compute(self, key: Hashable, stamp: object, compute: Callable[[], T]) -> T:
+        """Return the cached value for ``key``, or compute and store it if it is missing or its stamp differs."""
+        with self._lock:
+            entry = self._entries.get(key)
+        if entry is None or entry[0] != stamp:
+            entry = stamp, compute()
+            with self._lock:
+                self._entries[key] = entry
+        value: T = entry[1]
+        return value
+
+
+@dataclass(frozen=True)
+class StatusHistory:
+    """The recorded runs and versions in the state database, with a cache for data derived from them."""
+
+    session: Session = field(repr=False)
+    database: Database
+    cache: StampedCache = field(default_factory=StampedCache, repr=False, compare=False)
+
+    @cached_property
+    def runs(self) -> RunStore:
+        """The recorded runs."""
+        return RunStore(self.database, self.session.clock)
+
+    def get_addresses(
+        self, environment_id: int, get_client: Callable[[], ConfigDBClient] | None, stamp: object
+    ) -> Addresses:
+        """Return the mapping from nodes to ConfigDB levels that the environment's runs recorded.
+
+        Falls back to the settings if none is recorded or ConfigDB is unavailable. ``stamp`` must change after a run.
+        """
+        levels = self.session.settings.levels
+        if get_client is not None:
+            with contextlib.suppress(ConfigDBSyncError):
+                return self.cache.get_or_compute(
+                    ("levels", environment_id), stamp, lambda: load_addresses(get_client(), environment_id, levels)
+                )
+        return Addresses(environment_id, levels)
