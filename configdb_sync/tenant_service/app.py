@@ -126,7 +126,8 @@ class TenantsApplication:
         try:
             return route.handler(request)
         except ResourceMovedError as error:
-            if not caller.admin:
+            # A tenant's users must not learn the new owner (T12). They cannot reach admin-only routes, such as moves.
+            if route.is_public and not caller.admin:
                 raise
             location = replace(match, tenant=error.owner).build_url(target.query)
             raise http_error(301, error.message, ("Location", location)) from None

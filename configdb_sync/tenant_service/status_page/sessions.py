@@ -45,6 +45,7 @@ class FormField:
     name: str
     label: str
     is_secret: bool = False
+    is_required: bool = True
     value: str = ""
 
 
@@ -186,7 +187,7 @@ class KeystoneSessions(Sessions):
             FormField("username", "User"),
             FormField("password", "Password", is_secret=True),
             FormField("project", "Project"),
-            FormField("domain", "Domain", value=domain.value if domain.attribute == "name" else ""),
+            FormField("domain", "Domain", is_required=False, value=domain.value if domain.attribute == "name" else ""),
         )
         return (_TENANT_FIELD, *login_fields) if self.per_tenant else login_fields
 
