@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 
 from configdb_sync.api.session import Session
+from configdb_sync.common.clock import from_microseconds
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import BusyError, SettingsError
 from configdb_sync.tenants.moves import MoveItem, MovePreview, MoveSummary
@@ -32,7 +33,7 @@ from configdb_sync.tenants.results import (
     TenantPurge,
     TenantTransfer,
 )
-from configdb_sync.tenants.rows import ChangeInfo, Holding, Resource, StatusRow, Tenant, build_change_info, to_datetime
+from configdb_sync.tenants.rows import ChangeInfo, Holding, Resource, StatusRow, Tenant, build_change_info
 from configdb_sync.tenants.status import Status, format_status
 from configdb_sync.tenants.tokens import derive_token
 
@@ -106,7 +107,7 @@ class Tenants:
         with self._open_registry() as registry:
             deletion = registry.mark_deleted(self._describe_change(), tenant_id, retention // timedelta(microseconds=1))
         environments = [_describe_environment(holding) for holding in deletion.holdings]
-        return TenantDeletion(environments, to_datetime(deletion.purge_after))
+        return TenantDeletion(environments, from_microseconds(deletion.purge_after))
 
     def recover(self, tenant_id: str) -> list[TenantEnvironment]:
         """Recover a tenant that is marked for deletion, and return the environments that sync again."""
@@ -188,7 +189,7 @@ class Tenants:
             validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
             entries = registry.list_audit_entries(tenant_id, None, min(limit, _NO_LIMIT)).items
-        return [TenantAuditEntry(**{**vars(entry), "time": to_datetime(entry.time)}) for entry in entries]
+        return [TenantAuditEntry(**{**vars(entry), "time": from_microseconds(entry.time)}) for entry in entries]
 
     def get_token(self, tenant_id: str) -> str:
         """Return the token with which a tenant's users read it on a public endpoint without Keystone."""
@@ -224,8 +225,8 @@ def _build_status_fields(row: StatusRow) -> dict[str, Any]:
     return {
         "status": format_status(row.status),
         "status_details": row.details,
-        "created_at": to_datetime(row.created_at),
-        "updated_at": to_datetime(row.updated_at),
+        "created_at": from_microseconds(row.created_at),
+        "updated_at": from_microseconds(row.updated_at),
     }
 
 
@@ -236,7 +237,7 @@ def _describe_tenant(tenant: Tenant) -> TenantInfo:
         data_source_count=tenant.counts.size,
         metadata=tenant.metadata,
         updatable=tenant.updatable,
-        recoverable_until=None if tenant.purge_after is None else to_datetime(tenant.purge_after),
+        recoverable_until=None if tenant.purge_after is None else from_microseconds(tenant.purge_after),
     )
 
 

@@ -7,8 +7,10 @@ import random
 import secrets
 import time
 import uuid
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Protocol
+
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 _UUID_VERSION_MASK, _UUID_VERSION_4 = 0xF << 76 | 0b11 << 62, 4 << 76 | 0b10 << 62
 """The version and variant bits of a UUID (RFC 9562, 5.4)."""
@@ -47,6 +49,16 @@ class SystemClock:
         time.sleep(seconds)
 
 
+def to_microseconds(timestamp: datetime) -> int:
+    """Convert an aware datetime to microseconds since 1970."""
+    return (timestamp - _EPOCH) // timedelta(microseconds=1)
+
+
+def from_microseconds(microseconds: int) -> datetime:
+    """Convert microseconds since 1970 to a datetime in UTC."""
+    return _EPOCH + timedelta(microseconds=microseconds)
+
+
 def generate_run_id() -> str:
     """Return a new run ID."""
     return f"req-{uuid.uuid4()}"
@@ -60,5 +72,5 @@ def generate_request_id() -> str:
 
 
 def generate_message_id() -> str:
-    """Return an unpredictable ID for a bus message, as 32 hexadecimal digits."""
+    """Return an unpredictable ID, such as for a bus message, as 32 hexadecimal digits."""
     return secrets.token_hex(16)

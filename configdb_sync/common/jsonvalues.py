@@ -255,6 +255,12 @@ def _has_same_types(first: Json, second: Json) -> bool:
     return all(map(is_json_equal, first, second))
 
 
+def describe_type(value: Json) -> str:
+    """Return the JSON type of a value for an error message, such as ``an array``."""
+    names = {dict: "an object", list: "an array", str: "a string", bool: "a boolean", type(None): "null"}
+    return names.get(type(value), "a number")
+
+
 def is_valid_unicode(text: str) -> bool:
     """Return whether a string can be encoded as UTF-8, that is, contains no lone surrogates.
 

@@ -12,10 +12,9 @@ from typing import Annotated, TypeAlias
 
 import msgspec
 
-from configdb_sync.common.jsonvalues import Json, find_changed_paths
+from configdb_sync.common.jsonvalues import Json, describe_type, find_changed_paths
 from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.http import json_bodies
 
 VALUES = "values"
 OVERRIDES = "overrides"
@@ -177,7 +176,7 @@ def parse_document(body: Json) -> dict[str, Json]:
     sent with a success status. The message never includes the document's content.
     """
     if not isinstance(body, dict):
-        raise ValueError(f"expected a JSON object, got {json_bodies.describe_type(body)}")
+        raise ValueError(f"expected a JSON object, got {describe_type(body)}")
     status = body.get("status")
     if body.keys() <= {"message", "status", "msg"} and isinstance(status, int) and status >= 400:
         raise ValueError(f"the body is an error with status {status}")

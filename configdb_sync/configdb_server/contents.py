@@ -25,6 +25,7 @@ from configdb_sync.common.jsonvalues import (
     Json,
     check_depth,
     combine_digests,
+    describe_type,
     dumps,
     hash_value,
     iter_members,
@@ -157,12 +158,6 @@ def _count_values(text: str) -> int:
 def _check_key_count(count: int) -> None:
     if count > MAX_KEYS:
         raise TooLargeError(f"a document may have at most {MAX_KEYS} top-level keys")
-
-
-def describe_type(value: Json) -> str:
-    """Return the JSON type of a value for an error message, such as ``an array``."""
-    names = {dict: "an object", list: "an array", str: "a string", bool: "a boolean", type(None): "null"}
-    return names.get(type(value), "a number")
 
 
 def build_content_row(content: DocumentContent) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from typing import Any, Literal, TypeAlias, cast
 
 from sqlalchemy import BigInteger, Connection, Row, Select, Text, bindparam, func, select, true
 
-from configdb_sync.common.names import MAX_NAME_LENGTH
+from configdb_sync.common.names import MAX_NAME_LENGTH, LevelPath
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.errors import (
     DataConflictError,
@@ -29,7 +29,6 @@ UNUSED_ID = -1
 """Replaces an out-of-range ID in a query, which then matches no row."""
 
 Kind: TypeAlias = Literal["values", "overrides"]
-Levels: TypeAlias = tuple[tuple[str, str], ...]
 
 ROOT = ("", "")
 """The level name and level value under which an environment's root documents are stored."""
@@ -45,7 +44,7 @@ _DEFINITIONS = schema.resource_definitions
 class DocumentPath:
     """A document as named in a URL. ``resource`` is the ID or name of its resource definition."""
 
-    levels: Levels
+    levels: LevelPath
     resource: str | int
     kind: Kind
 
@@ -56,7 +55,7 @@ class DocumentLocation:
 
     environment_id: int
     definition_id: int
-    levels: Levels
+    levels: LevelPath
 
     @property
     def last_level(self) -> tuple[str, str]:
@@ -77,7 +76,7 @@ def is_valid_id(number: int) -> bool:
     return 0 <= number <= MAX_ID
 
 
-def parse_levels(segments: list[str]) -> Levels:
+def parse_levels(segments: list[str]) -> LevelPath:
     """Group path segments into ``(level, value)`` pairs. Raises ``HTTPError`` 400 if a value is too long."""
     levels = tuple(zip(segments[::2], segments[1::2], strict=True))
     for name, value in levels:
@@ -186,7 +185,7 @@ def _resolve_path(
     return DocumentLocation(environment_id, definition_ids[0], levels), rows[0]
 
 
-def check_levels(connection: Connection, environment_id: int, levels: Levels) -> None:
+def check_levels(connection: Connection, environment_id: int, levels: LevelPath) -> None:
     """Raise ``MissingObjectError`` unless the environment exists and its hierarchy starts with ``levels``."""
     rows: Sequence[Row[Any]] = ()
     if is_valid_id(environment_id):
@@ -194,7 +193,7 @@ def check_levels(connection: Connection, environment_id: int, levels: Levels) ->
     _check_level_rows(environment_id, rows, levels)
 
 
-def _check_level_rows(environment_id: int, rows: Sequence[Row[Any]], levels: Levels) -> None:
+def _check_level_rows(environment_id: int, rows: Sequence[Row[Any]], levels: LevelPath) -> None:
     """Check ``levels`` against the rows of an outer join of the environment and its levels.
 
     There are no rows if the environment does not exist. A level may be repeated, and is None if there are no levels.

@@ -6,13 +6,13 @@ import functools
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from sqlalchemy import Connection, Select, select, union_all
 
+from configdb_sync.common.clock import from_microseconds
 from configdb_sync.common.jsonvalues import Json, dumps
-from configdb_sync.common.names import format_level_path
+from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.api_types import ETagsResponse, VersionResponse
@@ -23,7 +23,6 @@ from configdb_sync.configdb_server.document_paths import (
     DocumentLocation,
     DocumentPath,
     Kind,
-    Levels,
     check_levels,
     locate_document,
 )
@@ -65,8 +64,6 @@ _LINKS = schema.environment_components
 _DOCUMENT_VERSIONS = _DOCUMENTS.join(_VERSIONS, _VERSIONS.c.document_id == _DOCUMENTS.c.id).join(
     _CONTENTS, _CONTENTS.c.address == _VERSIONS.c.content
 )
-
-_UNIX_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPath) -> ApiResponse:
@@ -263,7 +260,7 @@ def _get_version(
 
 def format_timestamp(microseconds: int) -> str:
     """Format a stored timestamp as ISO 8601 in UTC."""
-    return (_UNIX_EPOCH + timedelta(microseconds=microseconds)).isoformat(timespec="microseconds")
+    return from_microseconds(microseconds).isoformat(timespec="microseconds")
 
 
 def _build_version_conditions(location: DocumentLocation, kind: Kind, limits: ServerLimits) -> tuple[Any, ...]:
@@ -279,7 +276,7 @@ def _build_version_conditions(location: DocumentLocation, kind: Kind, limits: Se
     )
 
 
-def list_etags(request: ConfigDBRequest, environment_id: int, levels: Levels = ()) -> ApiResponse:
+def list_etags(request: ConfigDBRequest, environment_id: int, levels: LevelPath = ()) -> ApiResponse:
     """Return the ETags of all data sources at one level, by definition ID, without loading any body."""
 
     def compute_etags(connection: Connection) -> dict[str, ETagsResponse]:

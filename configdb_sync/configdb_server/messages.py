@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import TypeVar
 from urllib.parse import unquote_to_bytes
 
@@ -17,6 +16,7 @@ from werkzeug.datastructures import Headers, MultiDict
 from werkzeug.wrappers import Request
 
 from configdb_sync.common import jsonvalues
+from configdb_sync.common.clock import to_microseconds
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.package import __version__
 from configdb_sync.configdb_server.api_types import ErrorResponse
@@ -25,6 +25,7 @@ from configdb_sync.configdb_server.errors import InvalidDataError, RequestError
 from configdb_sync.store.database import Database
 from configdb_sync.web.errors import HTTPError, http_error
 from configdb_sync.web.requests import (
+    INVALID_ESCAPE,
     Environ,
     Preconditions,
     describe_json_error,
@@ -45,7 +46,6 @@ PRODUCT_HEADER = "Server-Product"
 PRODUCT = f"configdb-sync/{__version__}"
 
 _MAX_COMMENT_LENGTH = 4096
-_INVALID_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
 
 
 @dataclass(frozen=True)
@@ -146,12 +146,11 @@ class ConfigDBRequest:
 
     def read_authorship(self) -> Authorship:
         """Return the history metadata for this request. Raises ``HTTPError`` 400 for a malformed header."""
-        now = self.clock().astimezone(UTC)
         return Authorship(
             self.author,
             decode_header(self.http.headers, RUN_HEADER),
             decode_header(self.http.headers, COMMENT_HEADER, _MAX_COMMENT_LENGTH),
-            int(now.timestamp()) * 1_000_000 + now.microsecond,
+            to_microseconds(self.clock()),
         )
 
 
@@ -173,7 +172,7 @@ def decode_header(headers: Headers, name: str, max_length: int = 255) -> str | N
     encoded_text = headers.get(name)
     if not encoded_text:
         return None
-    if _INVALID_ESCAPE.search(encoded_text):
+    if INVALID_ESCAPE.search(encoded_text):
         raise http_error(400, f"{name} must be percent-encoded UTF-8")
     try:
         text = unquote_to_bytes(encoded_text.encode("latin-1")).decode("utf-8")

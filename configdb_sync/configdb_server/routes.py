@@ -9,15 +9,15 @@ from werkzeug.exceptions import MethodNotAllowed, NotFound
 from werkzeug.routing import BaseConverter, Map, Rule
 from werkzeug.wrappers import Response
 
+from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb_server import components, documents, environments, monitoring, overrides
 from configdb_sync.configdb_server.document_paths import (
     DocumentPath,
-    Levels,
     parse_document_path,
     parse_id_or_name,
     parse_levels,
 )
-from configdb_sync.web.errors import http_error
+from configdb_sync.web.errors import build_method_error, http_error
 
 Handler = Callable[..., Response]
 
@@ -93,7 +93,7 @@ class _LevelsConverter(BaseConverter):
     regex = f"{_LEVEL_PAIR}(?:/{_LEVEL_PAIR})*"
     part_isolating = False
 
-    def to_python(self, value: str) -> Levels:
+    def to_python(self, value: str) -> LevelPath:
         return parse_levels(value.split("/"))
 
 
@@ -126,9 +126,4 @@ def match_route(method: str, path: str) -> tuple[Handler, Mapping[str, Any]]:
     except NotFound:
         raise http_error(404, "the requested URL was not found") from None
     except MethodNotAllowed as error:
-        allowed_methods = sorted(error.valid_methods or ())
-        raise http_error(
-            405,
-            f"method {method[:20]} is not allowed; use {' or '.join(allowed_methods)}",
-            ("Allow", ", ".join(allowed_methods)),
-        ) from None
+        raise build_method_error(method, error.valid_methods or ()) from None

@@ -15,26 +15,21 @@ from pathlib import Path
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
-from sqlalchemy.types import TypeEngine
 
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.store.bootstrap import TableSet, open_and_migrate
 from configdb_sync.store.database import Database
 from configdb_sync.store.encryption import EncryptedBytes, EncryptedTable, EncryptedText
-from configdb_sync.store.schema import NAMING_CONVENTION
+from configdb_sync.store.schema import NAMING_CONVENTION, build_id_type
 from configdb_sync.web.errors import HTTPError
 
 metadata = sa.MetaData(naming_convention=NAMING_CONVENTION)
 
 
-def _build_id_type() -> TypeEngine[int]:
-    return sa.BigInteger().with_variant(sa.Integer, "sqlite")
-
-
 components = sa.Table(
     "components",
     metadata,
-    sa.Column("id", _build_id_type(), primary_key=True),
+    sa.Column("id", build_id_type(), primary_key=True),
     sa.Column("name", sa.Text, nullable=False, unique=True),
     sqlite_autoincrement=True,  # never reuse an ID
 )
@@ -42,8 +37,8 @@ components = sa.Table(
 resource_definitions = sa.Table(
     "resource_definitions",
     metadata,
-    sa.Column("id", _build_id_type(), primary_key=True),
-    sa.Column("component_id", _build_id_type(), sa.ForeignKey("components.id", ondelete="CASCADE"), nullable=True),
+    sa.Column("id", build_id_type(), primary_key=True),
+    sa.Column("component_id", build_id_type(), sa.ForeignKey("components.id", ondelete="CASCADE"), nullable=True),
     sa.Column("name", sa.Text, nullable=False),
     sa.Column("content", sa.Text, nullable=False, server_default="null"),
     sa.UniqueConstraint("component_id", "name"),
@@ -58,7 +53,7 @@ environment_components = sa.Table(
     sa.Column("environment_id", sa.BigInteger, sa.ForeignKey("environments.id", ondelete="CASCADE"), primary_key=True),
     sa.Column(
         "component_id",
-        _build_id_type(),
+        build_id_type(),
         sa.ForeignKey("components.id", ondelete="CASCADE"),
         primary_key=True,
         index=True,
@@ -68,7 +63,7 @@ environment_components = sa.Table(
 hierarchy_levels = sa.Table(
     "hierarchy_levels",
     metadata,
-    sa.Column("id", _build_id_type(), primary_key=True),
+    sa.Column("id", build_id_type(), primary_key=True),
     sa.Column("environment_id", sa.BigInteger, sa.ForeignKey("environments.id", ondelete="CASCADE"), nullable=False),
     sa.Column("name", sa.Text, nullable=False),
     sa.Column("position", sa.Integer, nullable=False),
@@ -89,11 +84,11 @@ contents = sa.Table(
 documents = sa.Table(
     "documents",
     metadata,
-    sa.Column("id", _build_id_type(), primary_key=True),
+    sa.Column("id", build_id_type(), primary_key=True),
     sa.Column("environment_id", sa.BigInteger, sa.ForeignKey("environments.id", ondelete="CASCADE"), nullable=False),
     sa.Column(
         "definition_id",
-        _build_id_type(),
+        build_id_type(),
         sa.ForeignKey("resource_definitions.id", ondelete="CASCADE"),
         nullable=False,
         index=True,
@@ -114,7 +109,7 @@ documents = sa.Table(
 versions = sa.Table(
     "versions",
     metadata,
-    sa.Column("document_id", _build_id_type(), sa.ForeignKey("documents.id", ondelete="CASCADE"), primary_key=True),
+    sa.Column("document_id", build_id_type(), sa.ForeignKey("documents.id", ondelete="CASCADE"), primary_key=True),
     sa.Column("kind", sa.String(9), primary_key=True),
     sa.Column("number", sa.Integer, primary_key=True, autoincrement=False),
     sa.Column("content", sa.String(64), sa.ForeignKey("contents.address"), nullable=False, index=True),

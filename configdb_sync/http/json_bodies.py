@@ -21,7 +21,6 @@ T = TypeVar("T")
 
 MAX_MESSAGE_LENGTH = 200
 _WORD = re.compile(r"""[^\s'"\\(),:=\[\]{}<>]{3,}""")
-_TYPE_NAMES = {dict: "an object", list: "a list", str: "a string", bool: "a boolean", type(None): "missing or null"}
 
 
 def encode(document: dict[str, Json]) -> bytes:
@@ -69,11 +68,6 @@ def convert(body: Json, target_type: type[T]) -> T:
         raise ValueError(f"the body has the wrong structure: {error}") from None
     except UnicodeError:
         raise ValueError("the body contains invalid Unicode") from None
-
-
-def describe_type(value: Json) -> str:
-    """Return the JSON type of a value for use in a message, such as ``a list``."""
-    return _TYPE_NAMES.get(type(value), "a number")
 
 
 def extract_error_message(response: HttpResponse, *, secrets: bytes | None = None, token: str | None = None) -> str:

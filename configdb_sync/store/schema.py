@@ -229,6 +229,11 @@ ENCRYPTED_TABLES = (
 """The tables with columns that can be encrypted (U30)."""
 
 
+def build_id_type() -> sa.types.TypeEngine[int]:
+    """Return the type of generated IDs. SQLite only generates them for INTEGER columns."""
+    return sa.BigInteger().with_variant(sa.Integer, "sqlite")
+
+
 def get_next_number(connection: Connection, column: sa.Column[int]) -> int:
     """Return one more than the column's highest value. Unlike a timestamp, this always increases."""
     highest = connection.execute(sa.select(sa.func.max(column))).scalar()

@@ -11,11 +11,7 @@ from __future__ import annotations
 import sqlalchemy as sa
 from sqlalchemy.types import TypeEngine
 
-from configdb_sync.store.schema import metadata
-
-
-def _build_id_type() -> TypeEngine[int]:
-    return sa.BigInteger().with_variant(sa.Integer, "sqlite")
+from configdb_sync.store.schema import build_id_type, metadata
 
 
 def build_code_point_text_type() -> TypeEngine[str]:
@@ -52,7 +48,7 @@ def _build_foreign_key(target: str) -> sa.ForeignKey:
 TENANTS = sa.Table(
     "tenants",
     metadata,
-    sa.Column("number", _build_id_type(), primary_key=True),
+    sa.Column("number", build_id_type(), primary_key=True),
     sa.Column("id", build_code_point_text_type(), nullable=False, unique=True),
     sa.Column("metadata", sa.Text, nullable=False, server_default="{}"),
     sa.Column("updatable", sa.Boolean, nullable=False, server_default=sa.true()),
@@ -68,8 +64,8 @@ TENANTS = sa.Table(
 HOLDINGS = sa.Table(
     "tenant_holdings",
     metadata,
-    sa.Column("number", _build_id_type(), primary_key=True),
-    sa.Column("tenant", _build_id_type(), _build_foreign_key("tenants.number"), nullable=False),
+    sa.Column("number", build_id_type(), primary_key=True),
+    sa.Column("tenant", build_id_type(), _build_foreign_key("tenants.number"), nullable=False),
     sa.Column("environment", sa.BigInteger, nullable=False),
     sa.Column("home", sa.Boolean, nullable=False, server_default=sa.false()),
     *_build_count_columns(),
@@ -85,8 +81,8 @@ HOLDINGS = sa.Table(
 RESOURCES = sa.Table(
     "tenant_resources",
     metadata,
-    sa.Column("number", _build_id_type(), primary_key=True),
-    sa.Column("holding", _build_id_type(), _build_foreign_key("tenant_holdings.number"), nullable=False),
+    sa.Column("number", build_id_type(), primary_key=True),
+    sa.Column("holding", build_id_type(), _build_foreign_key("tenant_holdings.number"), nullable=False),
     sa.Column("environment", sa.BigInteger, nullable=False),
     sa.Column("name", build_code_point_text_type(), nullable=False),
     sa.Column("definition", sa.BigInteger, nullable=True),
@@ -103,16 +99,16 @@ FORMER_HOMES = sa.Table(
     metadata,
     # No foreign keys: PostgreSQL checks them row by row, which took half the time of a large move. Numbers are never
     # reused, and a purge deletes these rows explicitly.
-    sa.Column("tenant", _build_id_type(), primary_key=True),
-    sa.Column("resource", _build_id_type(), primary_key=True, index=True),
+    sa.Column("tenant", build_id_type(), primary_key=True),
+    sa.Column("resource", build_id_type(), primary_key=True, index=True),
 )
 """The tenants that used to own a data source. Their paths redirect to the current owner."""
 
 FORMER_HOLDERS = sa.Table(
     "tenant_former_holders",
     metadata,
-    sa.Column("tenant", _build_id_type(), _build_foreign_key("tenants.number"), primary_key=True),
-    sa.Column("holding", _build_id_type(), _build_foreign_key("tenant_holdings.number"), primary_key=True, index=True),
+    sa.Column("tenant", build_id_type(), _build_foreign_key("tenants.number"), primary_key=True),
+    sa.Column("holding", build_id_type(), _build_foreign_key("tenant_holdings.number"), primary_key=True, index=True),
     sa.Column("cut", sa.BigInteger, nullable=False),
     sa.Column("moved", sa.BigInteger, nullable=False),
 )
@@ -125,7 +121,7 @@ move, or 0 if the path of the environment itself no longer redirects.
 OUTBOX = sa.Table(
     "tenant_outbox",
     metadata,
-    sa.Column("number", _build_id_type(), primary_key=True),
+    sa.Column("number", build_id_type(), primary_key=True),
     sa.Column("kind", sa.String(16), nullable=False),
     sa.Column("environment", sa.BigInteger, nullable=False),
     sa.Column("body", sa.Text, nullable=False),
@@ -156,7 +152,7 @@ STATUS_POLLS = sa.Table(
 AUDIT = sa.Table(
     "tenant_audit",
     metadata,
-    sa.Column("number", _build_id_type(), primary_key=True),
+    sa.Column("number", build_id_type(), primary_key=True),
     sa.Column("time", sa.BigInteger, nullable=False),
     sa.Column("tenant", build_code_point_text_type(), nullable=False),
     sa.Column("path", sa.Text, nullable=False),

@@ -11,7 +11,7 @@ import threading
 import zlib
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, field, fields
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from typing import NamedTuple
 
 import sqlalchemy as sa
@@ -26,8 +26,6 @@ from configdb_sync.store.encryption import get_cipher
 from configdb_sync.store.schema import BLOBS, VERSIONS, read_shared_time
 
 EXTERNAL_CHANGE_COMMENT = "changed by someone else"
-
-_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 @dataclass(frozen=True)
@@ -81,7 +79,7 @@ def is_external_change(last_digest: str | None, current_digest: str) -> bool:
 
 def format_epoch_time(seconds: float) -> str:
     """Format seconds since the epoch as ISO 8601 in UTC, with microseconds."""
-    return (_EPOCH + timedelta(seconds=seconds)).isoformat(timespec="microseconds")
+    return datetime.fromtimestamp(seconds, UTC).isoformat(timespec="microseconds")
 
 
 class VersionStore:
@@ -121,10 +119,10 @@ class VersionStore:
         old_content, new_content = pack_document(before), pack_document(after)
         if old_content.digest == new_content.digest or key.data_source == RECORDS_DATA_SOURCE:
             return
-        author_and_run = {"author": _sanitize_text(author), "run": run, "comment": _sanitize_text(comment)}
+        authorship = {"author": _sanitize_text(author), "run": run, "comment": _sanitize_text(comment)}
         try:
             self._get_database().write(
-                lambda connection: self._insert_versions(connection, key, old_content, new_content, author_and_run)
+                lambda connection: self._insert_versions(connection, key, old_content, new_content, authorship)
             )
         except StateError as error:
             raise StateError(
@@ -167,7 +165,7 @@ class VersionStore:
         key: DocumentKey,
         before: PackedDocument,
         after: PackedDocument,
-        author_and_run: dict[str, str | None],
+        authorship: dict[str, str | None],
     ) -> None:
         if connection.dialect.name == "postgresql":
             # Allow one writer at a time, as SQLite does: versions are numbered, and unreferenced blobs are deleted.
@@ -175,7 +173,7 @@ class VersionStore:
         latest = connection.execute(_SELECT_LATEST_VERSION, vars(key)).first()
         first_number = 1 if latest is None else latest.number + 1
         now = read_shared_time(connection, self._clock)
-        new_versions = [(after, author_and_run)]
+        new_versions = [(after, authorship)]
         if is_external_change(None if latest is None else latest.digest, before.digest):
             new_versions.insert(0, (before, {"comment": EXTERNAL_CHANGE_COMMENT}))
         for number, (content, metadata) in enumerate(new_versions, first_number):

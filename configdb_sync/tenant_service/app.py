@@ -23,7 +23,13 @@ from configdb_sync.tenant_service.status_page import pages
 from configdb_sync.tenants.errors import ResourceMovedError
 from configdb_sync.tenants.rows import read_microseconds
 from configdb_sync.web.access import Access, Caller, TokenBuckets
-from configdb_sync.web.errors import INTERNAL_ERROR_MESSAGE, HTTPError, http_error
+from configdb_sync.web.errors import (
+    INTERNAL_ERROR_MESSAGE,
+    MAX_METHOD_LENGTH,
+    HTTPError,
+    build_method_error,
+    http_error,
+)
 from configdb_sync.web.requests import (
     Preconditions,
     RequestTarget,
@@ -39,7 +45,6 @@ from configdb_sync.web.service import CURRENT_REQUEST, LoggedRequest
 log = logging.getLogger(__name__)
 
 _ANONYMOUS = Caller("nobody", admin=False)
-_MAX_METHOD_LENGTH = 20
 
 
 def build_error_response(error: HTTPError, request_id: str) -> ApiResponse:
@@ -144,12 +149,7 @@ class TenantsApplication:
         if "GET" in routes:
             routes["HEAD"] = routes["GET"]
         if method not in routes:
-            allowed_methods = sorted(routes)
-            raise http_error(
-                405,
-                f"method {method[:_MAX_METHOD_LENGTH]} is not allowed; use {' or '.join(allowed_methods)}",
-                ("Allow", ", ".join(allowed_methods)),
-            )
+            raise build_method_error(method, routes)
         return routes[method]
 
     def _authenticate(self, environ: WSGIEnvironment, route: Route, match: Match, target: RequestTarget) -> Caller:
@@ -213,7 +213,7 @@ class TenantsApplication:
                 tenant=tenant,
                 path=None if resource is None else resource.relative,
                 route=None if match is None else match.template,
-                method=method[:_MAX_METHOD_LENGTH],
+                method=method[:MAX_METHOD_LENGTH],
                 status=status,
                 bytes=body_bytes,
                 seconds=round(seconds, 6),

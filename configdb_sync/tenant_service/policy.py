@@ -24,6 +24,7 @@ from oslo_policy import generator, policy
 from oslo_policy.policy import DocumentedRuleDefault, Operation, RuleDefault
 
 from configdb_sync.common.clock import Clock
+from configdb_sync.common.private_files import has_trusted_owner
 from configdb_sync.errors import SettingsError
 from configdb_sync.tenant_service.routes import ROUTES
 from configdb_sync.tenants.paths import ResourcePath
@@ -32,11 +33,24 @@ from configdb_sync.web.access import Access, Caller, check_token, has_token
 from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import Environ
 
+log = logging.getLogger(__name__)
+
 NAMESPACE = "configdb_sync.tenants"
 OPERATOR_RULE = "operator"
 OWN_TENANT_RULE = "own_tenant"
 METRICS_ROLE = "metrics_reader"
 """A role that may only read the metrics. Callers with the metrics token have it."""
+RELOAD_SECONDS = 10.0
+
+_MAX_CACHED_DECISIONS = 10_000
+_MAX_FILE_BYTES = 1024 * 1024
+_FILE_HINT = f"use a readable file of at most {_MAX_FILE_BYTES} bytes"
+_RULE_REFERENCE = re.compile(r"rule:([^\s()]+)")
+_REMOTE_CHECK = re.compile(r"\bhttps?:", re.IGNORECASE)
+_TARGET_ATTRIBUTE = re.compile(r"%\(([^)]*)\)")
+_VALID_PLACEHOLDER = re.compile(r"%\(own\)s|%%")
+_MAX_DEPTH = 50
+"""The limit on a rule's parentheses and references, each of which is a level of recursion in oslo.policy."""
 
 _DESCRIPTIONS = {
     "admin:list_tenants": "List the tenants, including those that can be recovered.",
@@ -98,12 +112,6 @@ def render_sample() -> str:
 def validate_policy_file(path: Path) -> dict[str, str]:
     """Return the rules of a policy file. Raises ``SettingsError`` if the service would reject it."""
     return _read_policy_file(path, {rule.name: rule.check_str for rule in build_default_rules()})[0]
-
-
-log = logging.getLogger(__name__)
-
-RELOAD_SECONDS = 10.0
-_MAX_CACHED_DECISIONS = 10_000
 
 
 @dataclass(frozen=True)
@@ -184,16 +192,6 @@ def _depends_on_ownership(checks: Mapping[str, str], name: str) -> bool:
     )
 
 
-_MAX_FILE_BYTES = 1024 * 1024
-_FILE_HINT = f"use a readable file of at most {_MAX_FILE_BYTES} bytes"
-_RULE_REFERENCE = re.compile(r"rule:([^\s()]+)")
-_REMOTE_CHECK = re.compile(r"\bhttps?:", re.IGNORECASE)
-_TARGET_ATTRIBUTE = re.compile(r"%\(([^)]*)\)")
-_VALID_PLACEHOLDER = re.compile(r"%\(own\)s|%%")
-_MAX_DEPTH = 50
-"""The limit on a rule's parentheses and references, each of which is a level of recursion in oslo.policy."""
-
-
 def _get_file_stamp(file_stat: os.stat_result) -> tuple[int, ...]:
     """Return a value that changes whenever the file does."""
     return (file_stat.st_mtime_ns, file_stat.st_size, file_stat.st_ino, file_stat.st_mode, file_stat.st_uid)
@@ -228,7 +226,7 @@ def _check_owner(path: Path, file_stat: os.stat_result) -> None:
         raise SettingsError(f"the policy file {path} is not a regular file", hint=_FILE_HINT)
     if file_stat.st_mode & (stat.S_IWGRP | stat.S_IWOTH):
         raise SettingsError(f"the policy file {path} is writable by other users", hint=f"chmod go-w {path}")
-    if file_stat.st_uid not in {0, os.geteuid()}:
+    if not has_trusted_owner(file_stat):
         raise SettingsError(
             f"the policy file {path} belongs to user {file_stat.st_uid}",
             hint="change its owner to root or to the service's user",

@@ -8,13 +8,14 @@ from wsgiref.handlers import format_date_time
 import msgspec
 from msgspec import UNSET, Meta, UnsetType
 
+from configdb_sync.common.clock import from_microseconds
 from configdb_sync.tenant_service.parameters import TenantId
 from configdb_sync.tenant_service.urls import API_ROOT, build_next_url, build_url
 from configdb_sync.tenants import lifecycle
 from configdb_sync.tenants.moves import MovePreview, MoveSummary
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import AuditEntry, Page
-from configdb_sync.tenants.rows import MICROSECONDS_PER_SECOND, Holding, Resource, StatusRow, Tenant, to_datetime
+from configdb_sync.tenants.rows import MICROSECONDS_PER_SECOND, Holding, Resource, StatusRow, Tenant
 from configdb_sync.tenants.status import MAX_DETAILS_LENGTH, StatusName, format_status
 from configdb_sync.web.requests import compute_etag, percent_encode
 from configdb_sync.web.responses import HeaderLines
@@ -225,7 +226,7 @@ class ErrorBody(Body, kw_only=True):
 
 def format_microseconds(microseconds: int) -> str:
     """Format microseconds since 1970 as ISO 8601 in UTC, always with six decimals so that the texts sort by time."""
-    return to_datetime(microseconds).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    return from_microseconds(microseconds).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 def _build_common_fields(path: ResourcePath, row: StatusRow) -> dict[str, Any]:

@@ -29,8 +29,6 @@ _READ_AUDIT = PolicyRules("admin:audit")
 _TENANT_ERRORS = (404, 410)
 _RESOURCE_ERRORS = (301, 404, 410)
 
-JsonObject = dict[str, Any]
-
 
 def _build_move_routes(path: str, errors: tuple[int, ...]) -> list[Route]:
     """Return the move action of a tenant, an environment or a data source."""
@@ -175,7 +173,7 @@ ROUTES = (
         data_sources.put_overrides,
         PolicyRules("admin:override"),
         queries.LevelQuery,
-        body=JsonObject,
+        body=openapi.JsonObject,
         requires_body=True,
         responses={204: None},
         errors=(*_RESOURCE_ERRORS, 409),
@@ -259,7 +257,7 @@ ROUTES = (
         responses={200: None},
         media_type="text/plain",
     ),
-    Route("GET", "/openapi.json", openapi.show_openapi, None, responses={200: JsonObject}),
+    Route("GET", "/openapi.json", openapi.show_openapi, None, responses={200: openapi.JsonObject}),
     Route("GET", "/application.wadl", wadl.show_wadl, None, responses={200: None}, media_type=wadl.MEDIA_TYPE),
 )
 

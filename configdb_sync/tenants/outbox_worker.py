@@ -18,7 +18,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from configdb_sync.common import failpoints
-from configdb_sync.common.clock import Clock, generate_message_id
+from configdb_sync.common.clock import Clock, from_microseconds, generate_message_id
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError, UnsupportedError
 from configdb_sync.store.lease import Lease, process_exists
@@ -33,7 +33,6 @@ from configdb_sync.tenants.rows import (
     PURGE,
     build_change_info,
     read_microseconds,
-    to_datetime,
 )
 
 log = logging.getLogger(__name__)
@@ -204,8 +203,8 @@ def check_clock(registry: Registry, clock: Clock) -> None:
     if tenant_ids and now - last_change >= MICROSECONDS_PER_DAY:
         raise SettingsError(
             f"purging {', '.join(map(repr, tenant_ids))} relies on this machine's clock, which may be wrong: it shows"
-            f" {to_datetime(now):%Y-%m-%d %H:%M} UTC, and no tenant has changed since"
-            f" {to_datetime(last_change):%Y-%m-%d %H:%M} UTC",
+            f" {from_microseconds(now):%Y-%m-%d %H:%M} UTC, and no tenant has changed since"
+            f" {from_microseconds(last_change):%Y-%m-%d %H:%M} UTC",
             hint="check the clock, then pass `clock_is_right`",
         )
 

@@ -9,13 +9,12 @@ import json
 import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.common.clock import Clock, generate_run_id
+from configdb_sync.common.clock import Clock, generate_run_id, to_microseconds
 from configdb_sync.store.database import Database
 from configdb_sync.store.tenant_schema import AUDIT, HOLDINGS, OUTBOX, RESOURCES, TENANTS
 from configdb_sync.tenants.errors import TenantDeletedError, TenantNotFoundError
@@ -25,7 +24,6 @@ MICROSECONDS_PER_SECOND = 1_000_000
 MICROSECONDS_PER_DAY = 24 * 3600 * MICROSECONDS_PER_SECOND
 IS_LIVE = sa.or_(HOLDINGS.c.home, HOLDINGS.c.size > 0)
 """The SQL form of ``Holding.is_live``."""
-_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 @dataclass(frozen=True)
@@ -40,12 +38,7 @@ class ChangeInfo:
 
 def read_microseconds(clock: Clock) -> int:
     """Return the current time in microseconds since 1970, as the registry stores it."""
-    return (clock.now() - _EPOCH) // timedelta(microseconds=1)
-
-
-def to_datetime(microseconds: int) -> datetime:
-    """Convert a stored time to a ``datetime`` in UTC."""
-    return _EPOCH + timedelta(microseconds=microseconds)
+    return to_microseconds(clock.now())
 
 
 def build_change_info(clock: Clock, actor: str, origin: str) -> ChangeInfo:
@@ -234,8 +227,8 @@ _SELECT_RESOURCE = sa.select(RESOURCES).where(
 )
 
 
-ALIGN, PURGE = "align", "purge"
-"""The kinds of outbox entries."""
+RECONCILE, PURGE = "align", "purge"
+"""The kinds of outbox entries, as they are stored."""
 
 
 @dataclass(frozen=True)
@@ -308,7 +301,7 @@ class RegistryTransaction:
             )
         )
 
-    def enqueue(self, environment: int, kind: str = ALIGN, body: Any = None) -> None:
+    def enqueue(self, environment: int, kind: str = RECONCILE, body: Any = None) -> None:
         """Add an outbox entry, which changes ConfigDB after this transaction has committed."""
         self.connection.execute(
             sa.insert(OUTBOX).values(

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from configdb_sync.errors import ConfigDBSyncError
 
 INTERNAL_ERROR_MESSAGE = "internal server error; see the service log for details"
 """The message that clients get for an unexpected exception."""
+MAX_METHOD_LENGTH = 20
+"""How much of a client's method is repeated in messages and logs."""
 
 
 @dataclass(eq=False)
@@ -21,6 +24,13 @@ class HTTPError(ConfigDBSyncError):
 def http_error(status: int, message: str, *headers: tuple[str, str]) -> HTTPError:
     """Create an ``HTTPError``."""
     return HTTPError(message, status=status, headers=headers)
+
+
+def build_method_error(method: str, allowed_methods: Iterable[str]) -> HTTPError:
+    """Return the 405 error for a method that a URL does not support."""
+    names = sorted(allowed_methods)
+    message = f"method {method[:MAX_METHOD_LENGTH]} is not allowed; use {' or '.join(names)}"
+    return http_error(405, message, ("Allow", ", ".join(names)))
 
 
 def quote_value(value: object, limit: int = 80) -> str:

@@ -23,7 +23,7 @@ _RAW_TARGET_KEYS = ("RAW_URI", "REQUEST_URI")
 
 _VALID_TARGET = re.compile(r"[\x21\x22\x24-\x7e]*")
 _ABSOLUTE_FORM = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*://[^/?]*")
-_INVALID_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
+INVALID_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
 
 
 @dataclass(frozen=True)
@@ -77,7 +77,7 @@ def percent_decode(text: str, label: str, *, allow_slash: bool = False) -> str:
     """
     if "%" not in text:
         return text
-    if _INVALID_ESCAPE.search(text):
+    if INVALID_ESCAPE.search(text):
         raise http_error(400, f"{label} contains a % that is not followed by two hexadecimal digits")
     content = unquote_to_bytes(text)
     if (b"/" in content and not allow_slash) or b"\0" in content:

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.common.jsonvalues import dumps, hash_document, hash_value, is_json_equal
+from configdb_sync.common.jsonvalues import describe_type, dumps, hash_document, hash_value, is_json_equal
 from configdb_sync.configdb_server import contents
 from configdb_sync.configdb_server.errors import InvalidDataError
 
@@ -96,7 +96,7 @@ def test_depth_limit_includes_the_top_level() -> None:
 
 def test_describe_type_uses_json_terms() -> None:
     values: list[Any] = [{}, [], "", 1, 1.5, True, None]
-    assert [contents.describe_type(value) for value in values] == [
+    assert [describe_type(value) for value in values] == [
         "an object",
         "an array",
         "a string",
