@@ -1,4 +1,4 @@
-"""Builds and validates the paths and headers of the ConfigDB API (``docs/reference/configdb-api.md``, Document URLs)."""
+"""Builds and validates the paths and headers of the ConfigDB API (``docs/reference/configdb-api.md``)."""
 
 from __future__ import annotations
 

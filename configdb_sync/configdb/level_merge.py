@@ -1,8 +1,8 @@
 """ConfigDB's merge rule, shared by the embedded server and ``plan`` (U20).
 
 From the root down to the requested level, each level's values and then its overrides replace whole top-level keys
-(``docs/reference/configdb-api.md``, Effective data). Nested mappings are not merged, keys are never removed, and a value at a
-deeper level wins over an override above it. Each key keeps the position at which it first appeared.
+(``docs/reference/configdb-api.md``, Effective data). Nested mappings are not merged, keys are never removed, and a
+value at a deeper level wins over an override above it. Each key keeps the position at which it first appeared.
 """
 
 from __future__ import annotations

@@ -23,4 +23,4 @@ def show_metrics(request: ConfigDBRequest) -> ApiResponse:
     try:
         return ApiResponse(200, request.render_metrics(), content_type=METRICS_CONTENT_TYPE)
     except StateError as error:
-        raise http_error(503, "the run database is unavailable", ("Retry-After", "5")) from error
+        raise http_error(503, "the state database is unavailable", ("Retry-After", "5")) from error

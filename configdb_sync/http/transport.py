@@ -1,4 +1,4 @@
-"""The transport interface, and a transport that calls a WSGI application in this process (S15)."""
+"""The transport interface, and a transport that calls a WSGI application in this process."""
 
 from __future__ import annotations
 

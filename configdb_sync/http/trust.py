@@ -11,8 +11,8 @@ from pathlib import Path
 class Trust:
     """The certificates that verify a server.
 
-    ``file`` is a PEM file, or None for the system's CA store. If ``ignore_hostname`` is true, the file is the server's own
-    certificate, so the host name is not checked.
+    ``file`` is a PEM file, or None for the system's CA store. If ``ignore_hostname`` is true, the file is the server's
+    own certificate, so the host name is not checked.
     """
 
     file: Path | None = None

@@ -108,15 +108,13 @@ class Login:
             )
         except exceptions.CatalogException:
             return {}
-        return {
-            str(endpoint.url).rstrip(
-                "/"
-            ): f"{urls.redact_url(str(endpoint.url))} (service {str(endpoint.service_name)[:80]!r},"
-            f" region {str(endpoint.region_name)[:80]!r})"
-            for endpoints in endpoints_by_type.values()
-            for endpoint in endpoints
-            if endpoint.url
-        }
+        descriptions = {}
+        for endpoints in endpoints_by_type.values():
+            for endpoint in endpoints:
+                if url := str(endpoint.url or ""):
+                    details = f"service {str(endpoint.service_name)[:80]!r}, region {str(endpoint.region_name)[:80]!r}"
+                    descriptions[url.rstrip("/")] = f"{urls.redact_url(url)} ({details})"
+        return descriptions
 
     def run(self, request: Callable[[], T]) -> T:
         """Call ``request`` and translate keystoneauth's exceptions to ours."""
@@ -133,8 +131,8 @@ class Login:
     def _diagnose_rejection(self, error: exceptions.HttpError) -> AccessError:
         """Return an error that explains a rejected login as precisely as possible.
 
-        Keystone does not reveal whether the user, password or project is wrong. An unscoped login tells the first two
-        from the third.
+        Keystone does not reveal whether the user, password or project is wrong. If a login without the project
+        succeeds, the project is at fault.
         """
         auth = self.cloud.auth
         user = auth.get("username") or auth.get("user_id") or auth.get("application_credential_id")

@@ -1,7 +1,7 @@
 """Prometheus gauges for each environment, computed from the state database (U29).
 
 Both services and the watch's text file export the same gauges. The label ``tenant`` is the environment's home tenant,
-or empty if it has none.
+or empty if it has none. The gauge ``findings`` also has the label ``kind``.
 """
 
 from __future__ import annotations
@@ -33,8 +33,7 @@ GAUGES = {
     "overrides_expired": "Expired rules whose value is still on a node",
     "overrides_expiring": "Rules that expire soon",
 }
-"""The help text of each gauge, by name without the prefix ``configdb_sync_``. ``findings`` also has the label ``kind``.
-"""
+"""The help text of each gauge, by name without the prefix ``configdb_sync_``."""
 
 
 def render_gauges(database: Database, clock: Clock) -> bytes:
@@ -59,11 +58,8 @@ def render_gauges(database: Database, clock: Clock) -> bytes:
 
 
 def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[str], float]]:
-    findings, runs, home_tenants = (
-        FindingStore(database, clock),
-        RunStore(database, clock),
-        _read_home_tenants(database),
-    )
+    findings, runs = FindingStore(database, clock), RunStore(database, clock)
+    home_tenants = _read_home_tenants(database)
     rounds, counts = findings.read_rounds(), findings.count_open()
     for environment in sorted({*runs.list_environments(), *rounds}):
         labels = [str(environment), home_tenants.get(environment, "")]

@@ -100,9 +100,7 @@ class RunJournal:
         self._database.write(work)
 
     def order_nodes(self, node_ids: Sequence[str]) -> list[str]:
-        """Sort nodes so that those that have gone longest without a successful sync come first (F5). Ties keep their
-        order.
-        """
+        """Sort nodes by their last successful sync, oldest first (F5). Ties keep their order."""
         run_info = self._run_info
         query = (
             sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.number))

@@ -101,8 +101,9 @@ class SyncMatrix:
 
 @dataclass(frozen=True)
 class MatrixRecords:
-    """The input of ``build_matrix``. The mappings are by node ID. ``runs`` is newest first, with each run's node
-    outcomes.
+    """The input of ``build_matrix``.
+
+    The mappings are keyed by node ID. ``runs`` is newest first, and has each run's outcome for each node.
     """
 
     fqdns: Mapping[str, str | None]

@@ -1,4 +1,4 @@
-"""What all requests to an endpoint share."""
+"""The limits and collaborators that all requests to an endpoint share."""
 
 from __future__ import annotations
 

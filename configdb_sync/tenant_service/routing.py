@@ -1,4 +1,4 @@
-"""What a route is, how a URL is matched to one, and the request that its handler receives."""
+"""The route type, URL matching, and the request object that handlers receive."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.common.clock import SystemClock, generate_run_id
+from configdb_sync.common.clock import SystemClock, generate_request_id
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import SettingsError
 from configdb_sync.tenant_service import metrics
@@ -60,7 +60,7 @@ class TenantsService:
     usage_log: Path | None = None
     public: ListenAddress | None = None
     public_access: Callable[[], Access] | None = None
-    site: Callable[[Registry], StatusPage] | None = None
+    status_page: Callable[[Registry], StatusPage] | None = None
     policy: Callable[[], Policy] = lambda: Policy(SystemClock())
     rate: float = 0.0
     admin_rate: float = 0.0
@@ -107,7 +107,7 @@ def serve(service: TenantsService, announce: Callable[[list[str]], None]) -> Non
             addresses,
             service.transport,
             lambda ports: _create_application(service, metrics_directory, ports),
-            render_error=lambda error: build_error_response(error, generate_run_id()),
+            render_error=lambda error: build_error_response(error, generate_request_id()),
             body_limit=max(service.limits.max_body_bytes, MAX_UNEXPECTED_BODY_BYTES),
             on_started=start_self_check,
             formatter=service.log_formatter,
@@ -121,7 +121,7 @@ def _create_application(
     if service.usage_log is not None:
         open_usage_log(service.usage_log)
     context = _create_context(service, metrics_directory)
-    status_page = None if service.site is None else service.site(context.registry)
+    status_page = None if service.status_page is None else service.status_page(context.registry)
     policy = service.policy()
 
     def create_endpoint(access: Access, *, public: bool) -> TenantsApplication:

@@ -105,7 +105,7 @@ def run_tenant_service(
         connect=lambda: session.open_client(policy=_REQUEST_RETRY_POLICY),
         drivers=create_driver_chain,
         documents=lambda client: ServiceApi(session, client),
-        site=create_status_page,
+        status_page=create_status_page,
         policy=create_policy,
         log_formatter=formatter,
         max_listed=options.listed,

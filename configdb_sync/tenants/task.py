@@ -1,4 +1,4 @@
-"""What a run does in the registry: create the home tenant, register data sources and report their status (S8)."""
+"""The registry updates of a run: create the home tenant, register data sources and report their status (S8)."""
 
 from __future__ import annotations
 

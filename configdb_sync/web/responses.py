@@ -33,7 +33,7 @@ class ApiResponse(Response):
     def get_wsgi_headers(self, environ: dict[str, Any]) -> Headers:
         """Return the WSGI headers. A 304 keeps Last-Modified, which Werkzeug would drop."""
         if self.status_code == 200:
-            return self.headers  # Werkzeug would only copy them, which costs a fifth of a tenant GET
+            return self.headers  # Werkzeug would only copy them, which is slow.
         headers = super().get_wsgi_headers(environ)
         if self.status_code == 304 and "Last-Modified" in self.headers:
             headers["Last-Modified"] = self.headers["Last-Modified"]

@@ -109,7 +109,7 @@ class SignIn:
         return _redirect(next_url or Links(tenant).environments(), self._build_cookie_header(cookie))
 
     def _end_session(self, environ: Environ) -> None:
-        """Revoke the request's session. If this raises ``HTTPError`` 503, the cookie is still valid."""
+        """Revoke the request's session. If this raises an error, the cookie is still valid."""
         cookie = _read_cookie(environ, self._cookie_name)
         if cookie is None:
             return
