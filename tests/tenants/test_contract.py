@@ -6,6 +6,7 @@ import itertools
 import xml.etree.ElementTree as ET
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 from unittest.mock import Mock
@@ -29,6 +30,7 @@ from tests.tenants.support import (
     VALID_TENANT_IDS,
     Api,
     create_change,
+    open_state_registry,
     read_public_port,
     run_tenant_service,
     url_for,
@@ -819,3 +821,23 @@ def test_server_without_raw_targets_gets_500() -> None:
     assert status == "500 Internal Server Error"
     assert b"raw request target" in b"".join(body)
     assert not registry.method_calls
+
+
+@pytest.mark.parametrize(("method", "action", "status"), [("POST", "/action/move?dest=b", "301"), ("GET", "", "404")])
+def test_non_operator_is_redirected_only_by_a_repeated_move(
+    tmp_path: Path, method: str, action: str, status: str
+) -> None:
+    """T7, T12."""
+    policy_file = tmp_path / "policy.yaml"
+    policy_file.write_text('"admin:move": "role:mover"\n"admin:get": "role:mover"\n')
+    policy_file.chmod(0o600)
+    with closing(open_state_registry(tmp_path)) as registry:
+        for tenant in ("a", "b"):
+            registry.create(create_change(), tenant)
+        registry.ensure_home(create_change(), 1, "a")
+        registry.move(create_change(), [ResourcePath("a", 1)], "b")
+        policy = Policy(SystemClock(), policy_file)
+        application = TenantsApplication(ServiceContext(registry), OpenAccess("mover"), policy)
+        environ = {"REQUEST_METHOD": method, "RAW_URI": f"/v1.0/a/environments/1{action}"}
+        _, status_line, _ = run_wsgi_app(application, environ, buffered=True)
+    assert status_line.startswith(status)
