@@ -225,7 +225,7 @@ def _format_summary_table(comparison: Comparison) -> Iterator[str]:
         [source, _format_path(path), *counts][: len(headings)]
         for (source, path), counts in list(blocks.items())[:_MAX_SUMMARY_ROWS]
     ]
-    yield from format_table(headings, rows)
+    yield from format_table(headings, rows, truncate=("source",))
     if len(blocks) > len(rows):
         yield f"... and {len(blocks) - len(rows)} more"
     yield ""

@@ -75,6 +75,10 @@ def _format_nodes_cell(row: EffectiveKeyRow) -> str:
     return ",".join(row.nodes) if len(row.nodes) <= _MAX_LISTED_NODES else f"{len(row.nodes)} nodes"
 
 
+def _format_levels_cell(row: StoredKeyRow) -> str:
+    return row.levels[0] if len(row.levels) == 1 else f"{len(row.levels)} levels"
+
+
 _EFFECTIVE_KEYS = Table(
     "keys",
     EffectiveKeyRow,
@@ -87,8 +91,8 @@ _STORED_KEYS = Table(
     "keys",
     StoredKeyRow,
     ("data_source", "key", "kind", "levels", "value"),
-    truncate=("levels", "value"),
-    formatters={"value": lambda row: format_value(row.value)},
+    truncate=("value",),
+    formatters={"value": lambda row: format_value(row.value), "levels": _format_levels_cell},
     headings={"data_source": "source"},
 )
 
@@ -139,7 +143,9 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
 @click.option("--value", metavar="TEXT", help="Only keys with this value, in which * and ? are wildcards.")
 @file_option("--value-file", text="Read an exact value, such as a secret, from FILE; - is standard input.", stdin=True)
 @click.option(
-    "--stored", is_flag=True, help="Show the levels at which a key is stored, instead of its effective values."
+    "--stored",
+    is_flag=True,
+    help="Show the levels at which a key is stored; add `-c levels` to list them all.",
 )
 @table_options(EffectiveKeyList | StoredKeyList, _EFFECTIVE_KEYS, _STORED_KEYS)
 def find_keys(

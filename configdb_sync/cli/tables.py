@@ -193,7 +193,8 @@ def _compute_column_widths(
             for heading, usual_length, may_truncate in zip(headings, usual_lengths, is_truncatable, strict=True)
         ]
         widths = _fit_widths(widths, min_widths, max_total)
-    return widths
+    # If the table is still too wide, IDs of ordinary length overflow too.
+    return _fit_widths(widths, [max(len(heading), _MIN_COLUMN_WIDTH) for heading in headings], max_total)
 
 
 def _get_usual_id_length(lengths: Sequence[int]) -> int:

@@ -75,6 +75,14 @@ def test_long_id_takes_space_from_its_own_row() -> None:
     assert max(map(len, lines)) == 80
 
 
+def test_row_continues_on_a_second_line_if_its_ordinary_ids_do_not_fit() -> None:
+    cells = ["k" * 32, "v" * 20, "role compute", "pending", "2030-01-02 03:04", "r" * 30]
+    lines = format_table(["key", "value", "for", "state", "expires", "reason"], [cells], truncate=["value", "reason"])
+    assert max(map(len, lines)) <= 80
+    assert lines[1] == cells[0]
+    assert lines[2].index("pending") == lines[0].index("state")
+
+
 def test_truncation_counts_wide_characters_twice() -> None:
     _, line = format_table(["text"], [["界" * 100]], truncate=["text"])
     assert line.count("界") == 39

@@ -112,6 +112,11 @@ def test_missing_keys_and_nodes_are_named(cli: Product, trees: Path) -> None:
         assert "matches none" in result.err
 
 
+def test_find_stored_counts_the_levels_that_it_cannot_list(cli: Product) -> None:
+    assert " levels  " in cli("find", "*", "--stored").out.split("\n", 1)[1]
+    assert "/nodes/1/, /nodes/2/" in cli("find", "*", "--stored", "-c", "levels").out
+
+
 def test_find_groups_nodes_by_value(cli: Product) -> None:
     rows = cli("find", "nova.debug", "-f", "json").json["keys"]
     assert [(row["data_source"], row["value"], row["nodes"]) for row in rows] == [
