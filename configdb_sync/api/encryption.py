@@ -65,7 +65,10 @@ def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tu
     """
     _require_key_file(session)
     for target in _find_databases(session):
-        with closing(target.open(target.url)) as database:
+        database = bootstrap.open_and_migrate(
+            target.url, target.tables, description=target.description, is_converting=True
+        )
+        with closing(database):
             row_count = conversion.convert(database, target.tables, decrypt=decrypt)
         yield target.description, row_count
 

@@ -61,8 +61,11 @@ def open_and_migrate(
     description: str,
     connections: int = 8,
     error_factory: Callable[[], Exception] | None = None,
+    is_converting: bool = False,
 ) -> Database:
     """Open a database, and create or upgrade its tables.
+
+    With ``is_converting``, the caller turns encryption on or off, so there is no warning about unencrypted data.
 
     Raises ``StateError`` if it is unreachable, was created by a newer version, or is encrypted with a missing key.
     Raises ``SettingsError`` if the key file is unusable.
@@ -72,7 +75,8 @@ def open_and_migrate(
         _migrate(database, tables)
         if tables.encrypted_tables:
             database.refresh_encryption = functools.partial(_refresh_encryption, database, tables)
-            _encrypt_if_empty(database, tables)
+            if not is_converting:
+                _encrypt_if_empty(database, tables)
             database.refresh_encryption()
         database.error_factory = error_factory or database.error_factory
         database.track_commits = database.is_postgresql

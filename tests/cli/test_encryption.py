@@ -113,7 +113,14 @@ def test_override_lifecycle_stores_nothing_in_clear_text(encrypted: Product, tre
 @pytest.mark.parametrize("plain", [False, True], ids=["embedded", "without-versions"])
 @pytest.mark.parametrize("convert", [False, True], ids=["encrypted-from-the-start", "converted"])
 def test_rules_and_their_history_are_encrypted(
-    product: Product, key_file: Path, trees: Path, monkeypatch: pytest.MonkeyPatch, *, plain: bool, convert: bool
+    product: Product,
+    key_file: Path,
+    trees: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+    *,
+    plain: bool,
+    convert: bool,
 ) -> None:
     product.mimics_tuning_box = plain
     keyring.create_key_file(key_file)
@@ -127,7 +134,10 @@ def test_rules_and_their_history_are_encrypted(
     if convert:
         assert find_unencrypted_columns(product.state)
         monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
-        run_ok(product, "admin", "encryption", "convert")
+        caplog.clear()
+        assert "Encrypted" in run_ok(product, "admin", "encryption", "convert")
+        assert "is not encrypted" not in caplog.text
+        assert "Encrypted" not in run_ok(product, "admin", "encryption", "convert")
 
     run_ok(product, "history", "undo", "last", "--env", 5)
     run_ok(product, *sync)

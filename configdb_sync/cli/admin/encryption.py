@@ -11,6 +11,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import STATE_SETTINGS, with_session
 from configdb_sync.cli.output import show_wrapped
+from configdb_sync.sync.render.wording import format_count
 
 
 @click.group(cls=CommandGroup)
@@ -79,7 +80,10 @@ def convert(session: Session, *, to_clear: bool) -> None:
     This is safe while services and runs are active. If it is interrupted, run it again to continue.
     """
     for database, row_count in api.convert_databases(session, decrypt=to_clear):
-        click.echo(f"{'Decrypted' if to_clear else 'Encrypted'} {database}: {row_count} rows converted.")
+        if row_count:
+            click.echo(f"{'Decrypted' if to_clear else 'Encrypted'} {format_count(row_count, 'row')} of {database}.")
+        else:
+            click.echo(f"Nothing to {'decrypt' if to_clear else 'encrypt'} in {database}.")
 
 
 @encryption.command("drop-key", example="configdb-sync admin encryption drop-key 3f9c2a71")
