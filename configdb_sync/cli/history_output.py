@@ -148,6 +148,7 @@ VERSION_TABLE = Table(
     formatters={
         "run": lambda version: (version.run or "")[:SHORT_RUN_ID_LENGTH],
     },
+    headings={"comment": "reason"},
 )
 VERSION_DIFF_TABLE = Table("changes", LeafChangeOutput, ("key", "before", "after"), truncate=("before", "after"))
 
@@ -336,11 +337,13 @@ def _format_run(details: RunDetails) -> Iterator[str]:
 def _format_change(details: ChangeDetails) -> Iterator[str]:
     change = details.change
     yield f"Change {change.revision} of environment {details.environment_id}: {change.action}"
-    yield f"  by {change.author}, {format_time(change.time)}{f': {change.reason}' if change.reason else ''}"
+    origin = f"by {change.author}, {format_time(change.time)}{f': {change.reason}' if change.reason else ''}"
+    yield f"  {origin}"
     for verb, rules in (("Unset", change.removed), ("Set", change.added)):
         for rule in rules:
             yield f"{verb} {format_assignment(rule, rule.value)}"
-            yield f"  {format_origin(rule)}"
+            if format_origin(rule) != origin:
+                yield f"  {format_origin(rule)}"
     for block, leaves in details.differences.items():
         yield f"Changed {block}"
         yield from ["  the values are no longer kept"] if leaves is None else map(_format_leaf, leaves)

@@ -148,6 +148,10 @@ def _build_conflict(rule_set: RuleSet, change: Change, subject: Rule | BlockChan
             *(block.id for block in later_change.blocks),
         }
         if later_change.revision > change.revision and subject.id in ids:
+            if later_change.action == f"undo {change.revision}":
+                return UndoConflictError(
+                    f"change {change.revision} was already undone by change {later_change.revision}", hint=_LIST_HINT
+                )
             return UndoConflictError(
                 f"{prefix} change {later_change.revision} ({later_change.action} by {later_change.author})",
                 hint=f"see `configdb-sync history show {later_change.revision}`, and undo that first",

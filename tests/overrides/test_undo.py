@@ -37,7 +37,7 @@ def test_undo_of_a_raw_change_reverses_only_its_keys(cloud: Cloud) -> None:
     assert "LARGE" not in str(cloud.read_overrides(None, "records"))
     cloud.env.history.undo(1)
     assert [cloud.read_overrides(1), cloud.read_overrides(2)] == [{"workers": 3}, {"extra": "LARGE"}]
-    with pytest.raises(UndoConflictError, match="by change 3"):
+    with pytest.raises(UndoConflictError, match="already undone by change 3"):
         cloud.env.history.undo(1)
     cloud.env.history.undo()
     assert cloud.read_overrides(1) == {"workers": 4}
@@ -67,6 +67,12 @@ def test_restoring_a_version_does_not_resurrect_a_rendered_block(cloud: Cloud) -
         document.undo()
     assert "workers is not restored" in document.restore(2).notes[0]
     assert cloud.read_overrides(2) == {"extra": 1, "nova": {"db_password": "old", "port": 2}}
+
+
+@sqlite_only
+def test_change_shows_its_reason_once(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=2, reason="ticket 1")
+    assert cloud.cli("history", "show", "1").out.count("ticket 1") == 1
 
 
 @sqlite_only
