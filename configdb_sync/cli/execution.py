@@ -15,7 +15,7 @@ import click
 
 from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.runs import SyncJob
-from configdb_sync.cli.help import adapt_error
+from configdb_sync.cli.help import adapt_error, complete_suggestions
 from configdb_sync.cli.output import create_progress, format_json, show_lines
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.private_files import write_file_atomically
@@ -70,7 +70,9 @@ class ResultWriter:
 
     def show(self, result: Plan | Report) -> None:
         """Print the result."""
-        show_lines(_render(result, self.output_format, brief=self.brief), color=self.output_format == "text")
+        lines = _render(result, self.output_format, brief=self.brief)
+        is_text = self.output_format == "text"
+        show_lines(map(complete_suggestions, lines) if is_text else lines, color=is_text)
 
     def _build_write_error(self, reason: str | None) -> SettingsError:
         return SettingsError(

@@ -7,6 +7,7 @@ import functools
 import importlib
 import logging
 import re
+import shlex
 from collections.abc import Callable, Mapping
 from typing import Any, TypeAlias
 
@@ -80,6 +81,7 @@ def replace_parameter_names(text: str) -> str:
 
     The API does not know about flags, so its messages say `new_key`, `replace=True` or `accept="node"`. These become
     --new-key, --replace and --accept node. Names that the command has no option or argument for are left alone.
+    Suggested commands are completed as by ``complete_suggestions``.
     """
     context = click.get_current_context(silent=True)
     if context is None:
@@ -93,7 +95,53 @@ def replace_parameter_names(text: str) -> str:
         value = match["value"]
         return spelling if value in {None, "True"} else spelling + " " + value.strip("\"'")
 
-    return _PARAMETER_REFERENCE.sub(replace, text)
+    return complete_suggestions(_PARAMETER_REFERENCE.sub(replace, text))
+
+
+_SUGGESTED_COMMAND = re.compile(r"`(?P<command>configdb-sync\s[^`]+)`")
+_REPEATED_OPTIONS = ("--env", "--from")
+_COMMANDS_FOR_ALL_ENVIRONMENTS = frozenset({"status", "tenant"})
+
+
+def complete_suggestions(text: str) -> str:
+    """Add the running command's --env and --from to the backticked commands in a text, if they take these options.
+
+    Without them, a suggested command would fail when there are several environments, or work on the wrong one.
+    """
+    context = click.get_current_context(silent=True)
+    if context is None:
+        return text
+
+    def complete(match: re.Match[str]) -> str:
+        words = match["command"].split()[1:]
+        if not words or words[0] in _COMMANDS_FOR_ALL_ENVIRONMENTS:
+            return match[0]
+        accepted_flags = {flag for parameter in _find_command(context, words).params for flag in parameter.opts}
+        options = [
+            f" {flag} {shlex.quote(value)}"
+            for flag in _REPEATED_OPTIONS
+            if flag in accepted_flags and flag not in words and (value := _get_option_value(context, flag))
+        ]
+        return f"`{match['command']}{''.join(options)}`"
+
+    return _SUGGESTED_COMMAND.sub(complete, text)
+
+
+def _get_option_value(context: click.Context, flag: str) -> str | None:
+    """Return the value of an option of the running command, or None unless it has exactly one."""
+    value = next((context.params.get(param.name or "") for param in context.command.params if flag in param.opts), None)
+    if isinstance(value, (list, tuple)):
+        value = value[0] if len(value) == 1 else None
+    return None if value is None else str(value)
+
+
+def _find_command(context: click.Context, words: list[str]) -> click.Command:
+    """Return the command that the first words of a command line name."""
+    current = context.find_root().command
+    for word in words:
+        if isinstance(current, click.Group):
+            current = current.get_command(context, word) or current
+    return current
 
 
 def adapt_error(error: ConfigDBSyncError) -> None:

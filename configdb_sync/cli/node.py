@@ -13,6 +13,7 @@ import msgspec
 from configdb_sync.api import Environment
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup, replace_parameter_names
+from configdb_sync.cli.help import CommandGroup, complete_suggestions
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     NAILGUN_SETTINGS,
@@ -245,7 +246,7 @@ def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator
         if removed_node.has_overrides and removed_node.node.id not in attempted_ids
     ]:
         yield f"Nodes with overrides are kept: {format_names(kept_ids)}"
-        yield "Use `configdb-sync node replace OLD NEW` first, or add --remove-overrides."
+        yield complete_suggestions("Use `configdb-sync node replace OLD NEW` first, or add --remove-overrides.")
 
 
 def _format_removed_node(removed_node: RemovedNode) -> Iterator[str]:

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Self, TextIO, TypeVar
 import click
 import msgspec
 
-from configdb_sync.cli.help import is_quiet
+from configdb_sync.cli.help import complete_suggestions, is_quiet
 from configdb_sync.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.common.private_files import write_file_atomically
@@ -116,7 +116,7 @@ def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) ->
 def show_note(text: str) -> None:
     """Print a note on standard error, unless ``--quiet`` was given."""
     if not is_quiet():
-        click.echo(text, err=True)
+        click.echo(complete_suggestions(text), err=True)
 
 
 def show_notes(notes: Iterable[str]) -> None:

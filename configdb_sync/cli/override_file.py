@@ -12,7 +12,7 @@ import click
 import msgspec
 
 from configdb_sync.api import Environment
-from configdb_sync.cli.help import DocumentedCommand
+from configdb_sync.cli.help import DocumentedCommand, complete_suggestions
 from configdb_sync.cli.options import file_option, read_text, reason_option, with_environment
 from configdb_sync.cli.output import output_option, show_json, write_output_file
 from configdb_sync.cli.override_options import (
@@ -179,4 +179,4 @@ def _format_notes(result: ApplyResult) -> Iterator[str]:
 
 
 def _warn(message: str) -> None:
-    click.echo(sanitize_line(message), err=True)
+    click.echo(sanitize_line(complete_suggestions(message)), err=True)

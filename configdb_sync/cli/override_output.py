@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 import click
 
-from configdb_sync.cli.help import replace_parameter_names
+from configdb_sync.cli.help import complete_suggestions, replace_parameter_names
 from configdb_sync.cli.output import show_lines, show_notes, wrap_text
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent
@@ -68,7 +68,7 @@ def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool =
     elif not result.value_changes and not is_pending:
         click.echo("No effective value changes." if result.change else "Nothing changed.")
     elif not syncing:
-        click.echo("Run `configdb-sync sync` to update the nodes.")
+        click.echo(complete_suggestions("Run `configdb-sync sync` to update the nodes."))
     return ExitCode.OK
 
 
@@ -76,7 +76,7 @@ def show_wrapped_lines(lines: Iterable[str], *, err: bool = False) -> None:
     """Print lines with control characters escaped, wrapped with a hanging indent."""
     for line in map(sanitize_line, lines):
         indent = " " * (len(line) - len(line.lstrip()) + 4)
-        wrapped_lines = wrap_text(line, indent=indent)
+        wrapped_lines = wrap_text(complete_suggestions(line), indent=indent)
         if err:
             click.echo("\n".join(wrapped_lines), err=True)
         else:

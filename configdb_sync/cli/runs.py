@@ -146,4 +146,4 @@ def approve(session: Session, *, digest: str) -> None:
         click.echo(f"Approved digest {digest}. No sync has withheld these changes yet.")
     else:
         click.echo(f"Approved {format_count(change_count, 'change')}.")
-    click.echo(f"Run `configdb-sync sync` or deploy again. The approval expires after {APPROVAL_LIFETIME_RUNS} runs.")
+    click.echo(f"Now sync or deploy again. The approval expires after {APPROVAL_LIFETIME_RUNS} runs.")

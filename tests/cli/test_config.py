@@ -68,7 +68,7 @@ def test_override_and_remove_a_key(run: Run) -> None:
     assert "no longer overridden: debug" in run("config rm-override", "--key", "debug").stdout
     assert run("config get", "--key", "debug").stdout == "false\n"
     with pytest.raises(
-        SettingsError, match=r"debug is not overridden .*nothing is overridden.*`configdb-sync override list`"
+        SettingsError, match=r"debug is not overridden .*nothing is overridden.*`configdb-sync override list --env 7`"
     ):
         run("config rm-override", "--key", "debug")
 

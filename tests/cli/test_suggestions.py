@@ -17,6 +17,7 @@ from pathlib import Path
 import click
 import pytest
 
+from configdb_sync import Workspace
 from configdb_sync.cli.main import cli
 from configdb_sync.common.exit_codes import ExitCode
 from tests.cli.test_help import ALL
@@ -189,6 +190,19 @@ def test_suggested_command_works(product: Product, suggestion: str) -> None:
             assert product(*preparation.format(directory=directory).split()).code == ExitCode.OK
     result = product(*arguments, with_state=any("--state" in parameter.opts for parameter in command.params))
     assert result.code in {ExitCode.OK, ExitCode.DRIFT}, f"{origin}: {result.out}{result.err}"
+
+
+@pytest.mark.parametrize(
+    "command",
+    ["override set debug=true --node 3", "lookup debug --node 1,2", "history undo 99", "sync --digest 123"],
+)
+def test_suggestion_works_with_several_environments(product: Product, command: str) -> None:
+    with Workspace(product.state) as workspace, workspace.session.open_client() as client:
+        client.create_environment(2, [client.create_component("admin/2", ["globals"]).id], ["nodes"])
+    result = product(*command.split(), "--env", 1)
+    (suggestion,) = re.findall(r"`configdb-sync ([^`]+)`", result.out + result.err)
+    assert suggestion.endswith("--env 1")
+    assert product(*shlex.split(suggestion)).code == ExitCode.OK
 
 
 @pytest.mark.parametrize("path", ALL, ids=" ".join)
