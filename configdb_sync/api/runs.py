@@ -22,7 +22,7 @@ from configdb_sync.sync.decision import Accept
 from configdb_sync.sync.limits import STAGE_LIMIT_SECONDS, Deadline
 from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.render.text import render_plan_text, render_report_text
-from configdb_sync.sync.report import ProgressListener, Report, RunProgress
+from configdb_sync.sync.report import NullListener, ProgressListener, Report, RunProgress
 from configdb_sync.sync.run import Run, RunSession
 from configdb_sync.sync.run_options import RunOptions, Stage
 from configdb_sync.tenants.task import TaskOwners
@@ -104,20 +104,12 @@ def open_run(
             database,
             session.masker,
             options,
-            _NullListener() if listener is None else listener,
+            NullListener() if listener is None else listener,
             session.clock,
             owners=TaskOwners(registry, session.clock, session.author),
             roster=node_source.roster,
             source=node_source.source,
         )
-
-
-class _NullListener:
-    def on_start(self, nodes: int) -> None:
-        """Ignore the start of the run."""
-
-    def on_node_done(self, node: str, problems: int, *, has_changes: bool) -> None:
-        """Ignore the finished node."""
 
 
 class SyncJob:

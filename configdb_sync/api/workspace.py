@@ -111,7 +111,7 @@ class Workspace:
         """Let the next sync that finds exactly the unsafe changes with this digest apply them, once (F5).
 
         ``digest`` is the ``unsafe_digest`` of a plan or report. Return the number of changes, or None if no sync has
-        withheld them yet. Raises ``UnsafeError`` if the digest is malformed.
+        withheld them yet. Raises ``SettingsError`` if the digest is malformed.
         """
         with closing(self.session.open_database()) as database:
             return Approvals(database, self.session.clock).approve(digest, self.session.author)

@@ -178,8 +178,8 @@ def unpack(path: Path, directory: Path) -> BackupManifest:
                         hint=_BAD_BACKUP_HINT,
                     )
                 _extract(directory / name, content, pending_parts.pop(name))
-    except (tarfile.TarError, EOFError, zlib.error) as error:
-        raise StateError(f"{path} is damaged or not a backup: {type(error).__name__}", hint=_BAD_BACKUP_HINT) from None
+    except (tarfile.TarError, EOFError, zlib.error):
+        raise StateError(f"{path} is damaged or not a backup", hint=_BAD_BACKUP_HINT) from None
     except OSError as error:
         raise StateError(
             f"the backup {path} cannot be read: {error.strerror or 'not an archive'}", hint=_BAD_BACKUP_HINT

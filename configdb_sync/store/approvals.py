@@ -19,7 +19,7 @@ from sqlalchemy import Connection
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.jsonvalues import combine_digests
-from configdb_sync.errors import UnsafeError
+from configdb_sync.errors import SettingsError
 from configdb_sync.store.database import Database
 from configdb_sync.store.schema import WITHHELD
 
@@ -108,11 +108,12 @@ class Approvals:
     def approve(self, digest: str, author: str) -> int | None:
         """Approve the changes with this digest once. Return their number, or None if no run has reported them yet.
 
-        Raises ``UnsafeError`` if the digest is malformed.
+        Raises ``SettingsError`` if the digest is malformed.
         """
         if len(digest) != 12 or not set(digest) <= set("0123456789abcdef"):
-            raise UnsafeError(
-                f"{digest[:40]!r} is not a valid digest", hint="use the 12 hexadecimal digits that the run printed"
+            raise SettingsError(
+                f"{digest[:40]!r} is not a valid digest",
+                hint="use the 12 hexadecimal digits printed for the withheld changes",
             )
         now = self._clock.now().timestamp()
         approval = {"author": author, "approved_at": now, "recorded_at": now, "consumed_by": None, "runs": 0}

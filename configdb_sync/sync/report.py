@@ -278,3 +278,13 @@ class ProgressListener(Protocol):
 
     def on_node_done(self, node: str, problems: int, *, has_changes: bool) -> None:
         """Handle a finished node, given its ID, its number of problems, and whether it needed changes."""
+
+
+class NullListener:
+    """Ignores the progress of a run."""
+
+    def on_start(self, nodes: int) -> None:
+        """Ignore the start of the run."""
+
+    def on_node_done(self, node: str, problems: int, *, has_changes: bool) -> None:
+        """Ignore the finished node."""

@@ -41,7 +41,7 @@ from configdb_sync.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
 from configdb_sync.sync.planner import NodePlanner
 from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.render.formats import render_for_storage
-from configdb_sync.sync.report import NodeReport, ProgressListener, Report, RunProgress
+from configdb_sync.sync.report import NodeReport, NullListener, ProgressListener, Report, RunProgress
 from configdb_sync.sync.run_options import RunOptions, Stage
 
 T = TypeVar("T")
@@ -111,7 +111,8 @@ class Run:
         progress = progress or RunProgress(self.run_id, options.environment, self.clock, stage)
         expected_plan = None
         if options.plan_digest is not None:
-            expected_plan = pin_plan(self.plan(), options.plan_digest, approved_changes)
+            plan = replace(self, listener=NullListener()).plan()
+            expected_plan = pin_plan(plan, options.plan_digest, approved_changes)
         node_ids = list(self.nodes.list_ids())
         if self.journal is not None:
             node_ids = self.journal.order_nodes(node_ids)
@@ -265,7 +266,7 @@ class RunSession:
         approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
         changes, unmatched_digests = approvals.list_approved(environment)
         if unmatched_digests:
-            plan = replace(self.run, deadline=deadline).plan()
+            plan = replace(self.run, deadline=deadline, listener=NullListener()).plan()
             if plan.unsafe_digest in unmatched_digests:
                 approvals.attach_changes(environment, plan.unsafe_changes)
                 changes |= frozenset(plan.unsafe_changes)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
 from datetime import datetime, timedelta
 
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
@@ -168,7 +169,7 @@ def _find_problems(plan: Plan) -> Iterator[Finding]:
         problems = [error for error in node.problems if not isinstance(error, UnsafeError)]
         if problems:
             suffix = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
-            text = sanitize_line(str(problems[0]), _MAX_TEXT_LENGTH) + suffix
+            text = sanitize_line(str(replace(problems[0], node=None)), _MAX_TEXT_LENGTH) + suffix
             yield Finding(plan.environment, FindingKind.NODE_FAILED, text, node.node, count=len(problems))
 
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.errors import UnsafeError
+from configdb_sync.errors import SettingsError
 from configdb_sync.store.approvals import (
     APPROVAL_LIFETIME_RUNS,
     Approvals,
@@ -89,5 +89,5 @@ def test_wrong_clock_does_not_expire_an_approval(store_database: Database, clock
 
 @pytest.mark.parametrize("digest", ["", "0123", "0123456789AB", "'; drop --xx"])
 def test_malformed_digest_is_rejected(store_database: Database, clock: ManualClock, digest: str) -> None:
-    with pytest.raises(UnsafeError, match="not a valid digest"):
+    with pytest.raises(SettingsError, match="not a valid digest"):
         Approvals(store_database, clock).approve(digest, "ann")

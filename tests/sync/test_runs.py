@@ -182,9 +182,16 @@ class TestApprovals:
         result = sync("--digest", plan["digest"], "--format", "json")
         assert (result.code, result.json["uploads"], result.json["writes"]) == (ExitCode.OK, 1, 1)
         assert get_values(product, "globals", "2") == {}
+        assert "problem" not in result.err
+
+    def test_outcome_mentions_other_nodes_only_if_there_are_any(self, sync: Sync, trees: Path) -> None:
+        assert sync().code == ExitCode.OK
+        (trees / "node-2/etc/hiera/globals.yaml").write_text("# nothing\n")
+        assert "the others are in sync" in sync().out
+        assert "the others" not in sync("--node", 2).out
 
     def test_malformed_digest_is_rejected(self, product: Product) -> None:
-        assert product("approve", "nonsense").code == ExitCode.UNSAFE
+        assert product("approve", "nonsense").code == ExitCode.USAGE
 
 
 class TestIdleSync:

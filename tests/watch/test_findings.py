@@ -97,7 +97,7 @@ def test_node_problems_and_withheld_changes_are_separate_findings() -> None:
     findings = collect_plan_findings(build_plan(NodePlan("3", problems=problems, unsafe_changes=(unsafe_change,))))
     assert format_findings(findings) == [
         "withheld 3 globals 2: would remove 2 of 3 keys: waiting for approval",
-        "node-failed 3  2: node 3: no response (and 1 more)",
+        "node-failed 3  2: no response (and 1 more)",
     ]
 
 

@@ -118,9 +118,10 @@ def summarize_outcome(report: Report) -> str:
     if report.fatal_error is not None:
         return f"stopped early: {sanitize_line(report.fatal_error.message)}. It is safe to run it again."
     failed_ids = [node.plan.node for node in report.nodes if node.problems]
+    others = "; the others are in sync" if len(failed_ids) < len(report.nodes) else ""
     return (
-        f"{format_count(len(failed_ids), 'node')} with problems ({format_names(failed_ids)});"
-        " the others are in sync. It is safe to run it again."
+        f"{format_count(len(failed_ids), 'node')} with problems ({format_names(failed_ids)}){others}."
+        " It is safe to run it again."
     )
 
 
