@@ -12,8 +12,7 @@ import msgspec
 
 from configdb_sync.api import Environment
 from configdb_sync.cli import completion
-from configdb_sync.cli.help import CommandGroup, replace_parameter_names
-from configdb_sync.cli.help import CommandGroup, complete_suggestions
+from configdb_sync.cli.help import CommandGroup, complete_suggestions, replace_parameter_names
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     NAILGUN_SETTINGS,

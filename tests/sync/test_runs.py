@@ -234,7 +234,8 @@ class TestTimeLimit:
     ) -> None:
         node_ids = tuple(map(str, range(1, 21)))
         trees = create_node_trees(tmp_path / "many", *node_ids)
-        arguments = ("sync", "--env", 5, "--from", trees, "--parallel", 2)
+        # One node at a time: threads that share the clock would make a node's duration depend on their scheduling.
+        arguments = ("sync", "--env", 5, "--from", trees, "--parallel", 1)
         clock = FastForwardClock()
         monkeypatch.setattr(session, "SystemClock", lambda: clock)
 
