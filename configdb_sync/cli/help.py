@@ -103,14 +103,19 @@ _REPEATED_OPTIONS = ("--env", "--from")
 _COMMANDS_FOR_ALL_ENVIRONMENTS = frozenset({"status", "tenant"})
 
 
-def complete_suggestions(text: str) -> str:
+def complete_suggestions(text: str, environment_id: int | None = None) -> str:
     """Add the running command's --env and --from to the backticked commands in a text, if they take these options.
 
     Without them, a suggested command would fail when there are several environments, or work on the wrong one.
+    A command that works on several environments passes the ``environment_id`` that the text is about.
     """
     context = click.get_current_context(silent=True)
     if context is None:
         return text
+
+    values = {flag: _get_option_value(context, flag) for flag in _REPEATED_OPTIONS}
+    if environment_id is not None:
+        values["--env"] = str(environment_id)
 
     def complete(match: re.Match[str]) -> str:
         words = match["command"].split()[1:]
@@ -119,8 +124,8 @@ def complete_suggestions(text: str) -> str:
         accepted_flags = {flag for parameter in _find_command(context, words).params for flag in parameter.opts}
         options = [
             f" {flag} {shlex.quote(value)}"
-            for flag in _REPEATED_OPTIONS
-            if flag in accepted_flags and flag not in words and (value := _get_option_value(context, flag))
+            for flag, value in values.items()
+            if value and flag in accepted_flags and flag not in words
         ]
         return f"`{match['command']}{''.join(options)}`"
 

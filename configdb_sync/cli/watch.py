@@ -15,7 +15,7 @@ import msgspec
 from configdb_sync.api import SKIPPED, FindingKind, StoredFinding
 from configdb_sync.api.session import Session
 from configdb_sync.api.watch import EnvironmentCheck, Watcher, WatchReport
-from configdb_sync.cli.help import command, replace_parameter_names
+from configdb_sync.cli.help import command, complete_suggestions, replace_parameter_names
 from configdb_sync.cli.history_output import SHORT_RUN_ID_LENGTH
 from configdb_sync.cli.options import PLAN_SETTINGS, env_option, file_option, target_option, with_session
 from configdb_sync.cli.output import create_progress, set_log_run_id, write_output_file
@@ -222,7 +222,8 @@ def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
     findings = format_count(len(environment.findings), "finding") if environment.findings else "no findings"
     yield f"{prefix} {findings}" + (f" (skipped: {environment.text})" if environment.outcome == SKIPPED else "")
     for finding in environment.findings:
-        text, since = replace_parameter_names(finding.text), format_time(finding.first_seen)
+        text = replace_parameter_names(complete_suggestions(finding.text, finding.environment))
+        since = format_time(finding.first_seen)
         yield f"  {finding.kind.value}: {_format_subject(finding)}{text}; since {since}"
 
 

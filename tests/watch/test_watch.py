@@ -100,6 +100,11 @@ def test_failing_environment_does_not_affect_others(cli: Product, trees: Path, t
     assert list_kinds(second_environment) == ["node-failed 1", "node-failed 2"]
 
 
+def test_suggested_command_names_the_environment_of_its_finding(cli: Product) -> None:
+    assert cli("override", "set", "debug=true", "--node", 9, "--new-node", "--new-key").code == ExitCode.OK
+    assert "`configdb-sync node forget --env 5`" in cli("watch").out
+
+
 def test_configdb_outage_is_a_finding_and_resolves_nothing(cli: Product, trees: Path) -> None:
     edit_node_file(trees)
     run_watch(cli, trees, code=ExitCode.DRIFT)
