@@ -219,7 +219,12 @@ class Queries:
                     node_hierarchy = hierarchy.parse(node_files.hiera_yaml)
                 except DocumentError as error:
                     notes.append(f"The hiera.yaml of node {node_files.node_id} is ignored: {error.message}")
-            documents = {path: reader.read(file.content).values for path, file in node_files.files.items()}
+            documents = {}
+            for path, file in node_files.files.items():
+                try:
+                    documents[path] = reader.read(file.content).values
+                except DocumentError as error:
+                    raise error.with_context(node=node_files.node_id, file=path) from None
             yield layer_builder.build_from_files(node_files.node_id, documents, node_hierarchy)
 
 

@@ -16,7 +16,9 @@ def parse_duration(text: str, name: str) -> timedelta:
     """Parse a duration such as ``8h``. Raises ``SettingsError``, using ``name`` to describe the value."""
     match = _DURATION.fullmatch(text.strip())
     if match is None:
-        raise SettingsError(f"{name} {text!r} is not a duration", hint="for example: 30m, 8h, 7d or 2w")
+        raise SettingsError(
+            f"{name} {text!r} is not a valid duration", hint="use minutes, hours, days or weeks: 30m, 8h, 7d or 2w"
+        )
     return timedelta(**{_UNITS[match[2]]: int(match[1])})
 
 

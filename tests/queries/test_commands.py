@@ -117,6 +117,11 @@ def test_find_stored_counts_the_levels_that_it_cannot_list(cli: Product) -> None
     assert "/nodes/1/, /nodes/2/" in cli("find", "*", "--stored", "-c", "levels").out
 
 
+def test_lookup_names_the_file_that_it_cannot_parse(cli: Product, trees: Path) -> None:
+    (trees / "node-1/etc/hiera/globals.yaml").write_text('a: "unclosed\n')
+    assert "node 1, file globals.yaml" in cli("lookup", "debug", "--node", 1, "--from", trees).err
+
+
 def test_find_groups_nodes_by_value(cli: Product) -> None:
     rows = cli("find", "nova.debug", "-f", "json").json["keys"]
     assert [(row["data_source"], row["value"], row["nodes"]) for row in rows] == [
