@@ -62,7 +62,8 @@ class BackupManifest(msgspec.Struct, frozen=True):
     version: str
     created: str
     parts: Mapping[str, BackupFile]
-    external_databases: Mapping[str, str]
+    # Existing backups use this name, and changing it would take a new FORMAT_VERSION.
+    external_databases: Mapping[str, str] = msgspec.field(name="elsewhere")
     format: int = FORMAT_VERSION
 
 

@@ -45,7 +45,7 @@ def build_manifest(**fields: Any) -> bytes:
         "version": "0.1.0",
         "created": "2026-11-30T00:00:00+00:00",
         "parts": {"mask.key": {"size": part.size, "sha256": part.sha256}},
-        "external_databases": {},
+        "elsewhere": {},
     }
     return json.dumps(content | fields).encode()
 
