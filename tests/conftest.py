@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import logging
 import math
 import os
 import signal
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -59,6 +60,15 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> Scheduler:
 def pytest_xdist_auto_num_workers() -> Generator[None, int, int]:
     cores = yield
     return math.ceil(cores * WORKERS_PER_CORE)
+
+
+@pytest.fixture(autouse=True)
+def restore_log_levels() -> Iterator[None]:
+    """Keep ``--quiet`` or ``--verbose`` in one test from changing what later tests log."""
+    levels = {logger: logger.level for logger in (logging.getLogger(), logging.getLogger("configdb_sync"))}
+    yield
+    for logger, level in levels.items():
+        logger.setLevel(level)
 
 
 @pytest.fixture

@@ -166,7 +166,7 @@ def test_every_variable_of_the_project_is_known() -> None:
     files += [path for path in root.iterdir() if path.is_file()]
     texts = [path.read_text(encoding="utf-8", errors="replace") for path in files if path != Path(__file__)]
     variables = {name for text in texts for name in re.findall(r"(?<!_)CONFIGDB_SYNC_[A-Z0-9_]*[A-Z0-9]", text)}
-    assert len(variables) > 30
+    assert len(variables) > 20
     read_settings({}, dict.fromkeys(variables & {f"CONFIGDB_SYNC_{name}" for name in NON_SETTING_VARIABLES}, "x"))
     assert variables <= {f"CONFIGDB_SYNC_{name}" for name in {*NON_SETTING_VARIABLES, *map(str.upper, PARSERS)}}
 

@@ -1,4 +1,4 @@
-"""The man page is made from the help: complete, and nothing in a text is a request to troff."""
+"""The man page, which is generated from the help texts."""
 
 from __future__ import annotations
 
@@ -28,37 +28,39 @@ def page() -> str:
     return man_page.render_page()
 
 
-def test_every_command_and_option_is_in_it(page: str) -> None:
+def test_page_lists_every_command_and_option(page: str) -> None:
     plain = page.replace("\\-", "-").replace("\\&", "").replace("\\f", "\n\\f")
     assert [name for path in LEAVES if (name := f".SS {' '.join(path)}\n") not in plain] == []
-    names = {name for command in LEAVES.values() for one in command.params for name in one.opts if name.startswith("-")}
+    parameters = [parameter for command in LEAVES.values() for parameter in command.params]
+    names = {name for parameter in parameters for name in parameter.opts if name.startswith("-")}
     assert [name for name in sorted(names) if not re.search(rf"(?:^\\fB|, ){name}(?![\w-])", plain, re.MULTILINE)] == []
-    # Once, not with each command.
-    flags = [one.flag for one in SETTING_OPTIONS.values()]
+    # Options that all commands share are described only once.
+    flags = [option.flag for option in SETTING_OPTIONS.values()]
     assert [name for name in flags if len(re.findall(rf"^\\fB{name}(?![\w-])", plain, re.MULTILINE)) != 1] == []
 
 
-def test_it_has_only_the_requests_that_are_meant(page: str) -> None:
-    found = {line.split()[0] for line in page.splitlines() if line.startswith((".", "'"))}
-    assert found == REQUESTS
+def test_help_text_is_never_parsed_as_a_troff_request(page: str) -> None:
+    requests = {line.split()[0] for line in page.splitlines() if line.startswith((".", "'"))}
+    assert requests == REQUESTS
 
 
 @given(st.text(st.characters(codec="ascii", exclude_categories=["Cc"])))
-def test_what_is_escaped_reads_back(text: str) -> None:
-    shown = man_page.escape_troff(text)
-    assert not shown.startswith((".", "'"))
-    for sign, meant in (("\\&", ""), ("\\-", "-"), ("\\(aq", "'"), ("\\(ga", "`"), ("\\(ha", "^"), ("\\(ti", "~")):
-        shown = shown.replace(sign, meant)
-    assert shown.replace("\\e", "\\") == text
+def test_escaping_is_reversible(text: str) -> None:
+    escaped = man_page.escape_troff(text)
+    assert not escaped.startswith((".", "'"))
+    characters = {"\\&": "", "\\-": "-", "\\(aq": "'", "\\(ga": "`", "\\(ha": "^", "\\(ti": "~"}
+    for sequence, character in characters.items():
+        escaped = escaped.replace(sequence, character)
+    assert escaped.replace("\\e", "\\") == text
 
 
-def test_groff_and_bash_have_nothing_to_say(tmp_path: Path) -> None:
+def test_groff_and_bash_accept_the_files_without_warnings(tmp_path: Path) -> None:
     man_page.write(tmp_path)
     checks = {
         "groff": ("-man", "-Tutf8", "-ww", "-z", man_page.MAN_PAGE_PATH),
         "bash": ("-n", man_page.COMPLETION_PATH),
     }
-    for tool, words in checks.items():
+    for tool, arguments in checks.items():
         if shutil.which(tool):
-            done = subprocess.run([tool, *words], cwd=tmp_path, capture_output=True, text=True, check=True)
-            assert done.stderr == ""
+            process = subprocess.run([tool, *arguments], cwd=tmp_path, capture_output=True, text=True, check=True)
+            assert process.stderr == ""

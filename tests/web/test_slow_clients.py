@@ -85,9 +85,9 @@ def test_trickling_body_times_out(plain_tenant_server: Server) -> None:
 
 
 def test_client_can_read_the_error_after_sending_a_rejected_body(server: Server) -> None:
-    size = 80_000_000 if server.kind == "configdb" else 8_000_000
+    target, size = ("POST /components", 80_000_000) if server.kind == "configdb" else ("PUT /v1.0/acme", 8_000_000)
     with server.connect() as connection:
-        connection.sendall(f"POST {server.path} HTTP/1.1\r\nHost: x\r\nContent-Length: {size}\r\n\r\n".encode())
+        connection.sendall(f"{target} HTTP/1.1\r\nHost: x\r\nContent-Length: {size}\r\n\r\n".encode())
         for _ in range(4):
             connection.sendall(bytes(1_000_000))
         assert parse_responses(read_until_closed(connection))[0].status == 401
