@@ -123,7 +123,7 @@ def parse_reply(raw: bytes, signer: Signer) -> Envelope:
 
 
 def build_rpc_request(agent: str, action: str, caller: str, data: Mapping[str, RpcValue]) -> bytes:
-    """Return the body of an RPC request. Raises ``MarshalError`` for data that can't be sent."""
+    """Return the body of an RPC request. Raises ``MarshalError`` for data that cannot be sent."""
     inputs = {Symbol(name): value for name, value in data.items()}
     inputs[Symbol("process_results")] = True
     return dumps({Symbol("agent"): agent, Symbol("action"): action, Symbol("caller"): caller, Symbol("data"): inputs})

@@ -167,7 +167,7 @@ class DirectoryNodes:
         except OSError as error:
             path = f"{escape_name(str(self._root))}/{_NODE_PREFIX}{node_id}"
             raise NodeError(
-                f"{path} can't be opened: {node_files.describe_os_error(error)}", hint=_LAYOUT_HINT, node=node_id
+                f"{path} cannot be opened: {node_files.describe_os_error(error)}", hint=_LAYOUT_HINT, node=node_id
             ) from error
         try:
             yield NodeTree(node_fd)

@@ -185,7 +185,7 @@ def _translate_bus_errors(action: str) -> Iterator[None]:
     try:
         yield
     except BusError as error:
-        raise NodeFileError(f"can't be {action}: {error.message}", hint=error.hint) from error
+        raise NodeFileError(f"cannot be {action}: {error.message}", hint=error.hint) from error
 
 
 # This path always exists. An upload without overwrite must be rejected, which proves that the agent works.
@@ -245,5 +245,5 @@ def _count_files(node_id: str, output: CommandOutput) -> int:
     if not listing.targets.get(HIERA_DIR.encode()):
         raise build_missing_hiera_error(node_id, listing.hiera_yaml)
     if listing.unlistable:
-        raise OutputError(f"{len(listing.unlistable)} directories below {HIERA_DIR} can't be read")
+        raise OutputError(f"{len(listing.unlistable)} directories below {HIERA_DIR} cannot be read")
     return len(listing.digests)

@@ -224,7 +224,7 @@ def describe_os_error(error: OSError) -> str:
 def build_file_error(error: OSError, action: str, *, node: str, file: str) -> NodeFileError:
     """Convert an ``OSError`` into a ``NodeFileError``. ``action`` is ``read``, ``written`` or ``removed``."""
     return NodeFileError(
-        f"can't be {action}: {describe_os_error(error)}", hint=ERRNO_HINTS.get(error.errno or 0), node=node, file=file
+        f"cannot be {action}: {describe_os_error(error)}", hint=ERRNO_HINTS.get(error.errno or 0), node=node, file=file
     )
 
 

@@ -141,7 +141,7 @@ class _TreeReader:
                 raise node_files.build_missing_hiera_error(self._node_id, _read_hiera_yaml(self._tree)) from error
             reason = node_files.describe_os_error(error) if isinstance(error, OSError) else error.message
             raise NodeError(
-                f"{HIERA_DIR} can't be listed: {reason}", hint="check the directory on the node", node=self._node_id
+                f"{HIERA_DIR} cannot be listed: {reason}", hint="check the directory on the node", node=self._node_id
             ) from error
         for name, mode in entries:
             path = prefix + name

@@ -128,7 +128,7 @@ def check_rpm(rpm: Path) -> Iterator[str]:
     yield from check_requirements(query(rpm, "--requires"))
     compressor = query(rpm, "--queryformat", "%{PAYLOADCOMPRESSOR}")
     if compressor not in (["gzip"], ["xz"]):
-        yield f"its payload is compressed by {compressor}, which CentOS 7's rpm can't read"
+        yield f"its payload is compressed by {compressor}, which CentOS 7's rpm cannot read"
     capabilities = [line for line in query(rpm, "--provides") if not line.startswith("configdb-sync-")]
     yield from (f"it claims to provide {line}" for line in capabilities)
     modes = query(rpm, "--queryformat", "[%{FILEMODES:octal} %{FILENAMES}\n]")

@@ -70,7 +70,7 @@ def test_deleted_root_is_an_error_for_each_node(tmp_path: Path) -> None:
     file = read_node_file(nodes, "astute.yaml")
     shutil.rmtree(tmp_path / "trees")
     assert isinstance(next(nodes.read(["46"])), NodeError)
-    with pytest.raises(NodeError, match="can't be opened"):
+    with pytest.raises(NodeError, match="cannot be opened"):
         nodes.write("46", "astute.yaml", NEW_CONTENT, file)
 
 
@@ -243,7 +243,7 @@ def test_failed_create_leaves_no_directory(tmp_path: Path, monkeypatch: pytest.M
         raise OSError(28, os.strerror(28))
 
     monkeypatch.setattr(os, "link", fail)
-    with pytest.raises(NodeFileError, match=r"can't be written: No space left on device \(free space"):
+    with pytest.raises(NodeFileError, match=r"cannot be written: No space left on device \(free space"):
         open_nodes(tmp_path).write("46", "override/node/a.yaml", NEW_CONTENT, None)
     assert snapshot(tmp_path) == before
 
@@ -262,7 +262,7 @@ def test_create_never_replaces_an_existing_entry(tmp_path: Path) -> None:
         ("dangling.yaml", NodeFileError, "is a symlink to /etc/hiera/nothing"),
         ("directory.yaml", FileChangedError, "was created by someone else"),
         ("file/x.yaml", NodeFileError, "is not a directory"),
-        ("nowhere/x.yaml", NodeFileError, r"can't be written|is not a directory"),
+        ("nowhere/x.yaml", NodeFileError, r"cannot be written|is not a directory"),
     ):
         with pytest.raises(error, match=text):
             nodes.write("46", path, NEW_CONTENT, None)
@@ -333,7 +333,7 @@ def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path) -
     before = snapshot(small_disk)
     for path, expected in (("astute.yaml", file), ("override/new.yaml", None)):
         with pytest.raises(
-            NodeFileError, match=f"node 46, file {path}: can't be written: No space left on device .free space"
+            NodeFileError, match=f"node 46, file {path}: cannot be written: No space left on device .free space"
         ):
             nodes.write("46", path, b"#" * 100_000, expected)
         assert snapshot(small_disk) == before
@@ -349,7 +349,7 @@ def test_read_only_file_system_error_has_a_hint(small_disk: Path) -> None:
     for path, expected in (("astute.yaml", file), ("override/new.yaml", None)):
         with pytest.raises(
             NodeFileError,
-            match=f"node 46, file {path}: can't be written: Read-only file system .*copy the trees",
+            match=f"node 46, file {path}: cannot be written: Read-only file system .*copy the trees",
         ):
             nodes.write("46", path, NEW_CONTENT, expected)
 

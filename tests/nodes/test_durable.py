@@ -108,7 +108,7 @@ def test_fsync_failure_is_a_file_error(tmp_path: Path) -> None:
     (node_snapshot,) = nodes.read(["46"])
     assert isinstance(node_snapshot, NodeSnapshot)
     before = snapshot(node)
-    with pytest.raises(NodeFileError, match="can't be written: Input/output error"):
+    with pytest.raises(NodeFileError, match="cannot be written: Input/output error"):
         nodes.write("46", "astute.yaml", NEW_CONTENT, node_snapshot.files["astute.yaml"])
     assert snapshot(node) == before
 

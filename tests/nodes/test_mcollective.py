@@ -271,7 +271,7 @@ def test_daemon_killed_before_the_rename_leaves_the_old_file(
     monkeypatch.setattr(Agents, "upload", upload_and_kill)
     short_timeout_nodes = MCollectiveNodes(nodes._rpc, env=ENVIRONMENT, timeout=5)
     with pytest.raises(
-        NodeFileError, match=r"node 121, file globals\.yaml: can't be written: the node did not respond"
+        NodeFileError, match=r"node 121, file globals\.yaml: cannot be written: the node did not respond"
     ):
         short_timeout_nodes.write("121", "globals.yaml", b"ours: 1\n", file)
     monkeypatch.undo()
@@ -316,7 +316,7 @@ def test_broker_outage_fails_pending_work_and_a_retry_succeeds(
     assert len(remaining_outcomes) == 3
     for outcome in remaining_outcomes:
         assert isinstance(outcome, NodeSnapshot) or "broker" in outcome.message
-    with pytest.raises(NodeFileError, match=r"node 121, file globals\.yaml: can't be written: .*broker"):
+    with pytest.raises(NodeFileError, match=r"node 121, file globals\.yaml: cannot be written: .*broker"):
         nodes.write("121", "globals.yaml", b"ours: 1\n", file)
     lab.broker.start()
     lab.wait_for_nodes()

@@ -191,7 +191,7 @@ def test_directory_symlinks_are_followed_by_another_command(tmp_path: Path) -> N
         "plugins/deep/c.yaml": "/etc/elsewhere/deep/c.yaml",
     }
     assert get_error_messages(snapshot) == {
-        "nowhere/": "can't be read: No such file or directory",
+        "nowhere/": "cannot be read: No such file or directory",
         "plugins/deep/b.yaml": "the path resolves to the same file as plugins/a.yaml, /etc/elsewhere/a.yaml",
         "plugins/deep/back/": "the symlink points to one of its parent directories",
         "round/": "the symlink points to one of its parent directories",
@@ -385,8 +385,8 @@ def test_permission_errors_are_reported() -> None:
         assert isinstance(snapshot, NodeSnapshot)
         assert command_count == 2
         assert get_error_messages(snapshot) == {
-            "closed/": "can't be listed",
-            "secret.yaml": "can't be read: Permission denied",
+            "closed/": "cannot be listed",
+            "secret.yaml": "cannot be read: Permission denied",
         }
         assert list(snapshot.files) == ["astute.yaml"]
     finally:

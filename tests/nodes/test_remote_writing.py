@@ -626,5 +626,5 @@ def test_read_only_file_system_error_has_a_hint(small_disk: Path) -> None:
     file = read_file(nodes, "astute.yaml")
     subprocess.run(["mount", "-o", "remount,ro", str(small_disk)], check=True)
     for path, expected in (("astute.yaml", file), ("override/new.yaml", None), ("new.yaml", None)):
-        with pytest.raises(NodeFileError, match=f"file {path}: can't be written: Read-only file system .*remount"):
+        with pytest.raises(NodeFileError, match=f"file {path}: cannot be written: Read-only file system .*remount"):
             nodes.write("46", path, NEW_CONTENT, expected)

@@ -56,9 +56,9 @@ def get_skip_reason() -> str | None:
         try:
             pwd.getpwnam(USER)
         except KeyError:
-            return "PostgreSQL can't run as root, and there is no user postgres here"
+            return "PostgreSQL cannot run as root, and there is no user postgres here"
         if shutil.which("setpriv") is None:
-            return "PostgreSQL can't run as root, and there is no setpriv here"
+            return "PostgreSQL cannot run as root, and there is no setpriv here"
     return None
 
 

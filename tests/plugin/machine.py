@@ -67,7 +67,7 @@ def boot(jail: Jail) -> Iterator[Machine]:
     """Boot the jail, or skip the test if that is impossible."""
     reason = get_skip_reason()
     if reason is not None:
-        pytest.skip(f"systemd can't be tried here: {reason}")
+        pytest.skip(f"systemd cannot be tried here: {reason}")
     for name in COMMANDS:
         shutil.copy(str(shutil.which(name)), jail.root / "usr/bin" / name)
     for name in ("sys", "run", "tmp", "old", "units"):
@@ -86,7 +86,7 @@ def boot(jail: Jail) -> Iterator[Machine]:
         for group in groups:
             group.mkdir(exist_ok=True)
     except OSError as error:
-        pytest.skip(f"systemd can't be tried here: {error.strerror}")
+        pytest.skip(f"systemd cannot be tried here: {error.strerror}")
     mounted = [name for name in MOUNTED if "lib" in name and not (jail.root / name).is_symlink()]
     script = _SCRIPT.format(
         groups=" ".join(map(str, groups)),
@@ -122,7 +122,7 @@ def _wait_for_boot(process: subprocess.Popen[bytes], root: Path) -> Machine:
             if machine.run("systemctl is-active --quiet empty.target").returncode == 0:
                 return machine
         time.sleep(0.2)
-    pytest.skip(f"systemd can't be tried here: it didn't start: {(root / 'console').read_text()[-500:]!r}")
+    pytest.skip(f"systemd cannot be tried here: it didn't start: {(root / 'console').read_text()[-500:]!r}")
 
 
 def _remove_cgroups(groups: list[Path]) -> None:

@@ -90,7 +90,7 @@ def test_only_missing_data_sources_fail_if_the_server_cannot_add_them(
     client.create_environment(ENV, [foreign_component.id], ["nodes"])
 
     def raise_unsupported(*_: object) -> Any:
-        raise UnsupportedError("this server can't add")
+        raise UnsupportedError("this server cannot add")
 
     monkeypatch.setattr(ConfigDBClient, "attach_component", raise_unsupported)
     remote = load_environment(client)

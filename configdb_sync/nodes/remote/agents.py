@@ -106,12 +106,12 @@ def check_upload_path(path: str) -> None:
     """Raise ``NodeFileError`` if the ``uploadfile`` agent would reject ``path`` (B19)."""
     if len(path) > MAX_PATH_LENGTH:
         raise NodeFileError(
-            f"can't be written: the path is too long; the upload agent accepts {MAX_PATH_LENGTH} characters, which"
+            f"cannot be written: the path is too long; the upload agent accepts {MAX_PATH_LENGTH} characters, which"
             f" leaves {MAX_PATH_LENGTH - 35} for the directory"
         )
     match = _UNSAFE_PATH_PATTERN.search(path)
     if match is not None:
-        raise NodeFileError(f"can't be written: the upload agent rejects paths that contain {match[0]}")
+        raise NodeFileError(f"cannot be written: the upload agent rejects paths that contain {match[0]}")
 
 
 @dataclass(frozen=True)

@@ -295,7 +295,7 @@ class ChunkedDownload:
             self._fail(node_files.build_file_too_large_error(self.max_bytes))
         elif encoded_error:
             reason, hint = parse_system_error(decode_base64(encoded_error))
-            self._fail(NodeFileError(f"can't be read: {reason}", hint=hint))
+            self._fail(NodeFileError(f"cannot be read: {reason}", hint=hint))
         elif not state_after or _parse_file_state(state_after) != state or (chunk.offset and self.state != state):
             self._restart()
         else:

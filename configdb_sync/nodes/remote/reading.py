@@ -109,7 +109,7 @@ class RemoteNodeReader:
         if hiera_dir not in self._directories and hiera_dir not in listing.entries:
             return node_files.build_missing_hiera_error(self.node_id, listing.hiera_yaml)
         if hiera_dir not in self._directories and hiera_dir in listing.unlistable:
-            return NodeError(f"{HIERA_DIR} can't be listed", hint="check the directory on the node", node=self.node_id)
+            return NodeError(f"{HIERA_DIR} cannot be listed", hint="check the directory on the node", node=self.node_id)
         self._entry_count += len(listing.entries)
         self._directories |= {path: state for path, state in listing.entries.items() if state.kind == "d"}
         for path in sorted({*listing.entries, *listing.targets, *listing.oversized}):
@@ -161,7 +161,7 @@ class RemoteNodeReader:
         if not is_printable_name(relative_path):
             return UNPRINTABLE_NAME_MESSAGE
         if state is None or state.kind == "l" or path in listing.unlistable:
-            return "can't be listed" if state and state.kind == "d" else "can't be read: No such file or directory"
+            return "cannot be listed" if state and state.kind == "d" else "cannot be read: No such file or directory"
         if relative_path.count("/") >= self.limits.depth:
             return f"the directory is nested more than {self.limits.depth} directories deep"
         ancestors = [

@@ -47,7 +47,7 @@ _ERRORS_BY_STATUS = {
         "cannot preserve the file's owner, group, mode or SELinux label",
         "check the file's attributes on the node",
     ),
-    "blocked": ("can't be created: a component of the path is not a directory", None),
+    "blocked": ("cannot be created: a component of the path is not a directory", None),
     "dangling": ("the path is a symlink to a file that does not exist", None),
 }
 
@@ -94,7 +94,7 @@ class RemoteFileWriter:
         if reply["status"] == b"forbidden":
             raise writable.build_error(directory.removeprefix(self.commands.root))
         if not directory.startswith(self.commands.root + "/") or not is_printable_name(directory):
-            raise NodeFileError("can't be created: the directory name is not printable UTF-8")
+            raise NodeFileError("cannot be created: the directory name is not printable UTF-8")
         target = posixpath.join(directory.removeprefix(self.commands.root), posixpath.basename(path))
         with self._discard_on_error(directory, temp_name, path):
             # The script has already checked this, but the node's reply is not trusted.
@@ -139,7 +139,7 @@ class RemoteFileWriter:
         reply = _REPLY_PATTERN.fullmatch(output.stdout) if output.exit_code == 0 else None
         if reply is None:
             reason = describe_command_failure(output) or "the node's reply is malformed"
-            raise NodeFileError(f"can't be {action}: {reason}", hint=_RETRY_HINT)
+            raise NodeFileError(f"cannot be {action}: {reason}", hint=_RETRY_HINT)
         if reply["status"].decode("ascii") not in expected_statuses:
             raise _build_status_error(reply, output, action)
         return reply
@@ -168,8 +168,8 @@ def _build_status_error(reply: re.Match[bytes], output: CommandOutput, action: s
     if status in _ERRORS_BY_STATUS:
         return NodeFileError(*_ERRORS_BY_STATUS[status])
     reason, hint = parse_system_error(output.stderr)
-    return NodeFileError(f"can't be {action}: {reason}", hint=hint)
+    return NodeFileError(f"cannot be {action}: {reason}", hint=hint)
 
 
 def _to_file_error(error: NodeError, action: str = "written") -> NodeFileError:
-    return NodeFileError(f"can't be {action}: {error.message}", hint=error.hint)
+    return NodeFileError(f"cannot be {action}: {error.message}", hint=error.hint)

@@ -34,7 +34,7 @@ def build_node_trees(count: int | None, environment: int, directory: Path | None
         return {path.name.removeprefix("node-"): Tree(load_tree(path)) for path in paths[:count]}
     except OSError as error:
         raise SettingsError(
-            f"{directory} can't be read: {error.strerror}", hint="pass a directory of node trees"
+            f"{directory} cannot be read: {error.strerror}", hint="pass a directory of node trees"
         ) from error
 
 
