@@ -102,6 +102,7 @@ class Node:
         for backend in ("yaml", "configdb"):
             config = {
                 ":backends": [backend],
+                ":logger": "noop",
                 ":hierarchy": list(HIERARCHY),
                 ":yaml": {":datadir": str(data_directory)},
                 ":configdb": {":config": str(self._settings_file)},

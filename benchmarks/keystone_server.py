@@ -21,7 +21,9 @@ class KeystoneServer(BaseApplication):  # type: ignore[misc]  # gunicorn has no 
 
     def load_config(self) -> None:
         """Configure gunicorn."""
-        settings = {"bind": f"127.0.0.1:{PORT}", "workers": 2, "threads": 4, "control_socket_disable": True}
+        # One thread per worker, because Keystone loads its policy lazily and denies concurrent requests meanwhile.
+        workers = {"workers": 2, "worker_class": "gthread", "threads": 1}
+        settings = {"bind": f"127.0.0.1:{PORT}", "control_socket_disable": True, **workers}
         for name, value in settings.items():
             self.cfg.set(name, value)
 
