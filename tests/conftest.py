@@ -88,8 +88,8 @@ def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
 
 
 @pytest.fixture
-def wide_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep commands from wrapping their output."""
+def wide_terminal(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep commands from wrapping their output. It runs after ``product``, which sets 80 columns."""
     monkeypatch.setenv("COLUMNS", "1000")
 
 

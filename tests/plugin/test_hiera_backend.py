@@ -1,4 +1,4 @@
-"""U15, F2: the packaged command takes the Hiera backend off nodes, with the code that is in the package."""
+"""U15, F2: the installed command removes the Hiera backend from nodes, using only the files in the package."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ from tests.support.product import snapshot_contents
 REMOVE = "configdb-sync admin hiera-backend remove --env 5 --from /trees"
 
 
-def test_from_the_package(master: Jail, tmp_path: Path) -> None:
+@pytest.mark.needs("node-ruby")
+def test_packaged_command_removes_the_backend(master: Jail, tmp_path: Path) -> None:
     ruby = Path(os.path.realpath(shutil.which("ruby") or ""))
     if ruby.parent != Path("/usr/bin"):
         pytest.skip("ruby is not installed here")
@@ -25,13 +26,13 @@ def test_from_the_package(master: Jail, tmp_path: Path) -> None:
     with serve_configdb(tmp_path / "configdb.sqlite") as server:
         server.populate()
         with create_fuel_nodes(server, root) as (node,):
-            before = snapshot_contents(root)
+            original_files = snapshot_contents(root)
             assert node.run_and_get_status("on").startswith("ok:")
-    done = master.run(REMOVE)
-    assert (done.returncode, "ruby is not installed" in done.stderr) == (2, True), done
+    process = master.run(REMOVE)
+    assert (process.returncode, "ruby is not installed" in process.stderr) == (2, True), process
     shutil.copy(ruby, master.root / "usr/bin/ruby")
-    done = master.run(REMOVE)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert done.stdout.startswith("node 1: removed: /etc/hiera.yaml, ")
-    assert (find_changed_paths(root, before), find_secret_files(root)) == ([], [])
+    process = master.run(REMOVE)
+    assert process.returncode == 0, process.stdout + process.stderr
+    assert process.stdout.startswith("node 1: removed: /etc/hiera.yaml, ")
+    assert (find_changed_paths(root, original_files), find_secret_files(root)) == ([], [])
     (master.root / "usr/bin/ruby").unlink()

@@ -133,7 +133,7 @@ def test_cache_that_others_can_write_is_ignored(master: Jail, flaw: str) -> None
     cache = _get_cache(master)
     shutil.rmtree(cache, ignore_errors=True)
     assert master.run("configdb-sync --version").stderr == ""
-    (bytecode_file,) = cache.rglob("configdb_sync/__init__.cpython-*.pyc")
+    (bytecode_file,) = cache.rglob("configdb_sync/common/package.cpython-*.pyc")
     forged = bytecode_file.read_bytes().replace(b"0.1.0", b"6.6.6")
     shutil.rmtree(cache)
     cache.mkdir(mode=0o700)
@@ -158,7 +158,7 @@ def test_bytecode_in_a_private_cache_is_run(master: Jail) -> None:
     cache = _get_cache(master)
     shutil.rmtree(cache, ignore_errors=True)
     assert master.run("configdb-sync --version").returncode == 0
-    (bytecode_file,) = cache.rglob("configdb_sync/__init__.cpython-*.pyc")
+    (bytecode_file,) = cache.rglob("configdb_sync/common/package.cpython-*.pyc")
     bytecode_file.write_bytes(bytecode_file.read_bytes().replace(b"0.1.0", b"6.6.6"))
     assert "6.6.6" in master.run("configdb-sync --version").stdout
     shutil.rmtree(cache)
