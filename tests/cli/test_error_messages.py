@@ -196,7 +196,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ("override list --env 1 --expiring soon", USAGE, "time span", "'soon'", "7d"),
     # Files of overrides
     ("override apply TOP/none.yaml", USAGE, "overrides file", "TOP/none.yaml", "check the path"),
-    ("override apply TOP/list.yaml", USAGE, "TOP/list.yaml", "got `array`", "docs/reference/overrides.md"),
+    ("override apply TOP/list.yaml", USAGE, "TOP/list.yaml", "got 'array'", "docs/reference/overrides.md"),
     ("override apply TOP/broken.yaml", USAGE, "TOP/broken.yaml", "line 2", "docs/reference/overrides.md"),
     ("override apply TOP/version.yaml", USAGE, "TOP/version.yaml", "version 1", "override export"),
     ("override apply TOP/twice.yaml", USAGE, "twice", "debug for node 2", "one of them"),
@@ -212,7 +212,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ("override apply TOP/reference-type.yaml", USAGE, "entry 1", "int", "type"),
     ("override apply TOP/secret.yaml", USAGE, "TOP/secret.txt", "mode 0644", "chmod 0600 TOP/secret.txt"),
     ("override apply TOP/until.yaml", USAGE, "until", "'tomorrow'", "2027-03-01"),
-    ("override apply TOP/no-name.yaml", USAGE, "overrides file", "`name`", "docs/reference/overrides.md"),
+    ("override apply TOP/no-name.yaml", USAGE, "overrides file", "'name'", "docs/reference/overrides.md"),
     ("override apply TOP/ok.yaml --env 2", USAGE, "environment 1", "not 2", "select that environment"),
     ("override export --env 1 -o TOP/no/x.yaml", USAGE, "TOP/no/x.yaml", "No such file", "--output"),
     # Versions, runs, digests

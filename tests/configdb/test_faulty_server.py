@@ -346,7 +346,7 @@ def test_redirect_loop_is_an_error() -> None:
 
 def test_echoed_secret_is_not_shown() -> None:
     """A secret from the request must not appear in the error (Y20)."""
-    text = '{"message": "can\'t store \\"CANARY-pw 8a1\\" at admin.password [parameters: (CANARY-pw)]"}'
+    text = '{"message": "cannot store \\"CANARY-pw 8a1\\" at admin.password [parameters: (CANARY-pw)]"}'
     with connect_to_script(build_response(422, text)) as (_, client):
         with pytest.raises(RequestRejectedError, match=r"cannot store .*admin\.password") as exc_info:
             client.put_overrides(5, NODE, 1, {"admin": {"password": "CANARY-pw 8a1"}})

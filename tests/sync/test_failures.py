@@ -596,7 +596,7 @@ def test_ambiguous_key_is_unchanged_until_a_side_is_accepted(
         assert "'use_syslog'" in text
         assert "use_syslog: 7" in path.read_text()
         assert get_values(product, "globals", "2")["use_syslog"] is True
-    suggested_command = next(span for span in text.split("`") if span.endswith("--accept-node"))
+    suggested_command = next(span for span in text.split("`") if "--accept-node" in span)
     assert product(*suggested_command.split()[1:]).code == ExitCode.OK
     assert get_values(product, "globals", "2")["use_syslog"] == 7
     remove_override(product, "globals", "2", "use_syslog")
