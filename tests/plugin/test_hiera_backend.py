@@ -33,6 +33,6 @@ def test_packaged_command_removes_the_backend(master: Jail, tmp_path: Path) -> N
     shutil.copy(ruby, master.root / "usr/bin/ruby")
     process = master.run(REMOVE)
     assert process.returncode == 0, process.stdout + process.stderr
-    assert process.stdout.startswith("node 1: removed: /etc/hiera.yaml, ")
+    assert process.stdout.startswith("node 1: removed /etc/hiera.yaml, ")
     assert (find_changed_paths(root, original_files), find_secret_files(root)) == ([], [])
     (master.root / "usr/bin/ruby").unlink()
