@@ -139,7 +139,6 @@ class BusSettings:
         return tuple(sorted((secret for secret in secrets if secret), key=len, reverse=True))
 
 
-DEFAULT_CONFIG_FILE = Path("/etc/mcollective/client.cfg")
 _OPTION_PATTERN = re.compile(r"(.+?)\s*=\s*(.+)")
 _TRUE_VALUES, _FALSE_VALUES = frozenset({"1", "y", "yes", "true", "t"}), frozenset({"0", "n", "no", "false", "f"})
 _MAX_POOL_SIZE = 64
