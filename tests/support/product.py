@@ -18,7 +18,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.api import embedded
+from configdb_sync.api import doctor, embedded
 from configdb_sync.cli.main import main
 from configdb_sync.http import session
 from configdb_sync.http.transport import HttpRequest, HttpResponse, Transport
@@ -125,6 +125,8 @@ def create_product(state: Path, patch: pytest.MonkeyPatch) -> Product:
         if name != "CONFIGDB_SYNC_FIXTURES":
             patch.delenv(name)
     patch.setenv("COLUMNS", "80")
+    # Otherwise `doctor` would check the MCollective installation of the machine that runs the tests.
+    patch.setattr(doctor, "_is_bus_configured", lambda session: session.settings.origins["mco_config"] != "default")
     product = Product(state)
     create_transport = embedded._create_transport
 
