@@ -244,7 +244,11 @@ def _begin_create(tree: Tree, arguments: list[str]) -> None:
             parent = tree.get_entry(directory)
             template = parent if isinstance(parent, Directory) else Directory()
             tree.put(candidate, replace(template, inode=tree.tick()))
-            tree.put(f"{candidate}/{MARKER_FILE}", File(b"", 0o600, inode=tree.tick()))
+            # The marker belongs to the user who runs the script. That user also owns /etc: root, on a real node.
+            etc = tree.get_entry("/etc")
+            assert isinstance(etc, Directory)
+            marker = File(b"", 0o600, owner=etc.owner, group=etc.group, inode=tree.tick())
+            tree.put(f"{candidate}/{MARKER_FILE}", marker)
         directory = tree.resolve(candidate) or candidate
     check_writable(f"{directory}/{name}")
     if tree.get_entry(f"{directory}/{name}") is not None:
