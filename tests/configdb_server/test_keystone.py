@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import os
-import time
-from collections.abc import Callable
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -21,6 +19,7 @@ from tests.peers import keystone as peer
 from tests.support.clocks import ManualClock
 from tests.support.configdb_server import NODE
 from tests.support.service import create_sample_environment, run_configdb_server
+from tests.support.waiting import wait_until
 
 
 def get_environ_without_credentials() -> dict[str, str]:
@@ -113,20 +112,11 @@ def test_read_role_allows_only_reading(monkeypatch: pytest.MonkeyPatch) -> None:
         authorize(monkeypatch, build_identity("auditor"), roles)
 
 
-def _wait_until(condition: Callable[[], bool], seconds: float) -> bool:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(0.5)
-    return True
-
-
 def test_roles_and_revocation_with_real_keystone(keystone: peer.Keystone, tmp_path: Path) -> None:
     keystone.add_user("reader", "reader-password", "auditor")
     keystone.add_user("nobody", "nobody-password", "member")
     # The service's credentials come from the settings file, as for any other command.
-    arguments = ["--auth", "keystone", "--read-role", "auditor", "--state", str(tmp_path / "state")]
+    arguments = [*peer.AUTH_OPTIONS, "--read-role", "auditor", "--state", str(tmp_path / "state")]
     arguments += ["--settings", str(keystone.write_settings(tmp_path / "settings.yaml"))]
     with run_configdb_server(*arguments, environ=get_environ_without_credentials()) as (url, _):
         admin_headers = {"X-Auth-Token": keystone.issue_token(), "X-Configdb-Author": "someone%20else"}
@@ -151,7 +141,7 @@ def test_roles_and_revocation_with_real_keystone(keystone: peer.Keystone, tmp_pa
         assert (get_status("GET", member_headers), get_status("PUT", member_headers)) == (403, 403)
         # A revoked token is rejected once it has expired from every worker's cache.
         keystone.revoke(reader_headers["X-Auth-Token"])
-        assert _wait_until(lambda: [get_status("GET", reader_headers) for _ in range(6)] == [401] * 6, 60)
+        wait_until(lambda: [get_status("GET", reader_headers) for _ in range(6)] == [401] * 6, 60)
         assert get_status("GET", admin_headers) == 200
 
 

@@ -30,6 +30,11 @@ START_TIMEOUT_SECONDS = 180.0
 REQUEST_TIMEOUT_SECONDS = 30.0
 PASSWORD = "CANARY-admin"
 MASTER_PASSWORD = "CANARY-master"
+AUTH_OPTIONS = ("--auth", "keystone", "--refused-rate", "0")
+"""The options of a service that validates tokens here.
+
+The limit on invalid tokens is off. Otherwise their status would be 401 or 429 depending on the speed of the machine.
+"""
 
 _CONFIG = """
 [database]

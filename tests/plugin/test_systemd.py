@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import shutil
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 import pytest
 
@@ -13,6 +12,7 @@ from tests.plugin.conftest import ROOT
 from tests.plugin.jail import Jail
 from tests.plugin.machine import Machine
 from tests.plugin.test_services import write_settings
+from tests.support.waiting import wait_until
 
 CONFIGDB, TENANTS = "configdb-sync-configdb", "configdb-sync-tenants"
 SETTINGS_TEMPLATE = """
@@ -30,13 +30,6 @@ def machine(needs_systemd: None, master: Jail) -> Iterator[Machine]:
 
 def configure(master: Jail, *, enabled: bool = True, extra_settings: str = "") -> None:
     write_settings(master, SETTINGS_TEMPLATE.format(enabled=str(enabled).lower(), extra_settings=extra_settings))
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + machines.TIMEOUT_SECONDS
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.3)
 
 
 @pytest.mark.long

@@ -6,7 +6,8 @@ from pathlib import Path
 
 from tests.peers import keystone as peer
 from tests.status_page.test_pages import get_cookie_header, sign_in, without_token
-from tests.tenants.support import Api, read_public_port, run_tenant_service, wait_until
+from tests.support.waiting import wait_until
+from tests.tenants.support import Api, read_public_port, run_tenant_service
 from tests.tenants.test_keystone import get_admin_project_id
 
 MEMBER = {"username": "onlooker", "password": "member-password", "project": "admin", "domain": "Default"}
@@ -14,7 +15,7 @@ ADMIN = {"username": "admin", "password": peer.PASSWORD, "project": "admin", "do
 
 
 def test_keystone_users_sign_in_and_out(keystone: peer.Keystone, tmp_path: Path) -> None:
-    arguments = ("--auth", "keystone", "--public", "127.0.0.1:0", "--public-page", "--drivers", "none")
+    arguments = (*peer.AUTH_OPTIONS, "--public", "127.0.0.1:0", "--public-page", "--drivers", "none")
     keystone.add_user("onlooker", "member-password", "member")
     with run_tenant_service(tmp_path / "state", *arguments, **keystone.environ) as (admin, process):
         public, project_id = Api(read_public_port(process), ""), get_admin_project_id(keystone)

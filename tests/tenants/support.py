@@ -10,8 +10,7 @@ import re
 import socket
 import ssl
 import subprocess
-import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -74,13 +73,6 @@ def match_url(url: str) -> Match:
 
 def url_for(tenant: str, environment: int | None = None, data_source: str | None = None) -> str:
     return build_url(ResourcePath(tenant, environment, data_source))
-
-
-def wait_until(condition: Callable[[], bool], timeout: float = 90) -> None:
-    deadline = time.monotonic() + timeout
-    while not condition():
-        assert time.monotonic() < deadline, "the condition did not become true"
-        time.sleep(0.1)
 
 
 def install_drivers(directory: Path, module: str, code: str, entry_points: str) -> None:

@@ -9,7 +9,8 @@ import requests
 import yaml
 
 from tests.peers import keystone as peer
-from tests.tenants.support import Api, read_public_port, run_tenant_service, wait_until
+from tests.support.waiting import wait_until
+from tests.tenants.support import Api, read_public_port, run_tenant_service
 
 FORGED_HEADERS = ("X-Identity-Status: Confirmed", "X-Roles: admin", "X-Project-Id: mine", "OpenStack-System-Scope: all")
 
@@ -37,7 +38,7 @@ def test_roles_and_projects_decide_access(keystone: peer.Keystone, tmp_path: Pat
     settings = keystone.write_settings(tmp_path / "settings.yaml")
     login = yaml.safe_load(settings.read_text())["login"]
     (tmp_path / "clouds.yaml").write_text(yaml.safe_dump({"clouds": {"public": {"auth": login}}}))
-    arguments = ("--auth", "keystone", "--public", "127.0.0.1:0", "--drivers", "none", "--public-cloud", "public")
+    arguments = (*peer.AUTH_OPTIONS, "--public", "127.0.0.1:0", "--drivers", "none", "--public-cloud", "public")
     environ = {"CONFIGDB_SYNC_SETTINGS": str(settings), "OS_CLIENT_CONFIG_FILE": str(tmp_path / "clouds.yaml")}
     with run_tenant_service(state, *arguments, **environ) as (endpoint, process):
         admin = Api(endpoint.port, keystone.issue_token())
@@ -107,7 +108,7 @@ def test_other_projects_custom_policy_and_expiring_tokens(keystone: peer.Keyston
     blue, red = create_entity(keystone, "project", "tenants-blue"), create_entity(keystone, "project", "tenants-red")
     reader = create_user(keystone, "tenants-reader", blue, "reader")
     operator = create_user(keystone, "tenants-operator", red, "admin")
-    arguments = ("--auth", "keystone", "--public", "127.0.0.1:0", "--drivers", "none")
+    arguments = (*peer.AUTH_OPTIONS, "--public", "127.0.0.1:0", "--drivers", "none")
     policy_file = tmp_path / "policy.yaml"
     policy_file.write_text('"admin:audit": "rule:operator or role:reader"\n"public:get_values": "!"\n')
     policy_file.chmod(0o600)
@@ -172,7 +173,7 @@ def test_each_endpoint_logs_in_as_its_own_user(keystone: peer.Keystone, tmp_path
     auth = {**yaml.safe_load(keystone.write_settings(tmp_path / "s.yaml").read_text())["login"]}
     auth |= {"username": "tenants-public", "password": f"CANARY-{user_id}", "project_name": "tenants-services"}
     (tmp_path / "clouds.yaml").write_text(yaml.safe_dump({"clouds": {"public": {"auth": auth}}}))
-    arguments = ("--auth", "keystone", "--public", "127.0.0.1:0", "--drivers", "none", "--public-cloud", "public")
+    arguments = (*peer.AUTH_OPTIONS, "--public", "127.0.0.1:0", "--drivers", "none", "--public-cloud", "public")
     environ = {**keystone.environ, "OS_CLIENT_CONFIG_FILE": str(tmp_path / "clouds.yaml")}
     with run_tenant_service(tmp_path / "state", *arguments, **environ) as (endpoint, process):
         admin, project_id = Api(endpoint.port, keystone.issue_token()), get_admin_project_id(keystone)

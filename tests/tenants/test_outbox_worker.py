@@ -12,7 +12,8 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.tenant_service.urls import build_move_url
 from configdb_sync.tenants.paths import ResourcePath
 from tests.support import processes
-from tests.tenants.support import create_change, run_tenant_service, url_for, wait_until
+from tests.support.waiting import wait_until
+from tests.tenants.support import create_change, run_tenant_service, url_for
 from tests.tenants.synced_state import ENVIRONMENT_ID, SyncedState
 
 

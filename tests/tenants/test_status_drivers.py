@@ -25,6 +25,7 @@ from configdb_sync.tenants.status import Status
 from configdb_sync.tenants.status_chain import SUSPEND_SECONDS, DriverChain
 from configdb_sync.tenants.status_drivers import MAX_CONCURRENT_POLLS, DriverServices, StatusContext, load_drivers
 from tests.support.clocks import ManualClock
+from tests.support.waiting import wait_until
 from tests.tenants.support import (
     create_change,
     install_drivers,
@@ -32,7 +33,6 @@ from tests.tenants.support import (
     run_service,
     run_tenant_service,
     url_for,
-    wait_until,
 )
 
 TENANTS_PAGE = Path(__file__).parents[2] / "docs/how-to/tenants.md"
