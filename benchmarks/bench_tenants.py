@@ -22,10 +22,10 @@ from benchmarks.measurement import Measurement, Summary, main, require
 from benchmarks.processes import time_call
 from benchmarks.servers import Server, run_tenant_service
 from configdb_sync.store import tenant_schema
-from configdb_sync.tenant_service.urls import build_move_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
+from configdb_sync.tenants.urls import build_move_url
 from tests.peers import keystone, postgresql
 
 SMALL_TENANT_COUNT = 1000

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 
 from configdb_sync.api.environment import Environment
@@ -18,7 +18,12 @@ from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
 from configdb_sync.errors import SettingsError, UnknownNameError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, build_request
+from configdb_sync.overrides.results import OverrideStatus
+from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.overrides.storage import OverrideStorage
+from configdb_sync.queries.explanation import Explanation
+from configdb_sync.status.parameters import LookupQuery
+from configdb_sync.sync.version_history import HistoryProvider, get_history_provider
 
 _LOG = logging.getLogger(__name__)
 _MAX_LOCK_WAIT_SECONDS = 5.0
@@ -26,7 +31,7 @@ _MAX_LOCK_WAIT_SECONDS = 5.0
 
 @dataclass(frozen=True)
 class ServiceApi:
-    """Reads and writes documents for the tenant service. Thread-safe.
+    """Reads and writes documents for the tenant service and the status. Thread-safe.
 
     Methods raise ``ConfigDBError``. That includes ``DamagedRulesError``: without the rules, it is unknown which
     values are sensitive.
@@ -54,6 +59,29 @@ class ServiceApi:
     def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
         """Return the masker for the documents at a level."""
         return OverrideStorage.open(self.get_client(), environment_id).extend_masker(self.session.masker, [levels])
+
+    def get_history_provider(self) -> HistoryProvider:
+        """Return the source of document versions."""
+        return get_history_provider(self.get_client(), self.session.versions)
+
+    def read_rules(self, environment_id: int) -> tuple[RuleSet, Masker]:
+        """Return an environment's rules with their history, and the masker for their values."""
+        with open_manager(self.environment(environment_id).session, environment_id) as manager:
+            rule_set = manager.storage.read_rules()
+            return rule_set, rule_set.extend_masker(manager.masker)
+
+    def list_overrides(
+        self, environment_id: int, *, expiring: str | None, data_sources: Collection[str] | None
+    ) -> Sequence[OverrideStatus]:
+        """Return the rules and raw overrides with their states."""
+        return self.environment(environment_id).overrides.list(expiring=expiring, data_sources=data_sources)
+
+    def explain(self, environment_id: int, query: LookupQuery) -> Explanation:
+        """Look up a key on a node, and return where its value comes from."""
+        env = self.environment(environment_id)
+        explanation = env.lookup(query.key, node=query.node, merge=query.merge.value, explain=True).explanation
+        assert explanation is not None
+        return explanation
 
     def read_effective(self, address: DocumentAddress) -> Document:
         """Return a document's effective data, with only the values of sensitive rules masked."""

@@ -8,6 +8,7 @@ import click
 import msgspec
 
 from configdb_sync.api.session import Session
+from configdb_sync.api.status import export_status
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import CONNECTION_SETTINGS, env_option, file_option, with_session
 from configdb_sync.cli.output import show_note, write_output_file
@@ -15,8 +16,7 @@ from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 from configdb_sync.overrides.expiry import parse_duration
-from configdb_sync.tenant_service.status_page.export import export_status
-from configdb_sync.tenant_service.status_page.representations import EnvironmentStatus
+from configdb_sync.status.representations import EnvironmentStatus
 
 
 class StatusOutput(msgspec.Struct):

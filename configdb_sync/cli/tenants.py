@@ -15,6 +15,12 @@ import msgspec
 
 from configdb_sync.api import Tenants, Workspace
 from configdb_sync.api.session import Session
+from configdb_sync.api.tenant_operations import (
+    check_service_url,
+    render_policy_sample,
+    summarize_usage,
+    validate_policy_file,
+)
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import CONNECTION_SETTINGS, target_option, with_session
@@ -26,8 +32,6 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.sync.render.wording import format_count
-from configdb_sync.tenant_service.proxy_check import check_service_url
-from configdb_sync.tenant_service.usage import TenantUsage, UsageReport, summarize_usage
 from configdb_sync.tenants.results import (
     DEFAULT_RETENTION_DAYS,
     OutboxResult,
@@ -39,6 +43,7 @@ from configdb_sync.tenants.results import (
     TenantInfo,
     TenantTransfer,
 )
+from configdb_sync.tenants.usage import TenantUsage, UsageReport
 
 _MAX_RETENTION_DAYS = 36500
 _TIME_PREFIX = re.compile(r"\d{4}(-\d\d(-\d\d(T\d\d(:\d\d(:\d\d(\.\d+)?)?)?)?)?)?")
@@ -399,13 +404,10 @@ def show_usage(*, files: tuple[Path, ...], since: str | None, until: str | None,
 @click.argument("file", required=False, type=click.Path(path_type=Path))
 def show_policy(*, file: Path | None) -> None:
     """Print the default policy rules, or validate FILE."""
-    # Deferred: this loads oslo.policy and the whole service.
-    from configdb_sync.tenant_service import policy
-
     if file is None:
-        click.echo(policy.render_sample(), nl=False)
+        click.echo(render_policy_sample(), nl=False)
     else:
-        click.echo(f"{file} is valid and has {format_count(len(policy.validate_policy_file(file)), 'rule')}.")
+        click.echo(f"{file} is valid and has {format_count(len(validate_policy_file(file)), 'rule')}.")
 
 
 def _show_environments(environments: Sequence[TenantEnvironment], consequence: str) -> None:

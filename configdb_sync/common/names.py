@@ -6,9 +6,14 @@ import difflib
 import hashlib
 import re
 from collections.abc import Iterable
+from functools import lru_cache
+from urllib.parse import quote_from_bytes
 
 MAX_NAME_LENGTH = 128
 """The longest name or level value that ConfigDB stores. This is the width of tuning-box's columns."""
+
+MAX_TENANT_ID_LENGTH = 255
+"""Counted in code points."""
 
 RECORDS_DATA_SOURCE = "records"
 """The data source for configdb-sync's records of an environment (U18). It has no file and belongs to no tenant."""
@@ -90,3 +95,11 @@ def sanitize_line(text: str, limit: int | None = None) -> str:
 def _escape_character(character: str) -> str:
     code_point = ord(character)
     return f"\\u{code_point:04x}" if code_point < 0x10000 else f"\\U{code_point:08x}"
+
+
+@lru_cache(maxsize=1024)  # a response repeats its tenant's name in several links
+def percent_encode(text: str) -> str:
+    """Encode a path segment or query value. ``.`` and ``..`` are encoded too, because clients collapse them."""
+    if text in {".", ".."}:
+        return text.replace(".", "%2E")
+    return quote_from_bytes(text.encode("utf-8"), safe="~")

@@ -10,17 +10,19 @@ from wsgiref.types import StartResponse, WSGIEnvironment
 
 from configdb_sync.common.clock import generate_request_id
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.tenant_service import usage
+from configdb_sync.policy.enforcer import Policy
+from configdb_sync.policy.tenant_rules import OPERATOR_RULE
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE, translate_error
 from configdb_sync.tenant_service.messages import respond
 from configdb_sync.tenant_service.parameters import convert_query
-from configdb_sync.tenant_service.policy import OPERATOR_RULE, Policy
-from configdb_sync.tenant_service.representations import ErrorBody, ErrorDetails, format_microseconds
+from configdb_sync.tenant_service.representations import ErrorBody, ErrorDetails
 from configdb_sync.tenant_service.routes import ROUTER
 from configdb_sync.tenant_service.routing import Match, Request, Route
 from configdb_sync.tenant_service.status_page import pages
+from configdb_sync.tenants import usage
 from configdb_sync.tenants.errors import ResourceMovedError
+from configdb_sync.tenants.representations import format_microseconds
 from configdb_sync.tenants.rows import read_microseconds
 from configdb_sync.web.access import Access, Caller, TokenBuckets
 from configdb_sync.web.errors import (

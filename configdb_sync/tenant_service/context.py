@@ -9,9 +9,10 @@ from typing import Protocol
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.common.clock import Clock, SystemClock
 from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.status.history import StatusHistory
 from configdb_sync.tenant_service.metrics import RequestMetrics
-from configdb_sync.tenant_service.status_history import StatusHistory
 from configdb_sync.tenants.outbox_worker import OutboxWorker
+from configdb_sync.tenants.parameters import PageLimits
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.results import DEFAULT_RETENTION_DAYS
@@ -23,17 +24,11 @@ from configdb_sync.web.responses import ApiResponse
 
 
 @dataclass(frozen=True)
-class ApiLimits:
+class ApiLimits(PageLimits):
     """The limits of an endpoint. ``retention`` is how long a deleted tenant can be recovered, in microseconds."""
 
     max_body_bytes: int = 1024 * 1024
-    page_size: int = 100
-    max_page_size: int = 1000
     retention: int = DEFAULT_RETENTION_DAYS * MICROSECONDS_PER_DAY
-
-    def select_page_size(self, limit: int | None, default: int | None = None) -> int:
-        """Return the page size for a query's ``limit``."""
-        return min(limit or default or self.page_size, self.max_page_size)
 
 
 class SignInFlow(Protocol):

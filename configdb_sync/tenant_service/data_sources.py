@@ -14,17 +14,14 @@ from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.errors import UnavailableError
 from configdb_sync.tenant_service.handlers import describe_change, refresh_status
 from configdb_sync.tenant_service.messages import encode_body, read_json, respond, respond_conditionally
-from configdb_sync.tenant_service.parameters import DataSourceQuery, LevelQuery, parse_level
-from configdb_sync.tenant_service.representations import (
-    EffectiveView,
-    build_data_source_view,
-    build_state_headers,
-    compute_row_etag,
-)
+from configdb_sync.tenant_service.parameters import LevelQuery
+from configdb_sync.tenant_service.representations import EffectiveView, build_state_headers, compute_row_etag
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenant_service.status_page import handlers as status_handlers
 from configdb_sync.tenants.ownership import MAX_AUDITED_NAMES
+from configdb_sync.tenants.parameters import DataSourceQuery, parse_level
 from configdb_sync.tenants.queries import build_document_address
+from configdb_sync.tenants.representations import build_data_source_view
 from configdb_sync.tenants.rows import Resource
 from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import compute_etag

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from configdb_sync import errors
 from configdb_sync.inventory.nodes import UnknownNodeError
 from configdb_sync.overrides.rules import DamagedRulesError
+from configdb_sync.status.errors import StatusNotFoundError
 from configdb_sync.tenants import errors as tenant_errors
 from configdb_sync.web.errors import HTTPError, http_error
 
@@ -34,6 +35,7 @@ _TRANSLATIONS: dict[type[errors.ConfigDBSyncError], _Translation] = {
     tenant_errors.ConcurrentPurgeError: _Translation(409, retry_seconds=1),
     tenant_errors.MoveUnsupportedError: _Translation(501),
     tenant_errors.RegistryUnavailableError: _Translation(503, retry_seconds=5),
+    StatusNotFoundError: _Translation(404),
     UnknownNodeError: _Translation(404),
     errors.SettingsError: _Translation(400),
     DamagedRulesError: _Translation(

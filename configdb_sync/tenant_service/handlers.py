@@ -22,15 +22,7 @@ from configdb_sync.tenant_service.messages import (
     respond,
     respond_conditionally,
 )
-from configdb_sync.tenant_service.parameters import (
-    MoveQuery,
-    NumberedPageQuery,
-    PageQuery,
-    Query,
-    ResourcePageQuery,
-    ShowQuery,
-    TenantListQuery,
-)
+from configdb_sync.tenant_service.parameters import MoveQuery, ResourcePageQuery, TenantListQuery
 from configdb_sync.tenant_service.representations import (
     AuditPage,
     Health,
@@ -40,12 +32,13 @@ from configdb_sync.tenant_service.representations import (
     compute_row_etag,
 )
 from configdb_sync.tenant_service.routing import Request
-from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants.errors import MoveUnsupportedError
 from configdb_sync.tenants.moves import MovePreview
 from configdb_sync.tenants.outbox_worker import check_movable
+from configdb_sync.tenants.parameters import NumberedPageQuery, PageQuery, Query, ShowQuery
 from configdb_sync.tenants.rows import ChangeInfo, Tenant, read_microseconds
 from configdb_sync.tenants.status import format_status
+from configdb_sync.tenants.urls import build_url
 from configdb_sync.web.errors import http_error, quote_value
 from configdb_sync.web.requests import Preconditions, compute_body_etag
 from configdb_sync.web.responses import METRICS_CONTENT_TYPE, ApiResponse

@@ -7,10 +7,10 @@ from xml.etree import ElementTree as ET
 
 import msgspec
 
+from configdb_sync.common.names import percent_encode
 from configdb_sync.tenant_service.representations import Move, MoveCounts
-from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.web.requests import percent_encode
+from configdb_sync.tenants.urls import build_url
 
 MEDIA_TYPE = "application/xml"
 NAMESPACE = "http://service.openstack.com/actions"

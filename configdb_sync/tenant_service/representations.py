@@ -8,23 +8,31 @@ from wsgiref.handlers import format_date_time
 import msgspec
 from msgspec import UNSET, Meta, UnsetType
 
-from configdb_sync.common.clock import from_microseconds
-from configdb_sync.tenant_service.parameters import TenantId
-from configdb_sync.tenant_service.urls import API_ROOT, build_next_url, build_url
+from configdb_sync.common.names import percent_encode
 from configdb_sync.tenants import lifecycle
 from configdb_sync.tenants.moves import MovePreview, MoveSummary
+from configdb_sync.tenants.parameters import TenantId
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import AuditEntry, Page
-from configdb_sync.tenants.rows import MICROSECONDS_PER_SECOND, Holding, Resource, StatusRow, Tenant
-from configdb_sync.tenants.status import MAX_DETAILS_LENGTH, StatusName, format_status
-from configdb_sync.web.requests import compute_etag, percent_encode
+from configdb_sync.tenants.representations import (
+    Body,
+    Count,
+    DataSourceView,
+    ResourceBody,
+    StatusDetails,
+    Timestamp,
+    build_common_fields,
+    build_data_source_view,
+    format_microseconds,
+)
+from configdb_sync.tenants.rows import MICROSECONDS_PER_SECOND, Holding, Resource, Tenant
+from configdb_sync.tenants.status import StatusName, format_status
+from configdb_sync.tenants.urls import API_ROOT, build_next_url, build_url
+from configdb_sync.web.requests import compute_etag
 from configdb_sync.web.responses import HeaderLines
 
 _WITHOUT_NUL = r"^[^\u0000]*$"
 
-Count = Annotated[int, Meta(ge=0)]
-Timestamp = Annotated[str, Meta(extra_json_schema={"format": "date-time"})]
-StatusDetails = Annotated[str, Meta(max_length=MAX_DETAILS_LENGTH)]
 Metadata = Annotated[
     dict[
         Annotated[str, Meta(min_length=1, max_length=lifecycle.MAX_METADATA_KEY_LENGTH, pattern=_WITHOUT_NUL)],
@@ -36,14 +44,10 @@ _READ_ONLY = Meta(extra_json_schema={"readOnly": True})
 _Ignored = Annotated[Any, _READ_ONLY]
 
 
-class Body(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
-    """The base class of JSON bodies."""
-
-
 class TenantBody(Body, kw_only=True):
     """The body of a PUT. A representation from GET may be sent back; only its metadata can be changed."""
 
-    metadata: Metadata = {}
+    metadata: Metadata = msgspec.field(default_factory=dict)
     id: Annotated[TenantId, _READ_ONLY] | UnsetType = UNSET
     status: Annotated[StatusName | None, _READ_ONLY] | UnsetType = UNSET
     status_details: Annotated[StatusDetails | None, _READ_ONLY] | UnsetType = UNSET
@@ -55,29 +59,6 @@ class TenantBody(Body, kw_only=True):
     resources: _Ignored = UNSET
     resources_next: _Ignored = UNSET
     updatable: _Ignored = UNSET
-
-
-class SelfLink(Body, kw_only=True):
-    """The URL of a resource."""
-
-    self: str
-
-
-class _ResourceBody(Body, kw_only=True):
-    id: str
-    status: StatusName | None
-    status_details: StatusDetails | None
-    created_at: Timestamp
-    updated_at: Timestamp
-    links: SelfLink
-
-
-class DataSourceView(_ResourceBody, kw_only=True):
-    """A data source."""
-
-    tenant: TenantId
-    environment: Count
-    name: str
 
 
 class EffectiveView(DataSourceView, kw_only=True):
@@ -94,7 +75,7 @@ class DataSourceList(Body, kw_only=True):
     resources_next: str | None
 
 
-class EnvironmentItem(_ResourceBody, kw_only=True):
+class EnvironmentItem(ResourceBody, kw_only=True):
     """A tenant's share of an environment. New data sources go to the tenant that is the home."""
 
     environment: Count
@@ -117,7 +98,7 @@ class TenantEnvironmentList(Body, kw_only=True):
     resources_next: str | None
 
 
-class TenantItem(_ResourceBody, kw_only=True):
+class TenantItem(ResourceBody, kw_only=True):
     """A tenant. Only a tenant that is marked for deletion has deleted_at and recoverable_until."""
 
     metadata: Metadata
@@ -224,32 +205,6 @@ class ErrorBody(Body, kw_only=True):
     error: ErrorDetails
 
 
-def format_microseconds(microseconds: int) -> str:
-    """Format microseconds since 1970 as ISO 8601 in UTC, always with six decimals so that the texts sort by time."""
-    return from_microseconds(microseconds).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-
-
-def _build_common_fields(path: ResourcePath, row: StatusRow) -> dict[str, Any]:
-    return {
-        "id": path.relative or path.tenant,
-        "status": format_status(row.status),
-        "status_details": row.details,
-        "created_at": format_microseconds(row.created_at),
-        "updated_at": format_microseconds(row.updated_at),
-        "links": SelfLink(self=build_url(path)),
-    }
-
-
-def build_data_source_view(tenant_id: str, resource: Resource) -> DataSourceView:
-    """Return the representation of a data source."""
-    return DataSourceView(
-        **_build_common_fields(ResourcePath(tenant_id, resource.environment, resource.name), resource),
-        tenant=tenant_id,
-        environment=resource.environment,
-        name=resource.name,
-    )
-
-
 def build_data_source_list(parent: ResourcePath, page: Page[Resource], limit: int) -> DataSourceList:
     """Return a page of the data sources of a tenant or of one of its environments."""
     return DataSourceList(
@@ -260,7 +215,7 @@ def build_data_source_list(parent: ResourcePath, page: Page[Resource], limit: in
 
 def _build_environment_item(tenant_id: str, holding: Holding) -> EnvironmentItem:
     return EnvironmentItem(
-        **_build_common_fields(ResourcePath(tenant_id, holding.environment), holding),
+        **build_common_fields(ResourcePath(tenant_id, holding.environment), holding),
         environment=holding.environment,
         home=holding.home,
         resource_count=holding.counts.size,
@@ -287,7 +242,7 @@ def build_environment_list(tenant_id: str, page: Page[Holding], limit: int) -> T
 
 def _build_tenant_item(tenant: Tenant) -> TenantItem:
     return TenantItem(
-        **_build_common_fields(ResourcePath(tenant.id), tenant),
+        **build_common_fields(ResourcePath(tenant.id), tenant),
         metadata=tenant.metadata,
         updatable=tenant.updatable,
         resource_count=tenant.counts.size,

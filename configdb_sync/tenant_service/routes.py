@@ -5,13 +5,23 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from configdb_sync.status import representations as views
+from configdb_sync.status.parameters import LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
 from configdb_sync.tenant_service import data_sources, handlers, move_xml, openapi, wadl
-from configdb_sync.tenant_service import parameters as queries
 from configdb_sync.tenant_service import representations as bodies
+from configdb_sync.tenant_service.parameters import (
+    LevelQuery,
+    LookupFormQuery,
+    MoveQuery,
+    ResourcePageQuery,
+    SignInQuery,
+    TenantListQuery,
+)
 from configdb_sync.tenant_service.routing import Handler, PolicyRules, Route, Router
 from configdb_sync.tenant_service.status_page import handlers as status
 from configdb_sync.tenant_service.status_page import pages
-from configdb_sync.tenant_service.status_page import representations as views
+from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery, PageQuery, Query, ShowQuery
+from configdb_sync.tenants.representations import DataSourceView
 
 _TENANT = "/v1.0/{tenantId}"
 _ENVIRONMENT = _TENANT + "/environments/{environment}"
@@ -38,7 +48,7 @@ def _build_move_routes(path: str, errors: tuple[int, ...]) -> list[Route]:
             f"{path}/action/move",
             handlers.show_move,
             PolicyRules("admin:get_move"),
-            queries.MoveQuery,
+            MoveQuery,
             responses={200: bodies.MoveAction},
             media_type=move_xml.MEDIA_TYPE,
             errors=errors,
@@ -49,7 +59,7 @@ def _build_move_routes(path: str, errors: tuple[int, ...]) -> list[Route]:
             f"{path}/action/move",
             handlers.move,
             PolicyRules("admin:move"),
-            queries.MoveQuery,
+            MoveQuery,
             responses={303: None},
             errors=(*errors, 409, 501),
             is_conditional=True,
@@ -57,9 +67,7 @@ def _build_move_routes(path: str, errors: tuple[int, ...]) -> list[Route]:
     ]
 
 
-def _build_status_routes(
-    subpath: str, handler: Handler, query: type[queries.Query], responses: dict[int, Any]
-) -> list[Route]:
+def _build_status_routes(subpath: str, handler: Handler, query: type[Query], responses: dict[int, Any]) -> list[Route]:
     """Return a status route of an environment twice: for operators, and below a tenant."""
     route = Route(
         "GET", _ANY_ENVIRONMENT + subpath, handler, _READ_STATUS, query, responses, errors=(404,), is_conditional=True
@@ -67,7 +75,7 @@ def _build_status_routes(
     return [route, replace(route, path=_ENVIRONMENT + subpath, rules=_READ_TENANT_STATUS, errors=_RESOURCE_ERRORS)]
 
 
-def _build_environment_pages(subpath: str, handler: Handler, query: type[queries.Query]) -> list[Route]:
+def _build_environment_pages(subpath: str, handler: Handler, query: type[Query]) -> list[Route]:
     """Return a page of an environment twice: for operators, and below a tenant."""
     return [
         Route("GET", "/status" + _ANY_ENVIRONMENT + subpath, handler, _READ_STATUS, query, is_page=True),
@@ -77,13 +85,13 @@ def _build_environment_pages(subpath: str, handler: Handler, query: type[queries
 
 ROUTES = (
     # Tenants
-    Route("GET", "/v1.0", handlers.list_tenants, _LIST_TENANTS, queries.TenantListQuery, {200: bodies.TenantPage}),
+    Route("GET", "/v1.0", handlers.list_tenants, _LIST_TENANTS, TenantListQuery, {200: bodies.TenantPage}),
     Route(
         "GET",
         _TENANT,
         handlers.show_tenant,
         _READ,
-        queries.ShowQuery,
+        ShowQuery,
         responses={200: bodies.TenantView, 203: bodies.TenantView},
         errors=_TENANT_ERRORS,
         is_conditional=True,
@@ -121,7 +129,7 @@ ROUTES = (
         _TENANT + "/environments",
         handlers.list_environments,
         _READ,
-        queries.NumberedPageQuery,
+        NumberedPageQuery,
         responses={200: bodies.TenantEnvironmentList},
         errors=_TENANT_ERRORS,
     ),
@@ -130,7 +138,7 @@ ROUTES = (
         _TENANT + "/resources",
         handlers.list_tenant_data_sources,
         _READ,
-        queries.ResourcePageQuery,
+        ResourcePageQuery,
         responses={200: bodies.DataSourceList},
         errors=_TENANT_ERRORS,
     ),
@@ -139,7 +147,7 @@ ROUTES = (
         _ENVIRONMENT,
         handlers.show_environment,
         _READ,
-        queries.ShowQuery,
+        ShowQuery,
         responses={200: bodies.EnvironmentView, 203: bodies.EnvironmentView},
         errors=_RESOURCE_ERRORS,
         is_conditional=True,
@@ -149,7 +157,7 @@ ROUTES = (
         _ENVIRONMENT + "/resources",
         handlers.list_data_sources,
         _READ,
-        queries.PageQuery,
+        PageQuery,
         responses={200: bodies.DataSourceList},
         errors=_RESOURCE_ERRORS,
     ),
@@ -158,11 +166,11 @@ ROUTES = (
         _DATA_SOURCE,
         data_sources.show_data_source,
         _READ,
-        queries.DataSourceQuery,
+        DataSourceQuery,
         value_rules=_READ_VALUES,
         responses={
-            200: bodies.DataSourceView | bodies.EffectiveView | views.LayersView | views.HistoryView,
-            203: bodies.DataSourceView | bodies.EffectiveView,
+            200: DataSourceView | bodies.EffectiveView | views.LayersView | views.HistoryView,
+            203: DataSourceView | bodies.EffectiveView,
         },
         errors=_RESOURCE_ERRORS,
         is_conditional=True,
@@ -172,7 +180,7 @@ ROUTES = (
         _DATA_SOURCE,
         data_sources.put_overrides,
         PolicyRules("admin:override"),
-        queries.LevelQuery,
+        LevelQuery,
         body=openapi.JsonObject,
         requires_body=True,
         responses={204: None},
@@ -184,7 +192,7 @@ ROUTES = (
     *_build_move_routes(_DATA_SOURCE, _RESOURCE_ERRORS),
     # The audit trail
     *(
-        Route("GET", path, handlers.list_audit_entries, _READ_AUDIT, queries.NumberedPageQuery, {200: bodies.AuditPage})
+        Route("GET", path, handlers.list_audit_entries, _READ_AUDIT, NumberedPageQuery, {200: bodies.AuditPage})
         for path in ("/audit", _TENANT + "/audit")
     ),
     # Status as JSON
@@ -193,47 +201,45 @@ ROUTES = (
         "/environments",
         status.list_environments,
         _READ_STATUS,
-        queries.NumberedPageQuery,
+        NumberedPageQuery,
         responses={200: views.EnvironmentPage},
         errors=(404,),
         is_conditional=True,
     ),
-    *_build_status_routes(
-        "/matrix", status.show_matrix, queries.MatrixQuery, {200: views.MatrixView, 203: views.MatrixView}
-    ),
-    *_build_status_routes("/runs", status.list_runs, queries.NumberedPageQuery, {200: views.RunPage}),
-    *_build_status_routes("/runs/{run}", status.show_run, queries.Query, {200: views.RunView}),
-    *_build_status_routes("/overrides", status.list_overrides, queries.OverridesQuery, {200: views.OverridePage}),
-    *_build_status_routes("/findings", status.list_findings, queries.SearchQuery, {200: views.FindingPage}),
+    *_build_status_routes("/matrix", status.show_matrix, MatrixQuery, {200: views.MatrixView, 203: views.MatrixView}),
+    *_build_status_routes("/runs", status.list_runs, NumberedPageQuery, {200: views.RunPage}),
+    *_build_status_routes("/runs/{run}", status.show_run, Query, {200: views.RunView}),
+    *_build_status_routes("/overrides", status.list_overrides, OverridesQuery, {200: views.OverridePage}),
+    *_build_status_routes("/findings", status.list_findings, SearchQuery, {200: views.FindingPage}),
     Route(
         "GET",
         _ANY_ENVIRONMENT + "/lookup",
         status.look_up_key,
         _READ_STATUS,
-        queries.LookupQuery,
+        LookupQuery,
         responses={200: views.LookupView},
         errors=(404,),
         is_conditional=True,
     ),
     # Status as HTML. The public endpoint has the start page too, because it leads visitors to the sign-in form.
     *(
-        Route("GET", path, pages.list_environments, _READ_TENANT_STATUS, queries.NumberedPageQuery, is_page=True)
+        Route("GET", path, pages.list_environments, _READ_TENANT_STATUS, NumberedPageQuery, is_page=True)
         for path in ("/status", "/status/")
     ),
-    Route("GET", "/status/tenants", pages.list_tenants, _LIST_TENANTS, queries.TenantListQuery, is_page=True),
-    Route("GET", "/status/audit", pages.list_audit_entries, _READ_AUDIT, queries.NumberedPageQuery, is_page=True),
-    Route("GET", _TENANT_PAGE, pages.list_environments, _READ, queries.NumberedPageQuery, is_page=True),
-    *_build_environment_pages("", pages.show_matrix, queries.MatrixQuery),
-    *_build_environment_pages("/runs", pages.list_runs, queries.NumberedPageQuery),
-    *_build_environment_pages("/runs/{run}", pages.show_run, queries.Query),
-    *_build_environment_pages("/overrides", pages.list_overrides, queries.OverridesQuery),
-    *_build_environment_pages("/findings", pages.list_findings, queries.SearchQuery),
+    Route("GET", "/status/tenants", pages.list_tenants, _LIST_TENANTS, TenantListQuery, is_page=True),
+    Route("GET", "/status/audit", pages.list_audit_entries, _READ_AUDIT, NumberedPageQuery, is_page=True),
+    Route("GET", _TENANT_PAGE, pages.list_environments, _READ, NumberedPageQuery, is_page=True),
+    *_build_environment_pages("", pages.show_matrix, MatrixQuery),
+    *_build_environment_pages("/runs", pages.list_runs, NumberedPageQuery),
+    *_build_environment_pages("/runs/{run}", pages.show_run, Query),
+    *_build_environment_pages("/overrides", pages.list_overrides, OverridesQuery),
+    *_build_environment_pages("/findings", pages.list_findings, SearchQuery),
     Route(
         "GET",
         "/status/environments/{environment}/lookup",
         pages.look_up_key,
         _READ_STATUS,
-        queries.LookupFormQuery,
+        LookupFormQuery,
         is_page=True,
     ),
     Route(
@@ -241,11 +247,11 @@ ROUTES = (
         _TENANT_PAGE + "/environments/{environment}/resources/{dataSource}",
         pages.show_document,
         _READ_VALUES,
-        queries.DataSourceQuery,
+        DataSourceQuery,
         is_page=True,
     ),
-    Route("GET", "/status/sign-in", pages.show_sign_in_form, None, queries.SignInQuery, is_page=True),
-    Route("POST", "/status/sign-in", pages.sign_in, None, queries.SignInQuery, is_page=True),
+    Route("GET", "/status/sign-in", pages.show_sign_in_form, None, SignInQuery, is_page=True),
+    Route("POST", "/status/sign-in", pages.sign_in, None, SignInQuery, is_page=True),
     Route("POST", "/status/sign-out", pages.sign_out, None, is_page=True),
     # The service itself
     Route("GET", "/healthz", handlers.show_health, None, responses={200: bodies.Health}, errors=(503,)),

@@ -11,10 +11,11 @@ from werkzeug.routing import BaseConverter, Map, Rule, ValidationError
 
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
-from configdb_sync.tenant_service.parameters import Query, QueryT
-from configdb_sync.tenant_service.urls import quote_path
+from configdb_sync.tenant_service.parameters import QueryT
 from configdb_sync.tenants import paths
+from configdb_sync.tenants.parameters import Query
 from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.urls import quote_path
 from configdb_sync.web.access import Caller
 from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import Environ, Preconditions

@@ -16,17 +16,18 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.common.clock import SystemClock, generate_request_id
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import SettingsError
+from configdb_sync.http.proxy_check import probe
+from configdb_sync.policy.enforcer import Policy
+from configdb_sync.policy.tenant_rules import build_default_rules
 from configdb_sync.tenant_service import metrics
 from configdb_sync.tenant_service.app import TenantsApplication, build_error_response
 from configdb_sync.tenant_service.context import ApiLimits, ServiceContext
 from configdb_sync.tenant_service.messages import MAX_UNEXPECTED_BODY_BYTES
-from configdb_sync.tenant_service.policy import Policy
-from configdb_sync.tenant_service.proxy_check import probe
 from configdb_sync.tenant_service.status_page.pages import StatusPage
-from configdb_sync.tenant_service.usage import open_usage_log
 from configdb_sync.tenants.outbox_worker import LazyClient, OutboxWorker
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.status_chain import DriverChain
+from configdb_sync.tenants.usage import open_usage_log
 from configdb_sync.web.access import Access, create_buckets
 from configdb_sync.web.service import Gunicorn, GunicornOptions, ListenAddress, check_bindable, check_exposure
 
@@ -61,7 +62,7 @@ class TenantsService:
     public: ListenAddress | None = None
     public_access: Callable[[], Access] | None = None
     status_page: Callable[[Registry], StatusPage] | None = None
-    policy: Callable[[], Policy] = lambda: Policy(SystemClock())
+    policy: Callable[[], Policy] = lambda: Policy(SystemClock(), build_default_rules())
     rate: float = 0.0
     admin_rate: float = 0.0
     metrics_tenants: int = 100

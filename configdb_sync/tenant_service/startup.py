@@ -11,10 +11,12 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
 from configdb_sync.http.session import RetryPolicy
 from configdb_sync.keystone import clouds
+from configdb_sync.policy.enforcer import Policy
+from configdb_sync.policy.tenant_rules import build_default_rules
+from configdb_sync.status.history import StatusHistory
 from configdb_sync.tenant_service import service
 from configdb_sync.tenant_service.context import ApiLimits
-from configdb_sync.tenant_service.policy import MetricsAccess, Policy, TenantTokenAccess
-from configdb_sync.tenant_service.status_history import StatusHistory
+from configdb_sync.tenant_service.policy import MetricsAccess, TenantTokenAccess
 from configdb_sync.tenant_service.status_page.pages import StatusPage
 from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, Sessions, TokenSessions, log_in, revoke
 from configdb_sync.tenants.outbox_worker import LazyClient
@@ -69,7 +71,7 @@ def run_tenant_service(
     authentication = _Authentication(session, options)
 
     def create_policy() -> Policy:
-        return Policy(session.clock, options.policy_file, options.admin_role)
+        return Policy(session.clock, build_default_rules(options.admin_role), options.policy_file)
 
     def create_driver_chain(
         registry: Registry, client: LazyClient, on_failure: Callable[[str], None]
@@ -82,7 +84,7 @@ def run_tenant_service(
 
     def create_status_page(registry: Registry) -> StatusPage:
         return StatusPage(
-            history=StatusHistory(session, registry.database),
+            history=StatusHistory(registry.database, session.clock, session.settings.levels),
             sessions=authentication.create_admin_sessions,
             public_sessions=authentication.create_public_sessions if options.public_page else None,
             secure=options.tls_cert is not None or options.behind_proxy,

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
-from urllib.parse import quote_from_bytes, unquote_to_bytes
+from urllib.parse import unquote_to_bytes
 
 from configdb_sync.web.errors import HTTPError, http_error
 
@@ -106,14 +106,6 @@ def parse_query(query: str | None, allowed_names: frozenset[str]) -> dict[str, s
             raise http_error(400, f"query parameter {name} appears more than once")
         parameters[name] = percent_decode(value, f"query parameter {name}", allow_slash=name != "dest")
     return parameters
-
-
-@lru_cache(maxsize=1024)  # a response repeats its tenant's name in several links
-def percent_encode(text: str) -> str:
-    """Encode a path segment or query value. ``.`` and ``..`` are encoded too, because clients collapse them."""
-    if text in {".", ".."}:
-        return text.replace(".", "%2E")
-    return quote_from_bytes(text.encode("utf-8"), safe="~")
 
 
 _TAG = re.compile(r'(W/)?"([\x21\x23-\x7e\x80-\xff]*)"')

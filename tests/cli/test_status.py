@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.tenant_service.status_page import html, single_file
+from configdb_sync.status.render import html, single_file
 from tests.status_page.filled_environment import fill
 from tests.support.product import Product
 

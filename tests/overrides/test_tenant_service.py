@@ -11,8 +11,8 @@ import pytest
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.overrides.validation import Secret
-from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.urls import build_url
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
 from tests.tenants.support import CHANGE_INFO, Api, run_tenant_service
 

@@ -7,8 +7,8 @@ import shutil
 import pytest
 
 from configdb_sync.overrides.warnings import WarningKind
+from configdb_sync.status.environment_lists import build_override_item
 from configdb_sync.sync.run_options import Stage
-from configdb_sync.tenant_service.status_page.environment_lists import build_override_item
 from tests.support.cloud import Cloud
 
 pytestmark = pytest.mark.parametrize("server", ["sqlite", "tuning-box"])

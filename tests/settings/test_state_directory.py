@@ -13,7 +13,7 @@ from configdb_sync.common.private_files import read_private_file
 from configdb_sync.errors import SettingsError, StateError
 from configdb_sync.keystone import clouds
 from configdb_sync.settings.state_directory import SYSTEM_STATE_PATH, locate_state, open_state
-from configdb_sync.tenant_service.usage import open_usage_log
+from configdb_sync.tenants.usage import open_usage_log
 
 
 def test_default_location() -> None:

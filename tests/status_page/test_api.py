@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from configdb_sync.overrides.storage import RENDER_COMMENT
-from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.urls import build_url
 from tests.status_page.conftest import HOSTILE_VALUES, SCRIPT, SOURCE, TENANT, StatusSite
 from tests.tenants.support import Api
 

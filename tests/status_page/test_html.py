@@ -15,18 +15,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 from jinja2 import UndefinedError
 
+from configdb_sync.status.history import StampedCache
+from configdb_sync.status.render import html
+from configdb_sync.status.render.links import Links
+from configdb_sync.status.render.single_file import FileLinks
+from configdb_sync.status.representations import MatrixColumn, RunNodeItem, RunView, UnsafeChangeItem
 from configdb_sync.sync.render.outputs import ProblemOutput
-from configdb_sync.tenant_service.representations import SelfLink
-from configdb_sync.tenant_service.status_history import StampedCache
-from configdb_sync.tenant_service.status_page import html
-from configdb_sync.tenant_service.status_page.links import Links
-from configdb_sync.tenant_service.status_page.representations import (
-    MatrixColumn,
-    RunNodeItem,
-    RunView,
-    UnsafeChangeItem,
-)
-from configdb_sync.tenant_service.status_page.single_file import FileLinks
+from configdb_sync.tenants.representations import SelfLink
 
 NOW = datetime(2026, 11, 30, 12, tzinfo=UTC)
 RUN = RunView(

@@ -7,10 +7,10 @@ from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.status.render.links import Links
 from configdb_sync.tenant_service.errors import translate_error
 from configdb_sync.tenant_service.routes import ROUTER
 from configdb_sync.tenant_service.status_page import pages
-from configdb_sync.tenant_service.status_page.links import Links
 from configdb_sync.tenant_service.status_page.pages import normalize_page_url
 from configdb_sync.tenants.paths import ResourcePath
 from tests.tenants.support import VALID_TENANT_IDS, match_url

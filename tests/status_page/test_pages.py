@@ -12,11 +12,11 @@ from urllib.parse import urlencode
 import pytest
 import sqlalchemy as sa
 
+from configdb_sync.common.names import percent_encode
 from configdb_sync.settings.state_directory import StateDirectory
+from configdb_sync.status.render.html import build_security_policy
 from configdb_sync.store.tenant_schema import REVOKED_SESSIONS
-from configdb_sync.tenant_service.status_page.html import build_security_policy
 from configdb_sync.tenants.registry import open_registry
-from configdb_sync.web.requests import percent_encode
 from tests.status_page.conftest import HOSTILE_VALUES, SCRIPT, TENANT, StatusSite
 from tests.tenants.support import Api, Reply, read_public_port, run_tenant_service
 

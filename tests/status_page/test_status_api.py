@@ -1,10 +1,9 @@
-"""``StatusApi`` on SQLite and PostgreSQL, including its cache."""
+"""``StatusReader`` on SQLite and PostgreSQL, including its cache."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
-from dataclasses import replace
 from datetime import timedelta
 from unittest.mock import Mock
 from urllib.parse import parse_qsl, urlsplit
@@ -13,17 +12,18 @@ import pytest
 import sqlalchemy as sa
 from msgspec import UNSET
 
-from configdb_sync.api.session import open_session
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.status import queries
+from configdb_sync.status.history import StatusHistory
+from configdb_sync.status.parameters import MatrixQuery, SearchQuery
+from configdb_sync.status.reader import StatusReader
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import Finding, FindingKind, FindingStore
 from configdb_sync.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUNS
 from configdb_sync.store.sync_states import read_matrix
-from configdb_sync.tenant_service.context import ServiceContext
-from configdb_sync.tenant_service.parameters import MatrixQuery, NumberedPageQuery, SearchQuery, convert_query
-from configdb_sync.tenant_service.status_history import StatusHistory
-from configdb_sync.tenant_service.status_page import queries
-from configdb_sync.tenant_service.status_page.api import StatusApi
+from configdb_sync.tenant_service.parameters import convert_query
+from configdb_sync.tenants.parameters import NumberedPageQuery
 from configdb_sync.tenants.registry import Registry
 from tests.status_page.filled_environment import SOURCES, fill_database
 from tests.support.clocks import ManualClock
@@ -46,54 +46,53 @@ def database(database_url: str) -> Iterator[Database]:
 
 
 def create_history(database: Database, levels: tuple[tuple[str, str], ...] = LEVELS) -> StatusHistory:
-    session = open_session({})
-    return StatusHistory(replace(session, settings=replace(session.settings, levels=levels)), database)
+    return StatusHistory(database, SystemClock(), levels)
 
 
 @pytest.fixture
-def api(database: Database, database_url: str, registry: Registry) -> StatusApi:
+def reader(database: Database, database_url: str, registry: Registry) -> StatusReader:
     fill_database(database_url, ENV, 12)
-    return StatusApi(ServiceContext(registry), create_history(database))
+    return StatusReader(registry, create_history(database))
 
 
-def test_environments_are_listed_with_their_last_run(api: StatusApi) -> None:
-    (environment,) = api.list_environments(NumberedPageQuery()).environments
+def test_environments_are_listed_with_their_last_run(reader: StatusReader) -> None:
+    (environment,) = reader.list_environments(NumberedPageQuery()).environments
     assert (environment.environment, environment.status, environment.data_source_count) == (ENV, "ERROR", len(SOURCES))
     run = environment.last_run
     assert run is not None
     assert (run.outcome, run.failed_node_count, run.duration_seconds) == ("PARTIAL", 1, 19)
-    assert api.list_environments(NumberedPageQuery(), "nobody").environments == []
+    assert reader.list_environments(NumberedPageQuery(), "nobody").environments == []
 
 
-def test_matrix_lists_failed_nodes_first(api: StatusApi) -> None:
-    rows = api.get_matrix(None, ENV, MatrixQuery()).view.nodes
+def test_matrix_lists_failed_nodes_first(reader: StatusReader) -> None:
+    rows = reader.get_matrix(None, ENV, MatrixQuery()).view.nodes
     assert [row.node for row in rows] == ["3", *(str(number) for number in range(1, 13) if number != 3)]
     statuses = {row.node: dict(zip(SOURCES, row.statuses, strict=True)) for row in rows}
     assert (statuses["3"]["globals"], statuses["3"]["astute"]) == ("ERROR", "ACTIVE")
     assert statuses["7"]["override/node"] is None
-    assert [row.node for row in api.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view.nodes] == ["3"]
-    (problem,) = api.get_matrix("admin", ENV, MatrixQuery()).view.nodes[0].problems
+    assert [row.node for row in reader.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view.nodes] == ["3"]
+    (problem,) = reader.get_matrix("admin", ENV, MatrixQuery()).view.nodes[0].problems
     assert (problem.data_source, problem.message) == ("globals", "the file changed")
 
 
-def test_runs_are_paginated(api: StatusApi) -> None:
-    page = api.list_runs(None, ENV, NumberedPageQuery(limit=3))
+def test_runs_are_paginated(reader: StatusReader) -> None:
+    page = reader.list_runs(None, ENV, NumberedPageQuery(limit=3))
     runs = page.runs
     while page.runs_next is not None:
         query = convert_query(dict(parse_qsl(urlsplit(page.runs_next).query)), NumberedPageQuery)
-        page = api.list_runs(None, ENV, query)
+        page = reader.list_runs(None, ENV, query)
         assert len(page.runs) <= 3
         runs += page.runs
     assert [run.transferred_bytes for run in runs] == [1000 * number for number in range(10, 0, -1)]
 
 
 def test_matrix_is_cached_until_the_data_changes(
-    api: StatusApi, database: Database, monkeypatch: pytest.MonkeyPatch
+    reader: StatusReader, database: Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     spy = Mock(wraps=read_matrix)
     monkeypatch.setattr(queries, "read_matrix", spy)
-    first_result = api.get_matrix(None, ENV, MatrixQuery())
-    second_result = api.get_matrix(None, ENV, MatrixQuery())
+    first_result = reader.get_matrix(None, ENV, MatrixQuery())
+    second_result = reader.get_matrix(None, ENV, MatrixQuery())
     assert spy.call_count == 1
     assert second_result.view.nodes is first_result.view.nodes
     assert second_result.stamp == first_result.stamp
@@ -102,9 +101,9 @@ def test_matrix_is_cached_until_the_data_changes(
         connection.execute(sa.delete(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == ENV))
 
     database.write(delete_problems)
-    assert api.get_matrix(None, ENV, MatrixQuery()).stamp != first_result.stamp
+    assert reader.get_matrix(None, ENV, MatrixQuery()).stamp != first_result.stamp
     assert spy.call_count == 2
-    assert api.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view.nodes == []
+    assert reader.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view.nodes == []
 
 
 @pytest.mark.parametrize(
@@ -122,21 +121,21 @@ def test_node_levels_fall_back_to_the_settings(levels: tuple[tuple[str, str], ..
     assert status_history.get_addresses(5, None, None).resolve_node("7", "node-7.x") == expected
 
 
-def test_findings_are_counted_and_listed_after_they_are_resolved(api: StatusApi, database: Database) -> None:
+def test_findings_are_counted_and_listed_after_they_are_resolved(reader: StatusReader, database: Database) -> None:
     clock = ManualClock()
     store = FindingStore(database, clock)
     store.save(ENV, [Finding(ENV, FindingKind.RUN_FAILED, "text")], lambda _: True)
-    assert api.list_environments(NumberedPageQuery()).environments[0].finding_count == 1
-    assert api.list_environments(NumberedPageQuery(), "admin").environments[0].finding_count is UNSET
+    assert reader.list_environments(NumberedPageQuery()).environments[0].finding_count == 1
+    assert reader.list_environments(NumberedPageQuery(), "admin").environments[0].finding_count is UNSET
     store.resolve(ENV, tuple(FindingKind))
-    assert api.list_environments(NumberedPageQuery()).environments[0].finding_count == 0
-    assert api.list_findings(None, ENV, SearchQuery()).resolved == []
-    (finding,) = api.list_findings(None, ENV, SearchQuery(), clock.now() - timedelta(days=1)).resolved
+    assert reader.list_environments(NumberedPageQuery()).environments[0].finding_count == 0
+    assert reader.list_findings(None, ENV, SearchQuery()).resolved == []
+    (finding,) = reader.list_findings(None, ENV, SearchQuery(), clock.now() - timedelta(days=1)).resolved
     assert finding.kind == "run-failed"
     store.forget_environment(ENV)
 
 
-def test_findings_do_not_name_another_tenants_data_source(api: StatusApi, database: Database) -> None:
+def test_findings_do_not_name_another_tenants_data_source(reader: StatusReader, database: Database) -> None:
     """T12."""
     store, kind = FindingStore(database, ManualClock()), FindingKind.OVERRIDE_WITHOUT_EFFECT
     prefix = "the raw override is shadowed by "
@@ -145,7 +144,7 @@ def test_findings_do_not_name_another_tenants_data_source(api: StatusApi, databa
     store.save(ENV, findings, lambda _: True)
 
     def list_causes(scope: str | None, text: str | None = None) -> list[str]:
-        page = api.list_findings(scope, ENV, SearchQuery(text=text))
+        page = reader.list_findings(scope, ENV, SearchQuery(text=text))
         return [finding.text.removeprefix(prefix) for finding in page.findings]
 
     assert list_causes(None) == ["globals", "plugins/secret"]

@@ -11,8 +11,8 @@ from hypothesis import given
 from configdb_sync.common.jsonvalues import ABSENT, Json, is_json_equal
 from configdb_sync.common.masking import Masker
 from configdb_sync.configdb import level_merge
+from configdb_sync.status.representations import build_leaf_item
 from configdb_sync.sync.effective_leaves import Leaf, StoredLevel, list_leaves
-from configdb_sync.tenant_service.status_page.representations import build_leaf_item
 
 MASKER = Masker(b"k" * 32)
 scalars = st.none() | st.booleans() | st.integers(0, 3) | st.sampled_from(["", "a"])

@@ -15,16 +15,17 @@ import pytest
 from werkzeug.test import run_wsgi_app
 
 from configdb_sync.common.clock import SystemClock
+from configdb_sync.common.names import percent_encode
+from configdb_sync.policy.enforcer import Policy
+from configdb_sync.policy.tenant_rules import build_default_rules
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ServiceContext
-from configdb_sync.tenant_service.policy import Policy
-from configdb_sync.tenant_service.urls import build_move_url, build_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status
+from configdb_sync.tenants.urls import build_move_url, build_url
 from configdb_sync.web.access import OpenAccess
-from configdb_sync.web.requests import percent_encode
 from tests.peers import proxies
 from tests.tenants.support import (
     VALID_TENANT_IDS,
@@ -816,7 +817,9 @@ class TestAccessAndLists:
 def test_server_without_raw_targets_gets_500() -> None:
     """T1: a decoded path could name another tenant, so it must never be used."""
     registry = Mock(spec=Registry)
-    application = TenantsApplication(ServiceContext(registry), OpenAccess(), Policy(SystemClock()))
+    application = TenantsApplication(
+        ServiceContext(registry), OpenAccess(), Policy(SystemClock(), build_default_rules())
+    )
     body, status, _ = run_wsgi_app(application, {"REQUEST_METHOD": "DELETE", "PATH_INFO": "/v1.0/a/b"}, buffered=True)
     assert status == "500 Internal Server Error"
     assert b"raw request target" in b"".join(body)
@@ -836,7 +839,7 @@ def test_non_operator_is_redirected_only_by_a_repeated_move(
             registry.create(create_change(), tenant)
         registry.ensure_home(create_change(), 1, "a")
         registry.move(create_change(), [ResourcePath("a", 1)], "b")
-        policy = Policy(SystemClock(), policy_file)
+        policy = Policy(SystemClock(), build_default_rules(), policy_file)
         application = TenantsApplication(ServiceContext(registry), OpenAccess("mover"), policy)
         environ = {"REQUEST_METHOD": method, "RAW_URI": f"/v1.0/a/environments/1{action}"}
         _, status_line, _ = run_wsgi_app(application, environ, buffered=True)

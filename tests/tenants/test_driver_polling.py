@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.tenant_service.urls import build_move_url, build_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.status import Status
+from configdb_sync.tenants.urls import build_move_url, build_url
 from tests.tenants.support import Service, create_change, install_drivers, run_service, url_for
 
 DRIVER_CODE = """

@@ -15,12 +15,12 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 
 from configdb_sync.tenant_service.errors import translate_error
 from configdb_sync.tenant_service.representations import compute_row_etag
-from configdb_sync.tenant_service.urls import build_move_url, build_url
 from configdb_sync.tenants.errors import ResourceMovedError, TenantError
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status, StatusCounts, count_status
+from configdb_sync.tenants.urls import build_move_url, build_url
 from tests.tenants.fixtures import truncate_tables
 from tests.tenants.support import Api, run_tenant_service, url_for
 

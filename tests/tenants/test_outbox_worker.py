@@ -9,8 +9,8 @@ import pytest
 
 from configdb_sync.configdb.capabilities import TUNING_BOX_MASTER
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.tenant_service.urls import build_move_url
 from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.urls import build_move_url
 from tests.support import processes
 from tests.support.waiting import wait_until
 from tests.tenants.support import create_change, run_tenant_service, url_for

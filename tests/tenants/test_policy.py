@@ -12,14 +12,9 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.errors import SettingsError
-from configdb_sync.tenant_service.policy import (
-    METRICS_ROLE,
-    NAMESPACE,
-    OPERATOR_RULE,
-    RELOAD_SECONDS,
-    Policy,
-    build_default_rules,
-)
+from configdb_sync.policy.enforcer import RELOAD_SECONDS, Policy
+from configdb_sync.policy.tenant_rules import METRICS_ROLE, NAMESPACE, OPERATOR_RULE, build_default_rules
+from configdb_sync.tenant_service.policy import list_rules
 from configdb_sync.tenant_service.routes import ROUTES
 from configdb_sync.web.access import Caller
 from tests.support.clocks import ManualClock
@@ -40,7 +35,7 @@ def write_policy(tmp_path: Path, text: str, mode: int = 0o600) -> Path:
 
 
 def create_policy(path: Path | None = None, clock: ManualClock | None = None, role: str = "admin") -> Policy:
-    return Policy(clock or ManualClock(), path, role)
+    return Policy(clock or ManualClock(), build_default_rules(role), path)
 
 
 def list_rule_names(prefix: str = "") -> list[str]:
@@ -180,7 +175,7 @@ def test_changed_file_is_reloaded_unless_it_is_invalid(tmp_path: Path) -> None:
 
 
 def test_decision_cache_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("configdb_sync.tenant_service.policy._MAX_CACHED_DECISIONS", 10)
+    monkeypatch.setattr("configdb_sync.policy.enforcer._MAX_CACHED_DECISIONS", 10)
     policy = create_policy()
     for number in range(100):
         assert not policy.is_allowed("admin:get", Caller(f"user {number}", admin=False), is_owner=False)
@@ -190,7 +185,7 @@ def test_decision_cache_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_every_rule_of_a_route_has_a_default_that_lists_the_route() -> None:
     documented_operations = {
         (rule.name, operation["method"], operation["path"])
-        for rule in build_default_rules()
+        for rule in list_rules()
         for operation in getattr(rule, "operations", ())
     }
     assert documented_operations == {

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.tenant_service.urls import build_move_url, build_url
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
+from configdb_sync.tenants.urls import build_move_url, build_url
 from tests.peers import proxies
 from tests.tenants.support import (
     VALID_TENANT_IDS,

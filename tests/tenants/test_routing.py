@@ -10,12 +10,14 @@ from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.status.parameters import MatrixQuery
 from configdb_sync.tenant_service import handlers
 from configdb_sync.tenant_service.errors import translate_error
-from configdb_sync.tenant_service.parameters import MatrixQuery, PageQuery, convert_query
+from configdb_sync.tenant_service.parameters import convert_query
 from configdb_sync.tenant_service.routes import ROUTES
-from configdb_sync.tenant_service.urls import build_move_url, build_url
+from configdb_sync.tenants.parameters import PageQuery
 from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.urls import build_move_url, build_url
 from configdb_sync.web.errors import HTTPError
 from configdb_sync.web.requests import parse_query, parse_target
 from tests.tenants.support import EXAMPLE_VARIABLES, VALID_TENANT_IDS, match_url

@@ -17,13 +17,13 @@ import pytest
 
 from configdb_sync.common.clock import SystemClock
 from configdb_sync.errors import SettingsError
-from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants import status_drivers
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.status import Status
 from configdb_sync.tenants.status_chain import SUSPEND_SECONDS, DriverChain
 from configdb_sync.tenants.status_drivers import MAX_CONCURRENT_POLLS, DriverServices, StatusContext, load_drivers
+from configdb_sync.tenants.urls import build_url
 from tests.support.clocks import ManualClock
 from tests.support.waiting import wait_until
 from tests.tenants.support import (

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.tenant_service.usage import TenantUsage, summarize_usage
+from configdb_sync.tenants.usage import TenantUsage, summarize_usage
 from tests.tenants.support import run_cli_command
 
 

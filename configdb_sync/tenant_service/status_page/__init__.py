@@ -1,1 +1,1 @@
-"""The status of environments, nodes, runs and documents: as HTML pages, as JSON, and as standalone files."""
+"""Serves the status as JSON and as pages, with sign-in. The ``status`` package reads and renders it."""

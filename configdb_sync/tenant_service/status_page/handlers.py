@@ -9,26 +9,19 @@ from typing import Any
 
 import msgspec
 
+from configdb_sync.status.parameters import LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
+from configdb_sync.status.reader import StatusReader
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
 from configdb_sync.tenant_service.messages import respond_conditionally
-from configdb_sync.tenant_service.parameters import (
-    DataSourceQuery,
-    LookupQuery,
-    MatrixQuery,
-    NumberedPageQuery,
-    OverridesQuery,
-    Query,
-    SearchQuery,
-)
 from configdb_sync.tenant_service.routing import Request
-from configdb_sync.tenant_service.status_page.api import StatusApi
+from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery, Query
 from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import compute_body_etag
 from configdb_sync.web.responses import ApiResponse, encode_json_body
 
 
-def open_status_api(request: Request[Any]) -> StatusApi:
-    """Return the status API, after checking that the tenant in the URL exists and owns what the URL names."""
+def open_status_reader(request: Request[Any]) -> StatusReader:
+    """Return the status reader, after checking that the tenant in the URL exists and owns what the URL names."""
     context, path = request.context, request.match.resource
     if context.history is None:
         raise http_error(404, NOT_FOUND_MESSAGE)
@@ -36,7 +29,7 @@ def open_status_api(request: Request[Any]) -> StatusApi:
         context.registry.locate(path)
     elif path is not None:
         context.registry.get_tenant(path.tenant)
-    return StatusApi(context, context.history)
+    return StatusReader(context.registry, context.history, context.documents, context.drivers, context.limits)
 
 
 def _respond(request: Request[Any], view: msgspec.Struct, *, is_fresh: bool = True) -> ApiResponse:
@@ -48,47 +41,47 @@ def _respond(request: Request[Any], view: msgspec.Struct, *, is_fresh: bool = Tr
 
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List all environments with their latest runs."""
-    return _respond(request, open_status_api(request).list_environments(request.query))
+    return _respond(request, open_status_reader(request).list_environments(request.query))
 
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Show the status of each node and data source."""
-    result = open_status_api(request).get_matrix(request.match.tenant, request.environment, request.query)
+    result = open_status_reader(request).get_matrix(request.match.tenant, request.environment, request.query)
     return _respond(request, result.view, is_fresh=result.is_fresh)
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List an environment's runs, newest first."""
-    api = open_status_api(request)
-    return _respond(request, api.list_runs(request.match.tenant, request.environment, request.query))
+    reader = open_status_reader(request)
+    return _respond(request, reader.list_runs(request.match.tenant, request.environment, request.query))
 
 
 def show_run(request: Request[Query]) -> ApiResponse:
     """Show a run and what it did on each node."""
-    api = open_status_api(request)
-    return _respond(request, api.get_run(request.match.tenant, request.environment, request.run))
+    reader = open_status_reader(request)
+    return _respond(request, reader.get_run(request.match.tenant, request.environment, request.run))
 
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """List an environment's rules and raw overrides with their states (U25, U27)."""
-    api = open_status_api(request)
-    return _respond(request, api.list_overrides(request.match.tenant, request.environment, request.query))
+    reader = open_status_reader(request)
+    return _respond(request, reader.list_overrides(request.match.tenant, request.environment, request.query))
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """List the open and the recently resolved findings of the watch (U29)."""
-    api = open_status_api(request)
-    return _respond(request, api.list_findings(request.match.tenant, request.environment, request.query))
+    reader = open_status_reader(request)
+    return _respond(request, reader.list_findings(request.match.tenant, request.environment, request.query))
 
 
 def look_up_key(request: Request[LookupQuery]) -> ApiResponse:
     """Show the value that Puppet reads for a key on a node, and where it comes from (U24)."""
-    return _respond(request, open_status_api(request).lookup(request.environment, request.query))
+    return _respond(request, open_status_reader(request).lookup(request.environment, request.query))
 
 
 def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
     """Show the layers or the history of a data source at a level."""
-    api = open_status_api(request)
+    reader = open_status_reader(request)
     resource = request.context.registry.get_data_source(request.resource)
-    get_view = api.get_history if request.query.show == "history" else api.get_layers
+    get_view = reader.get_history if request.query.show == "history" else reader.get_layers
     return _respond(request, get_view(request.resource, resource, request.query))

@@ -13,29 +13,20 @@ from urllib.parse import unquote, urlsplit
 import msgspec
 
 from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.status.history import StatusHistory
+from configdb_sync.status.parameters import LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
+from configdb_sync.status.render import html
+from configdb_sync.status.render.links import ROOT_URL, SIGN_IN_URL, Links
+from configdb_sync.status.representations import HistoryView, LayersView
 from configdb_sync.tenant_service.context import ServiceContext, SignInFlow
 from configdb_sync.tenant_service.handlers import read_audit_page, read_tenant_page
-from configdb_sync.tenant_service.parameters import (
-    DataSourceQuery,
-    LookupFormQuery,
-    LookupQuery,
-    MatrixQuery,
-    NumberedPageQuery,
-    OverridesQuery,
-    Query,
-    SearchQuery,
-    SignInQuery,
-    TenantListQuery,
-)
+from configdb_sync.tenant_service.parameters import LookupFormQuery, SignInQuery, TenantListQuery
 from configdb_sync.tenant_service.routing import Match, Request, Router
-from configdb_sync.tenant_service.status_history import StatusHistory
-from configdb_sync.tenant_service.status_page import html
-from configdb_sync.tenant_service.status_page.handlers import open_status_api
-from configdb_sync.tenant_service.status_page.links import ROOT_URL, SIGN_IN_URL, Links
-from configdb_sync.tenant_service.status_page.representations import HistoryView, LayersView
+from configdb_sync.tenant_service.status_page.handlers import open_status_reader
 from configdb_sync.tenant_service.status_page.sessions import Sessions
 from configdb_sync.tenant_service.status_page.sign_in import SECURITY_HEADERS, SignIn, html_response
-from configdb_sync.tenant_service.urls import add_query
+from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery, Query
+from configdb_sync.tenants.urls import add_query
 from configdb_sync.web.access import Access, Caller
 from configdb_sync.web.errors import HTTPError, http_error
 from configdb_sync.web.requests import Environ, RequestTarget, parse_query, parse_target
@@ -160,7 +151,7 @@ def _build_more_url(request: Request[Any], next_api_url: str | None) -> str | No
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render all environments, or those of a tenant."""
     tenant = request.match.tenant
-    view = open_status_api(request).list_environments(request.query, tenant)
+    view = open_status_reader(request).list_environments(request.query, tenant)
     more_url = _build_more_url(request, view.environments_next)
     return _render(request, "environments.html", [("Environments", None)], view=view, scope=tenant, more_url=more_url)
 
@@ -188,10 +179,10 @@ def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Render the status of each node and data source."""
-    api, tenant = open_status_api(request), request.match.tenant
+    reader, tenant = open_status_reader(request), request.match.tenant
     query = msgspec.structs.replace(request.query, limit=request.query.limit or NODES_PER_PAGE)
-    result = api.get_matrix(tenant, request.environment, query)
-    table = api.history.cache.get_or_compute(
+    result = reader.get_matrix(tenant, request.environment, query)
+    table = reader.history.cache.get_or_compute(
         ("table", tenant, request.environment, query),
         (result.stamp, result.view.data_sources),
         lambda: html.render_matrix(result.view, Links(tenant)),
@@ -204,14 +195,14 @@ def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render an environment's runs."""
-    view = open_status_api(request).list_runs(request.match.tenant, request.environment, request.query)
+    view = open_status_reader(request).list_runs(request.match.tenant, request.environment, request.query)
     more_url = _build_more_url(request, view.runs_next)
     return _render_environment_page(request, "runs.html", view, ("Runs", None), more_url=more_url)
 
 
 def show_run(request: Request[Query]) -> ApiResponse:
     """Render a run."""
-    view = open_status_api(request).get_run(request.match.tenant, request.environment, request.run)
+    view = open_status_reader(request).get_run(request.match.tenant, request.environment, request.run)
     fqdns = {node.node: node.fqdn for node in view.nodes}
     subpages = ("Runs", Links(request.match.tenant).runs(request.environment)), (request.run[:12], None)
     return _render_environment_page(request, "run.html", view, *subpages, fqdns=fqdns)
@@ -219,14 +210,14 @@ def show_run(request: Request[Query]) -> ApiResponse:
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """Render an environment's overrides."""
-    view = open_status_api(request).list_overrides(request.match.tenant, request.environment, request.query)
+    view = open_status_reader(request).list_overrides(request.match.tenant, request.environment, request.query)
     more_url = _build_more_url(request, view.overrides_next)
     return _render_environment_page(request, "overrides.html", view, ("Overrides", None), more_url=more_url)
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """Render the findings of the watch."""
-    view = open_status_api(request).list_findings(request.match.tenant, request.environment, request.query)
+    view = open_status_reader(request).list_findings(request.match.tenant, request.environment, request.query)
     more_url = _build_more_url(request, view.findings_next)
     return _render_environment_page(request, "findings.html", view, ("Findings", None), more_url=more_url)
 
@@ -236,7 +227,7 @@ def look_up_key(request: Request[LookupFormQuery]) -> ApiResponse:
     form, view = request.query, None
     if form.node and form.key:
         query = LookupQuery(node=form.node, key=form.key, merge=form.merge)
-        view = open_status_api(request).lookup(request.environment, query)
+        view = open_status_reader(request).lookup(request.environment, query)
     return _render_environment_page(request, "lookup.html", view, ("Lookup", None))
 
 
@@ -244,13 +235,13 @@ def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
     """Render the layers or the history of a data source, by default the layers at the root level."""
     query = msgspec.structs.replace(request.query, show=request.query.show or "layers", level=request.query.level or "")
     resource = request.context.registry.get_data_source(request.resource)
-    api = open_status_api(request)
+    reader = open_status_reader(request)
     view: LayersView | HistoryView
     if query.show == "history":
-        view = api.get_history(request.resource, resource, query)
+        view = reader.get_history(request.resource, resource, query)
         current_tab, next_api_url = view.kind, view.versions_next
     else:
-        view = api.get_layers(request.resource, resource, query)
+        view = reader.get_layers(request.resource, resource, query)
         current_tab, next_api_url = "layers", view.leaves_next
     # Operators arrive from the list of all environments, not from a tenant's.
     links = Links(None if request.caller.admin else request.resource.tenant)

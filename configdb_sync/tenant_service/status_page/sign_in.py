@@ -14,9 +14,9 @@ from sqlalchemy import Connection
 from werkzeug.http import dump_cookie, parse_cookie
 
 from configdb_sync.common.clock import Clock
+from configdb_sync.status.render import html
+from configdb_sync.status.render.links import ROOT_URL, SIGN_IN_URL, Links
 from configdb_sync.store import tenant_schema
-from configdb_sync.tenant_service.status_page import html
-from configdb_sync.tenant_service.status_page.links import ROOT_URL, SIGN_IN_URL, Links
 from configdb_sync.tenant_service.status_page.sessions import (
     SESSION_EXPIRED_MESSAGE,
     Sessions,

@@ -21,9 +21,9 @@ from msgspec import UNSET
 
 from configdb_sync.common.names import format_names, parse_level_path, sanitize_line
 from configdb_sync.common.package import __version__
+from configdb_sync.status.render.links import Links, quote_level
+from configdb_sync.status.representations import MatrixColumn, MatrixView
 from configdb_sync.sync.render.wording import format_count, format_printable_key
-from configdb_sync.tenant_service.status_page.links import Links, quote_level
-from configdb_sync.tenant_service.status_page.representations import MatrixColumn, MatrixView
 
 TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
 MAX_VALUE_LENGTH = 400

@@ -6,23 +6,18 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 
-from configdb_sync.common.names import parse_level_path
-from configdb_sync.errors import ConfigDBSyncError, UnsupportedError
-from configdb_sync.tenant_service.errors import translate_error
-from configdb_sync.tenant_service.parameters import DataSourceQuery, MatrixQuery, NumberedPageQuery
-from configdb_sync.tenant_service.status_page import html
-from configdb_sync.tenant_service.status_page.api import StatusApi
-from configdb_sync.tenant_service.status_page.links import Links, format_level
-from configdb_sync.tenant_service.status_page.queries import SourceOwner
-from configdb_sync.tenant_service.status_page.representations import (
-    EnvironmentStatus,
-    LayersView,
-    MatrixView,
-    RunItem,
-    VersionItem,
-)
+from configdb_sync.common.names import parse_level_path, percent_encode
+from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
+from configdb_sync.inventory.nodes import UnknownNodeError
+from configdb_sync.status.parameters import MatrixQuery
+from configdb_sync.status.queries import SourceOwner
+from configdb_sync.status.reader import StatusReader
+from configdb_sync.status.render import html
+from configdb_sync.status.render.links import Links, format_level
+from configdb_sync.status.representations import EnvironmentStatus, LayersView, MatrixView, RunItem, VersionItem
+from configdb_sync.tenants.errors import ResourceNotFoundError
+from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.web.requests import percent_encode
 
 MAX_DOCUMENTS = 100
 MAX_LEAVES = 5000
@@ -80,21 +75,21 @@ class _EnvironmentSection:
     error_message: str = ""
 
 
-def render_single_file(api: StatusApi, environments: Sequence[EnvironmentStatus], now: datetime) -> str:
+def render_single_file(reader: StatusReader, environments: Sequence[EnvironmentStatus], now: datetime) -> str:
     """Render the file for the given environments."""
     links = FileLinks()
-    sections = [_build_section(api, environment.environment, links) for environment in environments]
+    sections = [_build_section(reader, environment.environment, links) for environment in environments]
     variables = {**html.build_base_context(now), "policy": html.build_security_policy(served=False)}
     return html.render("file.html", **variables, environments=environments, links=links, sections=sections)
 
 
-def _build_section(api: StatusApi, environment_id: int, links: FileLinks) -> _EnvironmentSection:
+def _build_section(reader: StatusReader, environment_id: int, links: FileLinks) -> _EnvironmentSection:
     section = _EnvironmentSection(
-        matrix=api.get_matrix(None, environment_id, MatrixQuery()).view,
-        runs=api.list_runs(None, environment_id, NumberedPageQuery(limit=_MAX_RUNS)).runs,
+        matrix=reader.get_matrix(None, environment_id, MatrixQuery()).view,
+        runs=reader.list_runs(None, environment_id, NumberedPageQuery(limit=_MAX_RUNS)).runs,
     )
     try:
-        _add_documents(api, section)
+        _add_documents(reader, section)
     except ConfigDBSyncError as error:
         section.error_message = str(error)
     if not section.omitted_count and not section.error_message:
@@ -103,11 +98,11 @@ def _build_section(api: StatusApi, environment_id: int, links: FileLinks) -> _En
     return section
 
 
-def _add_documents(api: StatusApi, section: _EnvironmentSection) -> None:
+def _add_documents(reader: StatusReader, section: _EnvironmentSection) -> None:
     leaf_count = 0
-    for owner, level in _select_documents(api, section.matrix):
+    for owner, level in _select_documents(reader, section.matrix):
         has_room = len(section.documents) < MAX_DOCUMENTS and leaf_count < MAX_LEAVES
-        document = _read_document(api, owner, level) if has_room else None
+        document = _read_document(reader, owner, level) if has_room else None
         if document is None:
             section.omitted_count += 1
         else:
@@ -115,29 +110,26 @@ def _add_documents(api: StatusApi, section: _EnvironmentSection) -> None:
             leaf_count += len(document.layers.leaves)
 
 
-def _read_document(api: StatusApi, owner: SourceOwner, level: str) -> _FileDocument | None:
+def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _FileDocument | None:
     resource = owner.resource
     path = ResourcePath(owner.tenant, resource.environment, resource.name)
     try:
-        layers = api.get_layers(path, resource, DataSourceQuery(level=level, limit=MAX_LEAVES))
-    except ConfigDBSyncError as error:
-        if translate_error(error).status != 404:
-            raise
+        layers = reader.get_layers(path, resource, DataSourceQuery(level=level, limit=MAX_LEAVES))
+    except (NotFoundError, ResourceNotFoundError, UnknownNodeError):
         return None  # The node failed before its first upload.
     has_overrides = any(leaf.override_level for leaf in layers.leaves)
-    versions = api.get_history(path, resource, DataSourceQuery(level=level)).versions if has_overrides else []
+    versions = reader.get_history(path, resource, DataSourceQuery(level=level)).versions if has_overrides else []
     anchor = f"d-{resource.environment}-{percent_encode(resource.name)}-{percent_encode(level)}"
     return _FileDocument(anchor, level, layers, versions)
 
 
-def _select_documents(api: StatusApi, matrix: MatrixView) -> Iterator[tuple[SourceOwner, str]]:
+def _select_documents(reader: StatusReader, matrix: MatrixView) -> Iterator[tuple[SourceOwner, str]]:
     """Yield the owner and level of each owned document: first those with overrides, then those of the nodes."""
-    assert api.context.client is not None
     owners = {
-        name: owner for name, owner in api.read_owners(matrix.environment, None).items() if owner.resource.definition
+        name: owner for name, owner in reader.read_owners(matrix.environment, None).items() if owner.resource.definition
     }
     try:
-        overrides = api.context.client().list_overrides(matrix.environment)
+        overrides = reader.get_documents().get_client().list_overrides(matrix.environment)
     except UnsupportedError:
         overrides = []  # This server cannot list overrides, but the nodes' documents still show them.
     documents = [

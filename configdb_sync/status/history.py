@@ -1,4 +1,4 @@
-"""Access to the recorded runs for the status routes and pages, with a cache that all requests share."""
+"""Access to the recorded runs, with a cache that all readers of the status can share."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 
 from cachetools import LRUCache
 
-from configdb_sync.api.session import Session
+from configdb_sync.common.clock import Clock
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError
@@ -43,25 +43,26 @@ class StampedCache:
 
 @dataclass(frozen=True)
 class StatusHistory:
-    """The recorded runs and versions in the state database, with a cache for data derived from them."""
+    """The recorded runs in the state database, with a cache for data derived from them."""
 
-    session: Session = field(repr=False)
     database: Database
+    clock: Clock
+    default_levels: tuple[tuple[str, str], ...]
     cache: StampedCache = field(default_factory=StampedCache, repr=False, compare=False)
 
     @cached_property
     def runs(self) -> RunStore:
         """The recorded runs."""
-        return RunStore(self.database, self.session.clock)
+        return RunStore(self.database, self.clock)
 
     def get_addresses(
         self, environment_id: int, get_client: Callable[[], ConfigDBClient] | None, stamp: object
     ) -> Addresses:
         """Return the mapping from nodes to ConfigDB levels that the environment's runs recorded.
 
-        Falls back to the settings if none is recorded or ConfigDB is unavailable. ``stamp`` must change after a run.
+        Uses ``default_levels`` if none is recorded or ConfigDB is unavailable. ``stamp`` must change after a run.
         """
-        levels = self.session.settings.levels
+        levels = self.default_levels
         if get_client is not None:
             with contextlib.suppress(ConfigDBSyncError):
                 return self.cache.get_or_compute(

@@ -1,4 +1,4 @@
-"""The queries behind the status page. The JSON routes return their results, and the pages render them as HTML.
+"""The status queries. The JSON routes return their results; the pages and the ``status`` command render them.
 
 The methods take validated queries and let domain errors propagate. ``scope`` is the ID of the tenant whose data may be
 shown, or None for operators.
@@ -7,6 +7,7 @@ shown, or None for operators.
 from __future__ import annotations
 
 import contextlib
+import re
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
@@ -14,37 +15,19 @@ from typing import TypeVar
 
 import msgspec
 
-from configdb_sync.api.service import ServiceApi
 from configdb_sync.common.clock import Clock, SystemClock
 from configdb_sync.configdb.addresses import Addresses
-from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.results import OverrideStatus
-from configdb_sync.store.findings import FindingStore
-from configdb_sync.store.records import load_fqdns
-from configdb_sync.store.runs import StoredRun
-from configdb_sync.store.sync_states import NodeRow, SyncState
-from configdb_sync.sync.effective_leaves import list_leaves, read_levels
-from configdb_sync.sync.render.outputs import ReportOutput
-from configdb_sync.tenant_service.context import ServiceContext
-from configdb_sync.tenant_service.parameters import (
-    DataSourceQuery,
-    LookupQuery,
-    MatrixQuery,
-    NumberedPageQuery,
-    OverridesQuery,
-    Query,
-    SearchQuery,
-    convert_query,
-    parse_level,
-)
-from configdb_sync.tenant_service.representations import build_data_source_view
-from configdb_sync.tenant_service.status_history import StatusHistory
-from configdb_sync.tenant_service.status_page import environment_lists, queries, representations
-from configdb_sync.tenant_service.status_page.queries import EnvironmentRuns, SourceOwner
-from configdb_sync.tenant_service.status_page.representations import (
+from configdb_sync.status import environment_lists, queries, representations
+from configdb_sync.status.documents import DocumentReader
+from configdb_sync.status.errors import StatusNotFoundError
+from configdb_sync.status.history import StatusHistory
+from configdb_sync.status.parameters import LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
+from configdb_sync.status.queries import EnvironmentRuns, SourceOwner
+from configdb_sync.status.representations import (
     EnvironmentPage,
     FindingPage,
     HistoryView,
@@ -59,17 +42,27 @@ from configdb_sync.tenant_service.status_page.representations import (
     RunView,
     build_environment_url,
 )
-from configdb_sync.tenant_service.urls import build_next_url, build_url
+from configdb_sync.store.findings import FindingStore
+from configdb_sync.store.records import load_fqdns
+from configdb_sync.store.runs import StoredRun
+from configdb_sync.store.sync_states import NodeRow, SyncState
+from configdb_sync.sync.effective_leaves import list_leaves, read_levels
+from configdb_sync.sync.render.outputs import ReportOutput
+from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery, PageLimits, Query, parse_level
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import Page, build_document_address, build_page
+from configdb_sync.tenants.registry import Registry
+from configdb_sync.tenants.representations import build_data_source_view
 from configdb_sync.tenants.rows import Resource
-from configdb_sync.web.errors import http_error
+from configdb_sync.tenants.status_chain import DriverChain
+from configdb_sync.tenants.urls import build_next_url, build_url
 
 _VERSIONS_PER_PAGE = 10
 _RESOLVED_FINDINGS_PERIOD = timedelta(days=7)
 _OVERRIDE_CACHE_SECONDS = 10
 """How long the matrix caches which nodes have overrides."""
 _RUN_ID_LENGTH = len("req-") + 36
+_VERSION_NUMBER = re.compile("[0-9]{1,18}")
 
 T = TypeVar("T")
 
@@ -90,17 +83,18 @@ class MatrixResult:
 
 
 @dataclass(frozen=True)
-class StatusApi:
-    """Reads environments, nodes, runs, overrides, findings and documents."""
+class StatusReader:
+    """Reads environments, nodes, runs, overrides, findings and documents.
 
-    context: ServiceContext
+    Without ``documents``, only the state database is read. Without ``drivers``, the stored status is not refreshed.
+    """
+
+    registry: Registry
     history: StatusHistory
+    documents: DocumentReader | None = None
+    drivers: DriverChain | None = None
+    limits: PageLimits = field(default_factory=PageLimits)
     clock: Clock = field(default_factory=SystemClock)
-
-    @property
-    def service(self) -> ServiceApi:
-        """The Python API, using the service's ConfigDB client."""
-        return ServiceApi(self.history.session, self._get_client_factory())
 
     @property
     def _findings(self) -> FindingStore:
@@ -108,10 +102,8 @@ class StatusApi:
 
     def list_environments(self, query: NumberedPageQuery, scope: str | None = None) -> EnvironmentPage:
         """Return a page of environments with their last runs."""
-        limit = self.context.limits.select_page_size(query.limit)
-        page = self.context.registry.read(
-            lambda connection: queries.list_environments(connection, scope, query.marker, limit)
-        )
+        limit = self.limits.select_page_size(query.limit)
+        page = self.registry.read(lambda connection: queries.list_environments(connection, scope, query.marker, limit))
         last_runs = self._read_last_runs([environment.environment_id for environment in page.items], scope)
         finding_counts = {
             environment_id: sum(count for count, _ in counts_by_kind.values())
@@ -132,14 +124,15 @@ class StatusApi:
 
     def get_matrix(self, scope: str | None, environment_id: int, query: MatrixQuery) -> MatrixResult:
         """Return the status of each node and data source. Without ``limit``, the largest allowed page is returned."""
-        limits, cache = self.context.limits, self.history.cache
+        limits, cache = self.limits, self.history.cache
         limit = limits.select_page_size(query.limit, limits.max_page_size)
         is_fresh = self._refresh_status(scope, environment_id)
         owners = self.read_owners(environment_id, scope)
         matrix, matrix_stamp = queries.read_node_matrix(self.history, owners, environment_id, scope)
         if scope is None and not matrix.data_sources and matrix.latest_run is None:
             self._check_environment_exists(environment_id)
-        addresses = self.history.get_addresses(environment_id, self.context.client, matrix_stamp)
+        get_client = None if self.documents is None else self.documents.get_client
+        addresses = self.history.get_addresses(environment_id, get_client, matrix_stamp)
         marks = self._compute_marks(environment_id, scope, owners, matrix.rows, addresses)
 
         def build_rows() -> tuple[list[MatrixRow], str | None]:
@@ -168,7 +161,7 @@ class StatusApi:
 
     def list_runs(self, scope: str | None, environment_id: int, query: NumberedPageQuery) -> RunPage:
         """Return a page of an environment's runs, newest first."""
-        limit = self.context.limits.select_page_size(query.limit)
+        limit = self.limits.select_page_size(query.limit)
         visible_runs = self._get_visible_runs(environment_id, scope)
         page = build_page(visible_runs.list_newest(limit + 1, query.marker), limit, lambda run: str(run.number))
         if not page.items and scope is None:
@@ -185,7 +178,7 @@ class StatusApi:
         stored_run = self._find_run(environment_id, run_id)
         visible_part = None if stored_run is None else visible_runs.get_visible_part(stored_run)
         if visible_part is None:
-            raise http_error(404, f"run not found in environment {environment_id}")
+            raise StatusNotFoundError(f"run not found in environment {environment_id}")
         run, nodes = visible_part
         stored_report = self.history.runs.get_report(run_id) if scope is None else None
         report = None if stored_report is None else ReportOutput.from_stored(stored_report["json"])
@@ -203,16 +196,16 @@ class StatusApi:
         if scope is None and not owners:
             self._check_environment_exists(environment_id)
         statuses: Sequence[OverrideStatus] = ()
-        if self.context.client is not None:
+        if self.documents is not None:
             with contextlib.suppress(NotFoundError):
-                statuses = self.service.environment(environment_id).overrides.list(
-                    expiring=query.expiring or None, data_sources=None if scope is None else owners
+                statuses = self.documents.list_overrides(
+                    environment_id, expiring=query.expiring or None, data_sources=None if scope is None else owners
                 )
         overrides = environment_lists.filter_overrides(
             (environment_lists.build_override_item(status, owners, is_tenant=scope is not None) for status in statuses),
             query,
         )
-        limit = self.context.limits.select_page_size(query.limit)
+        limit = self.limits.select_page_size(query.limit)
         page = _paginate(overrides, query.marker, limit, environment_lists.format_override_marker)
         return OverridePage(
             environment=environment_id,
@@ -237,7 +230,7 @@ class StatusApi:
             self._findings.list_open(environment_id), visible_sources, changes
         )
         findings = environment_lists.filter_findings(findings, query.text)
-        limit = self.context.limits.select_page_size(query.limit)
+        limit = self.limits.select_page_size(query.limit)
         page = _paginate(findings, query.marker, limit, environment_lists.format_finding_marker)
         since = since or self.clock.now() - _RESOLVED_FINDINGS_PERIOD
         resolved_findings = self._findings.list_resolved_since(since, environment_id)
@@ -254,22 +247,20 @@ class StatusApi:
 
     def lookup(self, environment_id: int, query: LookupQuery) -> LookupView:
         """Return the value that Puppet reads for a key on a node, and where it comes from (U24). For operators only."""
-        merge = query.merge.value
-        result = self.service.environment(environment_id).lookup(query.key, node=query.node, merge=merge, explain=True)
-        assert result.explanation is not None
-        return LookupView(**msgspec.structs.asdict(result.explanation), environment=environment_id, merge=merge)
+        explanation = self.get_documents().explain(environment_id, query)
+        return LookupView(**msgspec.structs.asdict(explanation), environment=environment_id, merge=query.merge.value)
 
     def get_layers(self, path: ResourcePath, resource: Resource, query: DataSourceQuery) -> LayersView:
         """Return a page of a data source's keys at a level, each with its value, override and effective value."""
         address = self._resolve_document(resource, query)
-        client = self._get_client_factory()()
+        client = self.get_documents().get_client()
         all_leaves = list_leaves(*read_levels(client, address.env, address.levels, address.definition))
         leaves = all_leaves
         if query.key:
             leaves = [leaf for leaf in leaves if query.key.casefold() in format_key(leaf.path).casefold()]
-        limit = self.context.limits.select_page_size(query.limit, self.context.limits.max_page_size)
+        limit = self.limits.select_page_size(query.limit, self.limits.max_page_size)
         page = _paginate(leaves, query.marker, limit, lambda leaf: environment_lists.format_marker(leaf.path))
-        masker = self.service.load_masker(address.env, address.levels)
+        masker = self.get_documents().load_masker(address.env, address.levels)
         return LayersView(
             **msgspec.structs.asdict(build_data_source_view(path.tenant, resource)),
             level=dict(address.levels),
@@ -283,16 +274,17 @@ class StatusApi:
         """Return a page of the versions of a data source's overrides or values at a level."""
         address = self._resolve_document(resource, query)
         kind = query.kind or OVERRIDES
-        # The marker of a history is a version number.
-        before = None if query.marker is None else convert_query({"marker": query.marker}, NumberedPageQuery).marker
+        if query.marker is not None and not _VERSION_NUMBER.fullmatch(query.marker):
+            raise SettingsError(
+                "the marker of a history must be a version number", hint="omit `marker` to start at the newest version"
+            )
         page = queries.list_version_changes(
-            self.history,
-            self._get_client_factory()(),
+            self.get_documents().get_history_provider(),
             address,
             kind,
-            masker=self.service.load_masker(address.env, address.levels),
-            before=before,
-            limit=self.context.limits.select_page_size(query.limit, _VERSIONS_PER_PAGE),
+            masker=self.get_documents().load_masker(address.env, address.levels),
+            before=None if query.marker is None else int(query.marker),
+            limit=self.limits.select_page_size(query.limit, _VERSIONS_PER_PAGE),
         )
         return HistoryView(
             **msgspec.structs.asdict(build_data_source_view(path.tenant, resource)),
@@ -304,17 +296,18 @@ class StatusApi:
 
     def read_owners(self, environment_id: int, scope: str | None) -> dict[str, SourceOwner]:
         """Return the owners of an environment's data sources, by data source name."""
-        return self.context.registry.read(lambda connection: queries.read_owners(connection, environment_id, scope))
+        return self.registry.read(lambda connection: queries.read_owners(connection, environment_id, scope))
 
-    def _get_client_factory(self) -> Callable[[], ConfigDBClient]:
-        if self.context.client is None:
-            raise http_error(404, "this service is not connected to ConfigDB")
-        return self.context.client
+    def get_documents(self) -> DocumentReader:
+        """Return ``documents``. Raises ``StatusNotFoundError`` if there is no connection to ConfigDB."""
+        if self.documents is None:
+            raise StatusNotFoundError("this service is not connected to ConfigDB")
+        return self.documents
 
     def _resolve_document(self, resource: Resource, query: DataSourceQuery) -> DocumentAddress:
         if query.level is None:
-            raise http_error(400, "show requires a level: level=nodes=<id>, or level= for the root")
-        return self.service.resolve(build_document_address(resource, parse_level(query.level)))
+            raise SettingsError("show requires a level: level=nodes=<id>, or level= for the root", hint="pass `level`")
+        return self.get_documents().resolve(build_document_address(resource, parse_level(query.level)))
 
     def _compute_marks(
         self,
@@ -327,9 +320,9 @@ class StatusApi:
         visible_sources = None if scope is None else owners
 
         def fetch_overridden_levels() -> frozenset[str]:
-            if self.context.client is not None:
+            if self.documents is not None:
                 with contextlib.suppress(ConfigDBSyncError):
-                    overrides = self.context.client().list_overrides(environment_id)
+                    overrides = self.documents.get_client().list_overrides(environment_id)
                     return environment_lists.find_overridden_levels(overrides, visible_sources)
             return frozenset()
 
@@ -342,21 +335,21 @@ class StatusApi:
 
     def _refresh_status(self, scope: str | None, environment_id: int) -> bool:
         """Ask the status drivers about the environment, and return whether all of them responded."""
-        if self.context.drivers is None:
+        if self.drivers is None:
             return True
         tenants = self._list_tenants(environment_id) if scope is None else [scope]
-        outcomes = [self.context.refresh(ResourcePath(tenant, environment_id)) for tenant in tenants]
+        outcomes = [self.drivers.refresh(ResourcePath(tenant, environment_id)) for tenant in tenants]
         return all(outcomes)
 
     def _list_tenants(self, environment_id: int) -> list[str]:
-        page = self.context.registry.read(
+        page = self.registry.read(
             lambda connection: queries.list_environments(connection, None, None, 1, only_id=environment_id)
         )
         return [tenant for environment in page.items for tenant in environment.holdings]
 
     def _check_environment_exists(self, environment_id: int) -> None:
         if not self._list_tenants(environment_id):
-            raise http_error(404, f"environment {environment_id} not found")
+            raise StatusNotFoundError(f"environment {environment_id} not found")
 
     def _get_visible_runs(self, environment_id: int, scope: str | None) -> EnvironmentRuns:
         visible_sources = None if scope is None else self.read_owners(environment_id, scope)

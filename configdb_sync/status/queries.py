@@ -1,4 +1,4 @@
-"""Reads the data for the status page from the state database, the tenant registry and ConfigDB.
+"""Reads the status from the state database, the tenant registry and ConfigDB.
 
 A ``scope`` is the ID of the tenant whose data may be shown, or None for operators, who see everything.
 """
@@ -15,16 +15,15 @@ from sqlalchemy import Connection
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.masking import Masker
-from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
+from configdb_sync.status.history import StatusHistory
 from configdb_sync.store import tenant_schema
 from configdb_sync.store.database import Database
 from configdb_sync.store.runs import DIED, FAILED, INTERRUPTED, RUNNING, Problem, RunNode, RunStore, StoredRun
 from configdb_sync.store.schema import OPEN_PROBLEMS, RECORDS, RUN_NODES
 from configdb_sync.store.sync_states import NodeRow, SyncMatrix, SyncState, read_matrix, read_matrix_version
 from configdb_sync.sync.diff import LeafChange, diff_documents
-from configdb_sync.sync.version_history import get_history_provider
-from configdb_sync.tenant_service.status_history import StatusHistory
+from configdb_sync.sync.version_history import HistoryProvider
 from configdb_sync.tenants.queries import Page, build_page
 from configdb_sync.tenants.rows import IS_LIVE, Holding, Resource, parse_holding, parse_resource
 from configdb_sync.tenants.status import StatusCounts
@@ -149,8 +148,7 @@ def filter_rows(rows: Sequence[NodeRow], node_text: str | None, status: str | No
 
 
 def list_version_changes(
-    history: StatusHistory,
-    client: ConfigDBClient,
+    provider: HistoryProvider,
     address: DocumentAddress,
     kind: str,
     *,
@@ -162,7 +160,6 @@ def list_version_changes(
 
     Raises ``ConfigDBError`` or ``StateError``.
     """
-    provider = get_history_provider(client, history.session.versions)
     versions = [
         version for version in provider.list_versions(address, kind) if before is None or version.number < before
     ]

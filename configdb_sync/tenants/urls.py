@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from configdb_sync.common.names import percent_encode
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.web.requests import percent_encode
 
 API_ROOT = "/v1.0"
 

@@ -6,24 +6,19 @@ import contextlib
 from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 
-from configdb_sync.api.override_manager import open_manager
 from configdb_sync.common.names import parse_level_path
 from configdb_sync.errors import NotFoundError, UnsupportedError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.storage import RENDER_COMMENT
+from configdb_sync.status.parameters import OverridesQuery, SearchQuery
+from configdb_sync.status.reader import StatusReader
+from configdb_sync.status.render.html import format_value
+from configdb_sync.status.render.links import format_level
+from configdb_sync.status.representations import EnvironmentStatus, FindingItem, OverrideItem, RunItem
 from configdb_sync.store.runs import RUNNING
 from configdb_sync.sync.render.markdown import format_code
 from configdb_sync.sync.render.wording import format_count
-from configdb_sync.tenant_service.parameters import DataSourceQuery, NumberedPageQuery, OverridesQuery, SearchQuery
-from configdb_sync.tenant_service.status_page.api import StatusApi
-from configdb_sync.tenant_service.status_page.html import format_value
-from configdb_sync.tenant_service.status_page.links import format_level
-from configdb_sync.tenant_service.status_page.representations import (
-    EnvironmentStatus,
-    FindingItem,
-    OverrideItem,
-    RunItem,
-)
+from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery
 from configdb_sync.tenants.paths import ResourcePath
 
 MAX_SECTION_LINES = 50
@@ -31,13 +26,13 @@ MAX_SECTION_LINES = 50
 
 
 def render_summary(
-    api: StatusApi, environments: Iterable[EnvironmentStatus], since: datetime, now: datetime
+    reader: StatusReader, environments: Iterable[EnvironmentStatus], since: datetime, now: datetime
 ) -> Iterator[str]:
     """Yield the lines of the summary. Raises ``ConfigDBSyncError``.
 
     Overrides count as expiring soon if they expire within another period of the same length.
     """
-    limit = api.context.limits.max_page_size
+    limit = reader.limits.max_page_size
     yield f"# ConfigDB from {_format_time(since)} to {_format_time(now)} UTC"
     for environment in environments:
         environment_id = environment.environment
@@ -46,18 +41,18 @@ def render_summary(
         size = format_count(environment.data_source_count, "data source")
         yield f"{environment.status or 'unknown'}{details}, {size}."
 
-        runs = api.list_runs(None, environment_id, NumberedPageQuery(limit=limit)).runs
+        runs = reader.list_runs(None, environment_id, NumberedPageQuery(limit=limit)).runs
         yield from _render_runs([run for run in runs if run.started_at >= since])
 
         changes = [
-            *_describe_rule_changes(api, environment_id, since),
-            *_describe_raw_changes(api, environment_id, since),
+            *_describe_rule_changes(reader, environment_id, since),
+            *_describe_raw_changes(reader, environment_id, since),
         ]
         yield from _render_section("Changed overrides", changes)
-        overrides = api.list_overrides(None, environment_id, OverridesQuery(limit=limit)).overrides
+        overrides = reader.list_overrides(None, environment_id, OverridesQuery(limit=limit)).overrides
         yield from _render_overrides(overrides, expiring_before=now + (now - since))
 
-        findings = api.list_findings(None, environment_id, SearchQuery(limit=limit), since)
+        findings = reader.list_findings(None, environment_id, SearchQuery(limit=limit), since)
         yield from _render_section("Open findings", [_describe_finding(finding) for finding in findings.findings])
         yield from _render_section("Resolved findings", [_describe_finding(finding) for finding in findings.resolved])
 
@@ -93,12 +88,10 @@ def _render_overrides(overrides: list[OverrideItem], expiring_before: datetime) 
     yield from _render_section("Overrides without effect", ineffective_lines)
 
 
-def _describe_rule_changes(api: StatusApi, environment_id: int, since: datetime) -> Iterator[str]:
+def _describe_rule_changes(reader: StatusReader, environment_id: int, since: datetime) -> Iterator[str]:
     """Yield a line for each rule that was set or removed in the period, newest first."""
-    session = api.service.environment(environment_id).session
-    with contextlib.suppress(NotFoundError), open_manager(session, environment_id) as manager:
-        rule_set = manager.storage.read_rules()
-        masker = rule_set.extend_masker(manager.masker)
+    with contextlib.suppress(NotFoundError):
+        rule_set, masker = reader.get_documents().read_rules(environment_id)
         for change in reversed(rule_set.history):
             if change.time < since:
                 continue
@@ -116,27 +109,25 @@ def _describe_rule_changes(api: StatusApi, environment_id: int, since: datetime)
                 yield f"{difference} for {format_code(str(scope))}, {origin}"
 
 
-def _describe_raw_changes(api: StatusApi, environment_id: int, since: datetime) -> Iterator[str]:
+def _describe_raw_changes(reader: StatusReader, environment_id: int, since: datetime) -> Iterator[str]:
     """Yield a line for each key of a raw override that changed in the period."""
-    if api.context.client is None:
-        return
     documents = []
     with contextlib.suppress(UnsupportedError):  # Some servers cannot list overrides.
         documents = [
             document
-            for document in api.context.client().list_overrides(environment_id)
+            for document in reader.get_documents().get_client().list_overrides(environment_id)
             if document.time is not None and datetime.fromisoformat(document.time) >= since
         ]
     # One rule is rendered into many documents, which must not crowd out the others.
     documents.sort(key=lambda document: document.comment == RENDER_COMMENT)
-    owners = api.read_owners(environment_id, None)
+    owners = reader.read_owners(environment_id, None)
     for document in documents[:MAX_SECTION_LINES]:
         owner = owners.get(document.data_source)
         if owner is None or owner.resource.definition is None:
             continue
         level = format_level(dict(parse_level_path(document.level_path)))
         path = ResourcePath(owner.tenant, environment_id, document.data_source)
-        history = api.get_history(path, owner.resource, DataSourceQuery(level=level, limit=MAX_SECTION_LINES))
+        history = reader.get_history(path, owner.resource, DataSourceQuery(level=level, limit=MAX_SECTION_LINES))
         location = format_code(f"{document.data_source} at {level or 'the root'}")
         versions = [version for version in history.versions if version.time >= since]
         for version in versions:

@@ -20,16 +20,16 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.overrides.results import OverrideRecord
 from configdb_sync.queries.explanation import Explanation
+from configdb_sync.status.queries import EnvironmentHoldings, SourceOwner, VersionChanges
 from configdb_sync.store.findings import WatchRound
 from configdb_sync.store.runs import RunNode, StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncState
 from configdb_sync.sync.effective_leaves import Leaf
 from configdb_sync.sync.render.outputs import ProblemOutput, ReportOutput, UnsafeChangeOutput
-from configdb_sync.tenant_service.representations import Body, Count, DataSourceView, SelfLink
-from configdb_sync.tenant_service.status_page.queries import EnvironmentHoldings, SourceOwner, VersionChanges
-from configdb_sync.tenant_service.urls import build_url
 from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.representations import Body, Count, DataSourceView, SelfLink
 from configdb_sync.tenants.status import StatusName, format_status
+from configdb_sync.tenants.urls import build_url
 
 NodeMark = Literal["drifted", "overridden"]
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from configdb_sync.tenant_service.urls import quote_path
-from configdb_sync.web.requests import percent_encode
+from configdb_sync.common.names import percent_encode
+from configdb_sync.tenants.urls import quote_path
 
 ROOT_URL = "/status"
 SIGN_IN_URL = f"{ROOT_URL}/sign-in"

@@ -19,11 +19,11 @@ from configdb_sync.configdb.model import OverrideSummary
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.results import OverrideStatus
 from configdb_sync.overrides.states import OWN_LEVEL, NodeState
+from configdb_sync.status.parameters import OverridesQuery
+from configdb_sync.status.queries import SourceOwner
+from configdb_sync.status.representations import FindingItem, NodeMark, OverrideItem
 from configdb_sync.store.findings import FindingKind, StoredFinding
 from configdb_sync.store.sync_states import NodeRow
-from configdb_sync.tenant_service.parameters import OverridesQuery
-from configdb_sync.tenant_service.status_page.queries import SourceOwner
-from configdb_sync.tenant_service.status_page.representations import FindingItem, NodeMark, OverrideItem
 
 _DRIFT_KINDS = frozenset({FindingKind.DRIFT, FindingKind.WITHHELD})
 _CAUSE = re.compile(r"( is (?:blocked|shadowed) by )(.*)", re.DOTALL)

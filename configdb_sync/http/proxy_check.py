@@ -11,8 +11,8 @@ import ssl
 from dataclasses import dataclass
 from urllib.parse import quote, urlsplit
 
+from configdb_sync.common.names import MAX_TENANT_ID_LENGTH
 from configdb_sync.errors import SettingsError
-from configdb_sync.tenants.paths import MAX_TENANT_ID_LENGTH
 
 _MAX_RESPONSE_BYTES = 65536
 _TIMEOUT_SECONDS = 10.0

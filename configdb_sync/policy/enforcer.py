@@ -1,0 +1,102 @@
+"""Decide requests by a service's default rules and the operator's policy file.
+
+The file is checked for changes every few seconds. An invalid file is logged and ignored.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from cachetools import LRUCache
+from oslo_config import cfg
+from oslo_policy import policy
+from oslo_policy.policy import RuleDefault
+
+from configdb_sync.common.clock import Clock
+from configdb_sync.errors import SettingsError
+from configdb_sync.policy.files import find_references, get_file_stamp, read_policy_file
+from configdb_sync.web.access import Caller
+
+log = logging.getLogger(__name__)
+
+RELOAD_SECONDS = 10.0
+_MAX_CACHED_DECISIONS = 10_000
+
+
+@dataclass(frozen=True)
+class _LoadedPolicy:
+    """One version of the rules. A decision takes oslo.policy 0.1 ms, so decisions are cached with it."""
+
+    enforcer: policy.Enforcer
+    ownership_rules: frozenset[str]
+    file_stamp: tuple[int, ...] | None
+    decisions: LRUCache[tuple[str, Caller, bool], bool]
+
+
+class Policy:
+    """The default rules, overridden by the file at ``path``. Thread-safe.
+
+    Raises ``SettingsError`` if the file is invalid.
+    """
+
+    def __init__(self, clock: Clock, defaults: Sequence[RuleDefault], path: Path | None = None) -> None:
+        self._clock = clock
+        self._path = path
+        self._defaults = defaults
+        self._lock = threading.Lock()
+        self._decisions_lock = threading.Lock()
+        self._rules = self._load()
+        self._checked_at = clock.monotonic()
+
+    def needs_ownership(self, rule: str) -> bool:
+        """Return whether a rule depends on the caller being a user of the tenant."""
+        return rule in self._get_rules().ownership_rules
+
+    def is_allowed(self, rule: str, caller: Caller, *, is_owner: bool) -> bool:
+        """Return whether a rule allows a request. ``is_owner`` means that the caller is a user of the tenant."""
+        rules, key = self._get_rules(), (rule, caller, is_owner)
+        with self._decisions_lock:
+            decision = rules.decisions.get(key)
+            if decision is None:
+                credentials = {"roles": sorted(caller.roles), "user_name": caller.name}
+                if caller.project is not None:
+                    credentials["project_id"] = caller.project
+                decision = rules.decisions[key] = rules.enforcer.authorize(rule, {"own": str(is_owner)}, credentials)
+            return decision
+
+    def _get_rules(self) -> _LoadedPolicy:
+        if self._path is None or self._clock.monotonic() - self._checked_at < RELOAD_SECONDS:
+            return self._rules
+        with self._lock:
+            if self._clock.monotonic() - self._checked_at < RELOAD_SECONDS:
+                return self._rules
+            self._checked_at = self._clock.monotonic()
+            try:
+                if get_file_stamp(self._path.stat()) != self._rules.file_stamp:
+                    self._rules = self._load()
+                    log.warning("reloaded the changed policy file %s", self._path)
+            except (SettingsError, OSError) as error:
+                log.error("keeping the previous policy: %s", error)
+            return self._rules
+
+    def _load(self) -> _LoadedPolicy:
+        checks = {rule.name: rule.check_str for rule in self._defaults}
+        stamp = None
+        if self._path is not None:
+            file_checks, stamp = read_policy_file(self._path, self._defaults)
+            checks |= file_checks
+        configuration = cfg.ConfigOpts()
+        configuration([], project="configdb-sync", default_config_files=[], default_config_dirs=[])
+        enforcer = policy.Enforcer(configuration)
+        enforcer.register_defaults(self._defaults)
+        enforcer.set_rules(policy.Rules.from_dict(checks), overwrite=True, use_conf=False)
+        ownership_rules = frozenset(name for name in checks if _depends_on_ownership(checks, name))
+        return _LoadedPolicy(enforcer, ownership_rules, stamp, LRUCache(_MAX_CACHED_DECISIONS))
+
+
+def _depends_on_ownership(checks: Mapping[str, str], name: str) -> bool:
+    return any("own" in checks.get(rule, "") for rule in {name, *find_references(checks, name)})

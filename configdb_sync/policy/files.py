@@ -1,0 +1,163 @@
+"""Read and validate an operator's policy file, and generate a sample."""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import logging
+import os
+import re
+import stat
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+import yaml
+from oslo_config import cfg
+from oslo_policy import generator, policy
+from oslo_policy.policy import RuleDefault
+
+from configdb_sync.common.private_files import has_trusted_owner
+from configdb_sync.errors import SettingsError
+
+_MAX_FILE_BYTES = 1024 * 1024
+_FILE_HINT = f"use a readable file of at most {_MAX_FILE_BYTES} bytes"
+_RULE_REFERENCE = re.compile(r"rule:([^\s()]+)")
+_REMOTE_CHECK = re.compile(r"\bhttps?:", re.IGNORECASE)
+_TARGET_ATTRIBUTE = re.compile(r"%\(([^)]*)\)")
+_VALID_PLACEHOLDER = re.compile(r"%\(own\)s|%%")
+_MAX_DEPTH = 50
+"""The limit on a rule's parentheses and references, each of which is a level of recursion in oslo.policy."""
+
+
+def render_sample(namespace: str) -> str:
+    """Return a policy file with all default rules commented out.
+
+    ``namespace`` names an ``oslo.policy.policies`` entry point, through which a service adds its routes to the rules.
+    """
+    with contextlib.redirect_stdout(io.StringIO()) as sample:
+        generator.generate_sample(["--namespace", namespace], cfg.ConfigOpts())
+    return sample.getvalue()
+
+
+def get_file_stamp(file_stat: os.stat_result) -> tuple[int, ...]:
+    """Return a value that changes whenever the file does."""
+    return (file_stat.st_mtime_ns, file_stat.st_size, file_stat.st_ino, file_stat.st_mode, file_stat.st_uid)
+
+
+def read_policy_file(path: Path, defaults: Iterable[RuleDefault]) -> tuple[dict[str, str], tuple[int, ...]]:
+    """Return the rules of a YAML policy file, and the file's stamp.
+
+    Raises ``SettingsError``, with a line number, for anything that oslo.policy would misread or fail on later.
+    """
+    try:
+        with path.open("rb") as file:
+            file_stat = os.fstat(file.fileno())
+            _check_owner(path, file_stat)
+            content = file.read(_MAX_FILE_BYTES + 1)
+    except OSError as error:
+        raise SettingsError(f"cannot read the policy file {path}: {error.strerror}", hint=_FILE_HINT) from None
+    if len(content) > _MAX_FILE_BYTES:
+        raise SettingsError(f"the policy file {path} is larger than {_MAX_FILE_BYTES} bytes", hint=_FILE_HINT)
+    try:
+        node = yaml.compose(content, Loader=yaml.SafeLoader)
+    except RecursionError:
+        raise _build_file_error(path, 1, "the YAML is nested too deeply") from None
+    except yaml.YAMLError as error:
+        mark = getattr(error, "problem_mark", None)
+        raise _build_file_error(path, 1 if mark is None else mark.line + 1, "invalid YAML") from None
+    return _parse_rules(path, node, {rule.name: rule.check_str for rule in defaults}), get_file_stamp(file_stat)
+
+
+def _check_owner(path: Path, file_stat: os.stat_result) -> None:
+    if not stat.S_ISREG(file_stat.st_mode):
+        raise SettingsError(f"the policy file {path} is not a regular file", hint=_FILE_HINT)
+    if file_stat.st_mode & (stat.S_IWGRP | stat.S_IWOTH):
+        raise SettingsError(f"the policy file {path} is writable by other users", hint=f"chmod go-w {path}")
+    if not has_trusted_owner(file_stat):
+        raise SettingsError(
+            f"the policy file {path} belongs to user {file_stat.st_uid}",
+            hint="change its owner to root or to the service's user",
+        )
+
+
+def _parse_rules(path: Path, node: yaml.Node | None, defaults: Mapping[str, str]) -> dict[str, str]:
+    if node is None:
+        return {}
+    if not isinstance(node, yaml.MappingNode):
+        raise _build_file_error(path, node.start_mark.line + 1, "expected a mapping of rule names to rules")
+    checks: dict[str, str] = {}
+    line_numbers: dict[str, int] = {}
+    for key, value in node.value:
+        line = key.start_mark.line + 1
+        if key.tag != "tag:yaml.org,2002:str" or value.tag != "tag:yaml.org,2002:str":
+            raise _build_file_error(path, line, "rule names and rules must be strings")
+        name, check = str(key.value), str(value.value)
+        if name in checks:
+            raise _build_file_error(path, line, f"rule {name!r} is already defined on line {line_numbers[name]}")
+        problem = _find_rule_problem(name, check, defaults)
+        if problem is not None:
+            raise _build_file_error(path, line, problem)
+        checks[name], line_numbers[name] = check, line
+    all_checks = {**defaults, **checks}
+    for name, check in checks.items():
+        for reference in _RULE_REFERENCE.findall(check):
+            if reference not in all_checks:
+                raise _build_file_error(
+                    path, line_numbers[name], f"rule {name!r} refers to {reference!r}, which does not exist"
+                )
+        references = find_references(all_checks, name)
+        if name in references:
+            raise _build_file_error(path, line_numbers[name], f"rule {name!r} refers to itself")
+        if len(references) > _MAX_DEPTH:
+            raise _build_file_error(
+                path, line_numbers[name], f"rule {name!r} depends on more than {_MAX_DEPTH} other rules"
+            )
+    return checks
+
+
+def _find_rule_problem(name: str, check: str, defaults: Mapping[str, str]) -> str | None:
+    if ":" in name and name not in defaults:
+        return f"unknown rule {name!r}; the names of custom rules must not contain a colon"
+    if not check.strip():
+        return f"rule {name!r} is empty; use @ to allow everyone or ! to allow no one"
+    problem = _find_evaluation_problem(check)
+    if problem is not None:
+        return f"rule {name!r} {problem}"
+    # oslo.policy turns what it cannot parse into "!" (deny), and only reports that in its log.
+    logging.getLogger("oslo_policy").setLevel(logging.CRITICAL)
+    if str(policy.Rules.from_dict({"rule": check})["rule"]).count("!") != check.count("!"):
+        return f"rule {name!r} cannot be parsed: {check[:80]!r}"
+    return None
+
+
+def _find_evaluation_problem(check: str) -> str | None:
+    """Return why a rule would fail or misbehave when it is evaluated, or None."""
+    if _REMOTE_CHECK.search(check):
+        return "is an HTTP check, which is not supported"
+    unknown_attributes = [attribute for attribute in _TARGET_ATTRIBUTE.findall(check) if attribute != "own"]
+    if unknown_attributes:
+        return f"uses the attribute {unknown_attributes[0]!r}, but only %(own)s is available"
+    literal_text = _VALID_PLACEHOLDER.sub("", check)
+    if "%" in literal_text:
+        return "has a % that is neither %(own)s nor %%"
+    if literal_text.count("(") > _MAX_DEPTH:
+        return f"has more than {_MAX_DEPTH} parentheses; split it into several rules"
+    return None
+
+
+def find_references(checks: Mapping[str, str], name: str) -> set[str]:
+    """Return the rules that a rule refers to, directly or indirectly."""
+    references, pending_names = set[str](), [name]
+    while pending_names:
+        for reference in _RULE_REFERENCE.findall(checks.get(pending_names.pop(), "")):
+            if reference not in references:
+                references.add(reference)
+                pending_names.append(reference)
+    return references
+
+
+def _build_file_error(path: Path, line: int, problem: str) -> SettingsError:
+    return SettingsError(
+        f"the policy file {path}, line {line}: {problem}",
+        hint="run `configdb-sync tenant policy` to see the default rules",
+    )

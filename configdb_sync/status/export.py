@@ -1,0 +1,71 @@
+"""Collect the status of environments without a running service, for ``configdb-sync status`` (S1-S8, U14)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from datetime import timedelta
+
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.errors import SettingsError
+from configdb_sync.status.documents import DocumentReader
+from configdb_sync.status.history import StatusHistory
+from configdb_sync.status.reader import StatusReader
+from configdb_sync.status.render.single_file import render_single_file
+from configdb_sync.status.render.summary import render_summary
+from configdb_sync.status.representations import EnvironmentStatus
+from configdb_sync.store.runs import RUNNING
+from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits
+from configdb_sync.tenants.registry import Registry
+
+_NO_LIMIT = 1_000_000
+"""The page size for all lists, because a file cannot have a second page."""
+
+
+@dataclass(frozen=True)
+class StatusExport:
+    """The status of environments and, if requested, the status page as one HTML file and a summary in Markdown."""
+
+    environments: list[EnvironmentStatus]
+    html: str | None = field(repr=False)
+    summary: str | None = field(repr=False)
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """``PARTIAL`` if an environment has failed, else ``DRIFT`` if there are findings, else ``OK``."""
+        if any(map(_has_failed, self.environments)):
+            return ExitCode.PARTIAL
+        return ExitCode.DRIFT if any(environment.finding_count for environment in self.environments) else ExitCode.OK
+
+
+def _has_failed(environment: EnvironmentStatus) -> bool:
+    last_run = environment.last_run
+    has_failed_run = last_run is not None and last_run.outcome not in {ExitCode.OK.name, RUNNING}
+    return has_failed_run or environment.status == "ERROR"
+
+
+def build_export(
+    registry: Registry,
+    history: StatusHistory,
+    documents: DocumentReader,
+    environment_id: int | None,
+    *,
+    with_html: bool,
+    summary_period: timedelta | None,
+) -> StatusExport:
+    """Return the status of one environment, or of all for None. Raises ``SettingsError`` if it has had no run."""
+    now = history.clock.now()
+    reader = StatusReader(registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT))
+    views = reader.list_environments(NumberedPageQuery(limit=_NO_LIMIT)).environments
+    if environment_id is not None:
+        views = [view for view in views if view.environment == environment_id]
+        if not views:
+            raise SettingsError(
+                f"environment {environment_id} has had no run",
+                hint="`configdb-sync status` lists all environments",
+            )
+    summary_lines = None if summary_period is None else render_summary(reader, views, now - summary_period, now)
+    return StatusExport(
+        environments=views,
+        html=render_single_file(reader, views, now) if with_html else None,
+        summary=None if summary_lines is None else "".join(f"{line}\n" for line in summary_lines),
+    )

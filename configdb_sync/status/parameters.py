@@ -1,0 +1,36 @@
+"""The parameters of the status queries."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from configdb_sync.hiera.lookup import MergeStrategy
+from configdb_sync.tenants.parameters import PageQuery, Query, RequiredText, Text
+
+
+class MatrixQuery(PageQuery, frozen=True, kw_only=True):
+    """A page of nodes, filtered by part of their name and by status."""
+
+    node: Text | None = None
+    status: Literal["ACTIVE", "BUILD", "ERROR", "null"] | None = None
+
+
+class SearchQuery(PageQuery, frozen=True, kw_only=True):
+    """A page of the items that contain a text."""
+
+    text: Text | None = None
+
+
+class OverridesQuery(SearchQuery, frozen=True, kw_only=True):
+    """A page of overrides. ``expiring`` is a duration, such as ``7d``."""
+
+    only: Literal["ineffective", "temporary"] | None = None
+    expiring: Text | None = None
+
+
+class LookupQuery(Query, frozen=True, kw_only=True):
+    """A Hiera lookup on a node."""
+
+    node: RequiredText
+    key: RequiredText
+    merge: MergeStrategy = MergeStrategy.FIRST

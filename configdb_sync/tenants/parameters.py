@@ -1,0 +1,93 @@
+"""The types of the parameters that select and page through tenants' resources (T1, T15)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Annotated, Literal
+
+import msgspec
+from msgspec import Meta
+
+from configdb_sync.common.names import MAX_TENANT_ID_LENGTH, LevelPath
+from configdb_sync.configdb import api_paths, changes
+
+TENANT_ID_RULES = (
+    f"A tenant ID is chosen by the operator. It has 1 to {MAX_TENANT_ID_LENGTH} Unicode characters (code points, not"
+    " bytes) and contains neither '/' nor NUL. IDs are compared by code point, without case folding or normalization."
+    " In a URL, an ID is one path segment of percent-encoded UTF-8; an encoded slash (%2F) is rejected."
+)
+TenantId = Annotated[
+    str, Meta(min_length=1, max_length=MAX_TENANT_ID_LENGTH, pattern=r"^[^/\u0000]+$", description=TENANT_ID_RULES)
+]
+Text = Annotated[str, Meta(pattern=r"^[^\u0000]*$")]
+RequiredText = Annotated[str, Meta(pattern=r"^[^\u0000]+$")]
+Limit = Annotated[int, Meta(ge=1, description="The most items on one page. Larger values are capped by the service.")]
+NumberMarker = Annotated[int, Meta(ge=0, lt=10**18, description="The number of the last item on the previous page.")]
+Fields = Annotated[Text, Meta(description="The comma-separated fields to return.")]
+Level = Annotated[
+    str,
+    Meta(
+        pattern=r"^([^=,\u0000]+=[^,\u0000]+(,[^=,\u0000]+=[^,\u0000]+)*)?$",
+        description="Comma-separated hierarchy levels, outermost first, such as nodes=46. Empty for the root.",
+    ),
+]
+
+
+@dataclass(frozen=True)
+class PageLimits:
+    """The default and the largest number of items on a page."""
+
+    page_size: int = 100
+    max_page_size: int = 1000
+
+    def select_page_size(self, limit: int | None, default: int | None = None) -> int:
+        """Return the page size for a query's ``limit``."""
+        return min(limit or default or self.page_size, self.max_page_size)
+
+
+class Query(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The base class of queries, and the query of routes without parameters."""
+
+    def to_parameters(self) -> dict[str, str]:
+        """Return the parameters that differ from their defaults, to repeat them in another URL."""
+        return {name: str(value) for name, value in msgspec.to_builtins(self).items()}
+
+
+class PageQuery(Query, frozen=True, kw_only=True):
+    """A page of a list that is ordered by name."""
+
+    limit: Limit | None = None
+    marker: Text | None = None
+
+
+class NumberedPageQuery(Query, frozen=True, kw_only=True):
+    """A page of a list that is ordered by number."""
+
+    limit: Limit | None = None
+    marker: NumberMarker | None = None
+
+
+class ShowQuery(Query, frozen=True, kw_only=True):
+    """Selects the fields of a representation and the length of its embedded list."""
+
+    fields: Fields | None = None
+    limit: Limit | None = None
+
+
+class DataSourceQuery(ShowQuery, frozen=True, kw_only=True):
+    """``level`` adds the effective data. With ``show``, the layers or the history at that level are listed instead."""
+
+    level: Level | None = None
+    show: Literal["layers", "history"] | None = None
+    kind: Literal["overrides", "values"] | None = None
+    key: Text | None = None
+    marker: Annotated[Text, Meta(description="A key with show=layers, a version number with show=history.")] | None = (
+        None
+    )
+
+
+def parse_level(text: str) -> LevelPath:
+    """Parse the ``level`` parameter. Raises ``SettingsError``."""
+    levels = changes.parse_levels([text] if text else [])
+    api_paths.build_level_path(levels)  # Rejects levels that cannot appear in a URL of ConfigDB.
+    return levels
