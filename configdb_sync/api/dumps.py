@@ -37,7 +37,7 @@ def write_dump(
         document_count = 0
         for entry in export.iter_documents():
             writer.write_entry(entry)
-            document_count += 1
+            document_count += entry.document_count
         writer.write_manifest(export.manifest)
     return document_count
 

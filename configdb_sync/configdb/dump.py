@@ -57,6 +57,11 @@ class DumpEntry(msgspec.Struct, frozen=True):
     values: dict[str, Json]
     overrides: dict[str, Json]
 
+    @property
+    def document_count(self) -> int:
+        """How many of the two documents are not empty. A load counts the same way."""
+        return bool(self.values) + bool(self.overrides)
+
     def __repr__(self) -> str:
         # The documents contain secrets.
         return f"DumpEntry(levels={self.levels!r}, data_source={self.data_source!r})"

@@ -28,8 +28,7 @@ def dump_directory(run: Run, database: str, tmp_path: Path) -> Path:
     with connect_embedded(database) as client:  # Only another tool can create a level that is not a node's ID.
         address = changes.resolve_address(client, 7, (("nodes", "node 47"),), "override/plugins")
         client.put_values(7, address.levels, address.definition, {"é/☃": None})
-    result = run.bare("admin dump", "--env", "7", str(tmp_path / "dump"))
-    assert "3 documents" in result.stdout
+    run.bare("admin dump", "--env", "7", str(tmp_path / "dump"))
     return tmp_path / "dump"
 
 
@@ -46,6 +45,14 @@ def test_dump_round_trips(run: Run, other: Run, dump_directory: Path) -> None:
     assert other.bare("admin load", str(dump_directory)).stdout == "environment 7: 4 documents written, 0 unchanged.\n"
     assert read_documents(other) == read_documents(run)
     assert other.bare("admin load", str(dump_directory)).stdout == "environment 7: 0 documents written, 4 unchanged.\n"
+
+
+@pytest.mark.usefixtures("dump_directory")
+def test_dump_and_load_count_the_same_documents(run: Run, other: Run, tmp_path: Path) -> None:
+    """Values and overrides are two documents, although they share a file."""
+    directory = str(tmp_path / "second")
+    assert ": 4 documents written" in run.bare("admin dump", "--env", "7", directory).stdout
+    assert ": 4 documents written" in other.bare("admin load", directory).stdout
 
 
 def test_rules_are_loaded_as_rules(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
