@@ -6,6 +6,7 @@ The manifest lists the size and digest of every file. Archives are treated as un
 from __future__ import annotations
 
 import contextlib
+import gzip
 import hashlib
 import io
 import os
@@ -31,18 +32,9 @@ PART_NAMES = (STATE_DATABASE_NAME, CONFIGDB_DATABASE_NAME, *SECRET_NAMES)
 """The files that a backup may contain. Any other member name is rejected, so it is never used as a path."""
 
 _CHUNK_BYTES = 1 << 20
+_END_OF_ARCHIVE = bytes(tarfile.BLOCKSIZE)
 _BAD_BACKUP_HINT = "use another backup"
 _NEWER_VERSION_HINT = "restore it with the version that created it, or a newer one"
-_EXTENDED_HEADER_TYPES = frozenset(
-    {
-        tarfile.XHDTYPE,
-        tarfile.XGLTYPE,
-        tarfile.SOLARIS_XHDTYPE,
-        tarfile.GNUTYPE_LONGNAME,
-        tarfile.GNUTYPE_LONGLINK,
-        tarfile.GNUTYPE_SPARSE,
-    }
-)
 
 
 class BackupFile(msgspec.Struct, frozen=True):
@@ -62,7 +54,7 @@ class BackupManifest(msgspec.Struct, frozen=True):
     version: str
     created: str
     parts: Mapping[str, BackupFile]
-    # Existing backups use this name, and changing it would take a new FORMAT_VERSION.
+    # Existing backups use this name, and changing it would take a new FORMAT_VERSION and a second reader.
     external_databases: Mapping[str, str] = msgspec.field(name="elsewhere")
     format: int = FORMAT_VERSION
 
@@ -97,21 +89,6 @@ def decode_manifest(content: bytes) -> BackupManifest:
         if name not in PART_NAMES:
             raise StateError(f"the backup contains an unknown file {name[:60]!r}", hint=_NEWER_VERSION_HINT)
     return manifest
-
-
-class _PlainTarInfo(tarfile.TarInfo):
-    """A tar member without extended headers, which ``write`` never produces.
-
-    ``tarfile`` reads extended headers into memory and follows chains of them without limit, so they are rejected
-    before they are read.
-    """
-
-    # Only the member's first block has been read at this point. The public `frombuf` is not called by every Python
-    # version.
-    def _proc_member(self, archive: tarfile.TarFile) -> tarfile.TarInfo:
-        if self.type in _EXTENDED_HEADER_TYPES or self.size < 0:
-            raise tarfile.ReadError("unsupported tar header")
-        return super()._proc_member(archive)  # type: ignore[misc,no-any-return]
 
 
 def describe_file(path: Path) -> BackupFile:
@@ -164,22 +141,21 @@ def unpack(path: Path, directory: Path) -> BackupManifest:
         # Anyone who can read a backup has all its passwords, and anyone who can write it controls the restored state.
         with (
             open_private_file(path, "the backup", hint=_BAD_BACKUP_HINT) as file,
-            tarfile.open(fileobj=file, mode="r:gz", tarinfo=_PlainTarInfo) as tar,
+            gzip.GzipFile(fileobj=file, mode="rb") as stream,
         ):
-            members = _iter_members(tar)
-            name, manifest_file = next(members, (None, None))
-            if name != MANIFEST_NAME or manifest_file is None:
+            member = _read_header(stream)
+            if member is None or member.name != MANIFEST_NAME or member.size > MAX_MANIFEST_BYTES:
                 raise StateError(f"{path} is not a configdb-sync backup", hint=_BAD_BACKUP_HINT)
-            manifest = decode_manifest(manifest_file.read(MAX_MANIFEST_BYTES + 1)[:MAX_MANIFEST_BYTES])
+            manifest = decode_manifest(b"".join(_iter_content(stream, member)))
             pending_parts = dict(manifest.parts)
-            for name, content in members:
-                if name not in pending_parts:
+            while (member := _read_header(stream)) is not None:
+                if member.name not in pending_parts:
                     raise StateError(
-                        f"{path} contains a duplicate or unlisted file {name[:60]!r}",
+                        f"{path} contains a duplicate or unlisted file {member.name[:60]!r}",
                         hint=_BAD_BACKUP_HINT,
                     )
-                _extract(directory / name, content, pending_parts.pop(name))
-    except (tarfile.TarError, EOFError, zlib.error):
+                _extract(directory / member.name, _iter_content(stream, member), pending_parts.pop(member.name))
+    except (tarfile.TarError, gzip.BadGzipFile, EOFError, zlib.error):
         raise StateError(f"{path} is damaged or not a backup", hint=_BAD_BACKUP_HINT) from None
     except OSError as error:
         raise StateError(
@@ -190,21 +166,42 @@ def unpack(path: Path, directory: Path) -> BackupManifest:
     return manifest
 
 
-def _iter_members(tar: tarfile.TarFile) -> Iterator[tuple[str, IO[bytes]]]:
-    for member in tar:
-        content = tar.extractfile(member) if member.isreg() else None
-        if content is None or member.name not in {MANIFEST_NAME, *PART_NAMES}:
-            raise StateError(
-                f"the archive contains an unexpected entry {member.name[:60]!r}; nothing was restored",
-                hint="use an unmodified file created by `configdb-sync admin backup FILE`",
-            )
-        yield member.name, content
+def _read_header(stream: gzip.GzipFile) -> tarfile.TarInfo | None:
+    """Return the next member, which is a regular file with a known name, or None at the end of the archive.
+
+    ``TarFile`` is not used for reading, because it loads extended headers of any size into memory and follows chains
+    of them without limit. ``write`` never produces them.
+    """
+    block = _read_exactly(stream, tarfile.BLOCKSIZE)
+    if block == _END_OF_ARCHIVE:
+        return None
+    member = tarfile.TarInfo.frombuf(block, "utf-8", "surrogateescape")
+    if member.type != tarfile.REGTYPE or member.size < 0 or member.name not in {MANIFEST_NAME, *PART_NAMES}:
+        raise StateError(
+            f"the archive is damaged or was modified: unexpected entry {member.name[:60]!r}; nothing was restored",
+            hint="use an unmodified file created by `configdb-sync admin backup FILE`",
+        )
+    return member
 
 
-def _extract(target: Path, content: IO[bytes], part: BackupFile) -> None:
+def _iter_content(stream: gzip.GzipFile, member: tarfile.TarInfo) -> Iterator[bytes]:
+    """Yield the content of the member whose header was just read, then skip the padding up to the next header."""
+    for offset in range(0, member.size, _CHUNK_BYTES):
+        yield _read_exactly(stream, min(_CHUNK_BYTES, member.size - offset))
+    _read_exactly(stream, -member.size % tarfile.BLOCKSIZE)
+
+
+def _read_exactly(stream: gzip.GzipFile, size: int) -> bytes:
+    content = stream.read(size)
+    if len(content) < size:
+        raise EOFError
+    return content
+
+
+def _extract(target: Path, chunks: Iterator[bytes], part: BackupFile) -> None:
     digest, remaining_bytes = hashlib.sha256(), part.size
     with create_private_file(target) as file:
-        while chunk := content.read(_CHUNK_BYTES):
+        for chunk in chunks:
             remaining_bytes -= len(chunk)
             if remaining_bytes < 0:
                 break
