@@ -39,7 +39,7 @@ class TableSet:
     encrypted_tables: tuple[EncryptedTable, ...] = ()
 
 
-STORE_TABLES = TableSet(_MIGRATIONS, "v0004", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
+STORE_TABLES = TableSet(_MIGRATIONS, "v0005", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
 """The tables of the state database."""
 
 

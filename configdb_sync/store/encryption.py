@@ -30,6 +30,7 @@ from configdb_sync.store.keyring import (
 TRIGGER_MESSAGE = "configdb-sync: the value does not match the encryption state of this database"
 
 # These prefixes are stored in existing databases.
+# These names are stored: the prefix is part of every encrypted text, and the state table is outside the migrations.
 _TEXT_PREFIX = "sealed:"  # retired-name: ok
 _TRIGGER_NAME_PREFIX = "sealed_"  # retired-name: ok
 _CIPHER_ATTRIBUTE = "configdb_sync_cipher"

@@ -109,13 +109,13 @@ FORMER_HOLDERS = sa.Table(
     metadata,
     sa.Column("tenant", build_id_type(), _build_foreign_key("tenants.number"), primary_key=True),
     sa.Column("holding", build_id_type(), _build_foreign_key("tenant_holdings.number"), primary_key=True, index=True),
-    sa.Column("cut", sa.BigInteger, nullable=False),
-    sa.Column("moved", sa.BigInteger, nullable=False),
+    sa.Column("cutoff_version", sa.BigInteger, nullable=False),
+    sa.Column("moved_at", sa.BigInteger, nullable=False),
 )
 """The tenants that used to own a holding.
 
-Their paths redirect for the data sources that entered the holding before version ``cut``. ``moved`` is the time of the
-move, or 0 if the path of the environment itself no longer redirects.
+Their paths redirect for the data sources that entered the holding before ``cutoff_version``. ``moved_at`` is the time
+of the move, or 0 if the path of the environment itself no longer redirects.
 """
 
 OUTBOX = sa.Table(
@@ -125,7 +125,7 @@ OUTBOX = sa.Table(
     sa.Column("kind", sa.String(16), nullable=False),
     sa.Column("environment", sa.BigInteger, nullable=False),
     sa.Column("body", sa.Text, nullable=False),
-    sa.Column("noted", sa.BigInteger, nullable=False),
+    sa.Column("created_at", sa.BigInteger, nullable=False),
     sa.Column("tries", sa.Integer, nullable=False, server_default="0"),
     sa.Column("failure", sa.Text, nullable=True),
     sqlite_autoincrement=True,
@@ -143,8 +143,8 @@ REVOKED_SESSIONS = sa.Table(
 STATUS_POLLS = sa.Table(
     "tenant_status_turns",
     metadata,
-    sa.Column("place", sa.String(64), primary_key=True),
-    sa.Column("asked", sa.BigInteger, nullable=False, index=True),
+    sa.Column("path_digest", sa.String(64), primary_key=True),
+    sa.Column("polled_at", sa.BigInteger, nullable=False, index=True),
     sa.Column("fresh", sa.Boolean, nullable=False, server_default=sa.true()),
 )
 """When the status drivers were last polled for each path, by the SHA-256 digest of the path."""

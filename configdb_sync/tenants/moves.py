@@ -201,7 +201,7 @@ def _transfer_holding(transaction: RegistryTransaction, tenant: Tenant, holding:
             FORMER_HOLDERS.c.tenant == destination.number, FORMER_HOLDERS.c.holding == holding.number
         )
     )
-    _record_former_holder(transaction, tenant.number, holding.number, cut=version, moved_at=transaction.time)
+    _record_former_holder(transaction, tenant.number, holding.number, cutoff_version=version, moved_at=transaction.time)
     transaction.connection.execute(
         sa.update(HOLDINGS)
         .where(HOLDINGS.c.number == holding.number)
@@ -215,13 +215,13 @@ def _merge_holding(transaction: RegistryTransaction, tenant: Tenant, holding: Ho
     _record_former_owners(transaction, holding, target, sa.true())
     _assign_resources(transaction, RESOURCES.c.holding == holding.number, target)
     former_holders = transaction.connection.execute(
-        sa.select(FORMER_HOLDERS.c.tenant, FORMER_HOLDERS.c.moved).where(FORMER_HOLDERS.c.holding == holding.number)
+        sa.select(FORMER_HOLDERS.c.tenant, FORMER_HOLDERS.c.moved_at).where(FORMER_HOLDERS.c.holding == holding.number)
     ).all()
     transaction.connection.execute(sa.delete(FORMER_HOLDERS).where(FORMER_HOLDERS.c.holding == holding.number))
     for tenant_number, moved_at in [*former_holders, (tenant.number, transaction.time)]:
         if tenant_number != target.tenant and moved_at:
-            # With cut=0 only the environment's path redirects; the data sources were recorded above.
-            _record_former_holder(transaction, tenant_number, target.number, cut=0, moved_at=moved_at)
+            # With cutoff_version=0 only the environment's path redirects; the data sources were recorded above.
+            _record_former_holder(transaction, tenant_number, target.number, cutoff_version=0, moved_at=moved_at)
     transaction.add_counts(holding, -holding.counts, home=False)
     transaction.add_counts(target, holding.counts, home=target.home or holding.home)
 
@@ -238,7 +238,9 @@ def _record_former_owners(
     earlier_owners = (
         sa.select(FORMER_HOLDERS.c.tenant, RESOURCES.c.number)
         .join(RESOURCES, RESOURCES.c.holding == FORMER_HOLDERS.c.holding)
-        .where(is_leaving, FORMER_HOLDERS.c.cut > RESOURCES.c.entered, FORMER_HOLDERS.c.tenant != target.tenant)
+        .where(
+            is_leaving, FORMER_HOLDERS.c.cutoff_version > RESOURCES.c.entered, FORMER_HOLDERS.c.tenant != target.tenant
+        )
     )
     for owners in (current_owner, earlier_owners):
         statement = transaction.database.insert(FORMER_HOMES).from_select(["tenant", "resource"], owners)
@@ -251,22 +253,27 @@ def _clear_redirects(transaction: RegistryTransaction, environment: int, *tenant
         sa.select(HOLDINGS.c.number).where(HOLDINGS.c.environment == environment)
     )
     transaction.connection.execute(
-        sa.update(FORMER_HOLDERS).where(FORMER_HOLDERS.c.tenant.in_(tenant_numbers), is_in_environment).values(moved=0)
+        sa.update(FORMER_HOLDERS)
+        .where(FORMER_HOLDERS.c.tenant.in_(tenant_numbers), is_in_environment)
+        .values(moved_at=0)
     )
 
 
 def _record_former_holder(
-    transaction: RegistryTransaction, tenant_number: int, holding_number: int, *, cut: int, moved_at: int
+    transaction: RegistryTransaction, tenant_number: int, holding_number: int, *, cutoff_version: int, moved_at: int
 ) -> None:
     statement = transaction.database.insert(FORMER_HOLDERS).values(
-        tenant=tenant_number, holding=holding_number, cut=cut, moved=moved_at
+        tenant=tenant_number, holding=holding_number, cutoff_version=cutoff_version, moved_at=moved_at
     )
     transaction.connection.execute(
         statement.on_conflict_do_update(
             index_elements=["tenant", "holding"],
             set_={
-                "cut": sa.case((FORMER_HOLDERS.c.cut > cut, FORMER_HOLDERS.c.cut), else_=cut),
-                "moved": sa.case((FORMER_HOLDERS.c.moved > moved_at, FORMER_HOLDERS.c.moved), else_=moved_at),
+                "cutoff_version": sa.case(
+                    (FORMER_HOLDERS.c.cutoff_version > cutoff_version, FORMER_HOLDERS.c.cutoff_version),
+                    else_=cutoff_version,
+                ),
+                "moved_at": sa.case((FORMER_HOLDERS.c.moved_at > moved_at, FORMER_HOLDERS.c.moved_at), else_=moved_at),
             },
         )
     )

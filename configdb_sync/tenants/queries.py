@@ -246,7 +246,7 @@ def _find_environment(connection: Connection, tenant: Tenant, environment: int) 
         .join(FORMER_HOLDERS, FORMER_HOLDERS.c.holding == HOLDINGS.c.number)
         .where(
             FORMER_HOLDERS.c.tenant == tenant.number,
-            FORMER_HOLDERS.c.moved > 0,
+            FORMER_HOLDERS.c.moved_at > 0,
             HOLDINGS.c.environment == environment,
             HOLDINGS.c.tenant != tenant.number,
         )
@@ -275,6 +275,6 @@ def _is_former_owner(connection: Connection, tenant: Tenant, resource: Resource)
     moved_with_environment = sa.select(FORMER_HOLDERS.c.tenant).where(
         FORMER_HOLDERS.c.tenant == tenant.number,
         FORMER_HOLDERS.c.holding == resource.holding,
-        FORMER_HOLDERS.c.cut > resource.entered,
+        FORMER_HOLDERS.c.cutoff_version > resource.entered,
     )
     return connection.execute(sa.union_all(moved_alone, moved_with_environment).limit(1)).first() is not None

@@ -305,6 +305,6 @@ class RegistryTransaction:
         """Add an outbox entry, which changes ConfigDB after this transaction has committed."""
         self.connection.execute(
             sa.insert(OUTBOX).values(
-                kind=kind, environment=environment, body=json.dumps(body), noted=self.time, tries=0
+                kind=kind, environment=environment, body=json.dumps(body), created_at=self.time, tries=0
             )
         )

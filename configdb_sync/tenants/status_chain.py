@@ -208,13 +208,13 @@ class PollThrottle:
         """Claim the next poll of a path, unless the last one was less than ``max_age`` seconds ago."""
         now, key = read_microseconds(self.clock), _hash_path(path)
         is_due = sa.or_(
-            STATUS_POLLS.c.asked <= now - int(max_age * MICROSECONDS_PER_SECOND),
-            STATUS_POLLS.c.asked > now + _MAX_CLOCK_SKEW_MICROSECONDS,
+            STATUS_POLLS.c.polled_at <= now - int(max_age * MICROSECONDS_PER_SECOND),
+            STATUS_POLLS.c.polled_at > now + _MAX_CLOCK_SKEW_MICROSECONDS,
         )
         upsert = (
             self.database.insert(STATUS_POLLS)
-            .values({"place": key, "asked": now})
-            .on_conflict_do_update(index_elements=["place"], set_={"asked": now}, where=is_due)
+            .values({"path_digest": key, "polled_at": now})
+            .on_conflict_do_update(index_elements=["path_digest"], set_={"polled_at": now}, where=is_due)
             .returning(STATUS_POLLS.c.fresh)
         )
         self._prune(max(max_age, _PRUNE_SECONDS))
@@ -223,17 +223,17 @@ class PollThrottle:
             row = connection.execute(upsert).first()
             if row is not None:
                 return PollTurn(is_acquired=True, is_fresh=row.fresh)
-            row = connection.execute(sa.select(STATUS_POLLS).where(STATUS_POLLS.c.place == key)).first()
+            row = connection.execute(sa.select(STATUS_POLLS).where(STATUS_POLLS.c.path_digest == key)).first()
             if row is None:
                 return PollTurn(is_acquired=True, is_fresh=True)
-            age = max(0.0, (now - row.asked) / MICROSECONDS_PER_SECOND)
+            age = max(0.0, (now - row.polled_at) / MICROSECONDS_PER_SECOND)
             return PollTurn(is_acquired=False, is_fresh=row.fresh, age=age)
 
         return self.database.write(claim_poll)
 
     def record_result(self, path: ResourcePath, *, is_fresh: bool) -> None:
         """Record whether all remote drivers responded."""
-        statement = sa.update(STATUS_POLLS).where(STATUS_POLLS.c.place == _hash_path(path)).values(fresh=is_fresh)
+        statement = sa.update(STATUS_POLLS).where(STATUS_POLLS.c.path_digest == _hash_path(path)).values(fresh=is_fresh)
         self.database.write(lambda connection: connection.execute(statement))
 
     def _prune(self, max_age: float) -> None:
@@ -241,7 +241,7 @@ class PollThrottle:
             return
         self._pruned_at = self.clock.monotonic()
         cutoff = read_microseconds(self.clock) - int(max_age * MICROSECONDS_PER_SECOND)
-        statement = sa.delete(STATUS_POLLS).where(STATUS_POLLS.c.asked < cutoff)
+        statement = sa.delete(STATUS_POLLS).where(STATUS_POLLS.c.polled_at < cutoff)
         self.database.write(lambda connection: connection.execute(statement))
 
 

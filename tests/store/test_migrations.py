@@ -146,6 +146,8 @@ def test_renaming_columns_preserves_data(
             "findings": {**finding, "identity": "old", "kind": "configdb-away", "first_seen": 1.0, "last_seen": 2.0},
             "finding_changes": {"finding": "old", "body": encrypt(compress_json({"changes": ["a: 1 -> 2"]}))},
             "watch_rounds": {"environment": 5, "started": 1, "finished": 2, "outcome": "OK", "text": "", "complete": 2},
+            "tenant_outbox": {"kind": "purge", "environment": 5, "body": "null", "noted": 3},
+            "tenant_status_turns": {"place": "digest", "asked": 4},
         }
         for table, row in old_rows.items():
             insert_row(connection, table, **row)
@@ -159,6 +161,9 @@ def test_renaming_columns_preserves_data(
         assert runs.find("req-1").source == "/x"
         assert "timed out" in read_source_states(database, runs, 5)["astute"].details
         assert Approvals(database, clock).list_approved(5)[0] == {change}
+        with database.connect() as connection:
+            assert connection.scalar(sa.select(tenant_schema.OUTBOX.c.created_at)) == 3
+            assert connection.execute(sa.select(tenant_schema.STATUS_POLLS)).all() == [("digest", 4, True)]
 
         findings = FindingStore(database, clock)
         outage = Finding(5, FindingKind.CONFIGDB_UNAVAILABLE, "down", key="é")
