@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Literal
 
@@ -10,20 +10,15 @@ import msgspec
 
 from configdb_sync.api import sources
 from configdb_sync.api.arguments import Names, parse_selection
-from configdb_sync.api.node_selection import list_nailgun_nodes, select_node_ids
+from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session
-from configdb_sync.common.names import natural_sort_key
 from configdb_sync.common.package import PACKAGE_DIRECTORY
 from configdb_sync.errors import NodeError
-from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.hiera_backend import (
     RemovalRequest,
     RemovalResult,
     build_removal_program,
-    remove_in_trees,
-    remove_over_bus,
 )
-from configdb_sync.nodes.mcollective import MCollectiveNodes
 
 
 class BackendRemoval(msgspec.Struct, frozen=True):
@@ -57,28 +52,11 @@ def remove_hiera_backend(
     ``NailgunError``.
     """
     program = build_removal_program(PACKAGE_DIRECTORY.resolve().parent)
-    uses_bus = source == sources.MCOLLECTIVE
-    source = source if uses_bus else Path(source)
-    node_ids = select_node_ids(session, environment_id, source, parse_selection(node, role), prefer_stored=uses_bus)
+    provider, selection = sources.get_provider(source), parse_selection(node, role)
+    node_ids = select_node_ids(session, environment_id, source, selection, prefer_stored=provider.is_remote)
     request = RemovalRequest(environment_id, explicit_nodes=bool(node_ids), dry_run=dry_run)
-    if uses_bus:
-        outcomes = _remove_on_bus(session, program, node_ids, request)
-    else:
-        all_ids = DirectoryNodes(Path(source), env=environment_id).list_ids()
-        outcomes = remove_in_trees(Path(source), program, node_ids or all_ids, request)
-    for outcome in outcomes:
+    for outcome in provider.remove_backend(session, program, node_ids, request):
         yield _build_removal(outcome, dry_run=dry_run)
-
-
-def _remove_on_bus(
-    session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest
-) -> Iterator[RemovalResult | NodeError]:
-    expected_ids = [] if node_ids else [node.id for node in list_nailgun_nodes(session, request.environment) or ()]
-    with sources.open_bus(session.settings) as bus:
-        if not node_ids:
-            responding_ids = MCollectiveNodes(bus, env=request.environment, expected_ids=expected_ids).list_ids()
-            node_ids = sorted({*responding_ids, *expected_ids}, key=natural_sort_key)
-        yield from remove_over_bus(bus, program, node_ids, request, timeout=session.settings.mco_timeout)
 
 
 def _build_removal(outcome: RemovalResult | NodeError, *, dry_run: bool) -> BackendRemoval:

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from configdb_sync.api.arguments import Selection
 from configdb_sync.api.session import Session
-from configdb_sync.api.sources import MCOLLECTIVE, NAILGUN, open_source
-from configdb_sync.errors import EnvironmentMismatchError, UnknownNameError
+from configdb_sync.api.sources import get_provider, list_nailgun_nodes, open_source
+from configdb_sync.errors import UnknownNameError
 from configdb_sync.inventory.discovery import select_in_source
 from configdb_sync.inventory.nodes import Node, UnknownNodeError, is_node_id, select_nodes
 from configdb_sync.sync.run_options import RunOptions
@@ -32,21 +32,12 @@ def select_node_ids(
     return tuple(dict.fromkeys(node_ids))
 
 
-def list_nailgun_nodes(session: Session, environment_id: int) -> list[Node] | None:
-    """Return Nailgun's nodes of an environment; None if Nailgun is not configured or has no such environment."""
-    nailgun = session.connect_nailgun()
-    if nailgun is not None:
-        with nailgun, suppress(EnvironmentMismatchError):
-            return [Node(node.uid, (), node.fqdn, node.name, node.roles) for node in nailgun.list_nodes(environment_id)]
-    return None
-
-
 def _resolve(
     session: Session, environment_id: int, source: str | Path, selection: Selection, *, prefer_stored: bool
 ) -> Sequence[str]:
     nailgun_nodes = list_nailgun_nodes(session, environment_id) or []
-    if source == NAILGUN:
-        # Nodes that are about to be deleted still have roles, but no deployment data.
+    provider = get_provider(source)
+    if provider.omits_departing_nodes:
         with open_source(session, source, RunOptions(environment_id)) as node_source:
             available_ids = set(node_source.nodes.list_ids())
         nailgun_nodes = [node for node in nailgun_nodes if node.id in available_ids]
@@ -59,8 +50,8 @@ def _resolve(
     if prefer_stored:
         with suppress(UnknownNodeError):
             return [node.id for node in select_nodes(stored_nodes, *selection)]
-    # Without a list of members, the bus omits silent nodes. Selecting one must fail the run, not shrink it.
-    is_incomplete = source == MCOLLECTIVE and not nailgun_nodes and session.list_member_ids(environment_id) is None
+    # Without a list of members, silent nodes are omitted. Selecting one must fail the run, not shrink it.
+    is_incomplete = provider.is_remote and not nailgun_nodes and session.list_member_ids(environment_id) is None
     expected_ids = [node.id for node in stored_nodes] if is_incomplete else []
     with open_source(session, source, RunOptions(environment_id)) as node_source:
         return select_in_source(

@@ -8,14 +8,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from configdb_sync.api.arguments import Names, parse_names, parse_selection
-from configdb_sync.api.node_selection import list_nailgun_nodes
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
-from configdb_sync.api.sources import MCOLLECTIVE, NAILGUN, find_last_source
+from configdb_sync.api.sources import find_last_source, get_provider, list_nailgun_nodes
 from configdb_sync.common.names import format_names
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import Node, UnknownNodeError
-from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.overrides import edits
 from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawAddress
@@ -134,11 +132,11 @@ class EnvironmentNodes:
             with suppress(SettingsError):
                 source = find_last_source(self.session, self.environment_id)
         nodes: dict[str, Node] = {}
-        if source is not None and source not in {MCOLLECTIVE, NAILGUN}:
-            directory = DirectoryNodes(Path(source), env=self.environment_id)
-            nodes = {node_id: Node(node_id) for node_id in directory.list_ids()}
+        source_nodes = None if source is None else get_provider(source).open_census(self.environment_id)
+        if source_nodes is not None:
+            nodes = {node_id: Node(node_id) for node_id in source_nodes.list_ids()}
             if not has_nailgun:
-                return Census([*nodes.values()], directory.location, is_partial=self.source is None)
+                return Census([*nodes.values()], source_nodes.location, is_partial=self.source is None)
         if not has_nailgun:
             raise SettingsError(
                 "only Nailgun or a directory of node trees can show that a node is gone",

@@ -13,7 +13,7 @@ from pathlib import Path
 from configdb_sync.api.arguments import Selection
 from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session
-from configdb_sync.api.sources import NAILGUN, find_last_source, open_source
+from configdb_sync.api.sources import find_last_source, get_provider, open_source
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.plugin.dashboard_link import update_link
 from configdb_sync.settings.loader import Settings
@@ -70,8 +70,10 @@ def check_source(session: Session, source: str | Path | None, options: RunOption
     """Raise ``ConfigDBSyncError`` if a source has no files to write, or if its nodes cannot be listed."""
     if source is None:
         source = find_last_source(session, options.environment)
-    if source == NAILGUN:
-        raise SettingsError("a sync from Nailgun writes to no node", hint="set `source` to mcollective or a directory")
+    if not get_provider(source).supports_writes:
+        raise SettingsError(
+            f"a sync from {source} writes to no node", hint="set `source` to mcollective or a directory"
+        )
     with open_source(session, source, options) as node_source:
         node_source.nodes.list_ids()
 

@@ -1,23 +1,30 @@
-"""The sources that nodes are read from: the message bus, Nailgun, or a directory of node trees."""
+"""The sources that nodes are read from: the message bus, Nailgun, or a directory of node trees.
+
+Only ``get_provider`` interprets the name of a source, and only ``_parse_location`` the location that a run recorded.
+"""
 
 from __future__ import annotations
 
 import os
 import re
 import socket
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, ClassVar, NoReturn
 
 from configdb_sync.api.session import Session
-from configdb_sync.errors import SettingsError
+from configdb_sync.common.names import natural_sort_key
+from configdb_sync.errors import EnvironmentMismatchError, NodeError, SettingsError
+from configdb_sync.inventory.nodes import Node
 from configdb_sync.mcollective.bus_settings import BusLimits, BusSettings, read_config
 from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.nailgun.roster import Roster, get_skip_reason
 from configdb_sync.nodes.directory import DirectoryNodes
+from configdb_sync.nodes.hiera_backend import RemovalRequest, RemovalResult, remove_in_trees, remove_over_bus
 from configdb_sync.nodes.nailgun import NailgunNodes
 from configdb_sync.nodes.node_files import BUS_LOCATION, DIRECTORY_LOCATION_PREFIX, NAILGUN_LOCATION, Nodes
 from configdb_sync.nodes.selection import SelectedNodes
@@ -38,6 +45,8 @@ MCOLLECTIVE = "mcollective"
 NAILGUN = "nailgun"
 """The source that reads Nailgun's deployment data."""
 
+NoteHandler = Callable[[str], None]
+
 
 @dataclass(frozen=True)
 class NodeSource:
@@ -48,72 +57,185 @@ class NodeSource:
     source: DocumentSource = field(default_factory=FileSource)
 
 
+class Provider(ABC):
+    """One way to reach the nodes. Test its capabilities instead of asking which provider it is."""
+
+    supports_writes: ClassVar[bool] = True
+    """It reads the nodes' own files, and can change them."""
+    is_remote: ClassVar[bool] = False
+    """It contacts every node that it reads. That is slow, and it does not list a node that stays silent."""
+    omits_departing_nodes: ClassVar[bool] = False
+    """It has no data for nodes that are about to be deleted, although Nailgun still lists them."""
+
+    @abstractmethod
+    def open(
+        self, session: Session, options: RunOptions, nailgun: NailgunClient | None, on_note: NoteHandler | None, /
+    ) -> AbstractContextManager[NodeSource]:
+        """Connect to the nodes. See ``open_source``."""
+
+    @abstractmethod
+    def remove_backend(
+        self, session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest, /
+    ) -> Iterator[RemovalResult | NodeError]:
+        """Run the program that removes the Hiera backend on the given nodes, or on all."""
+
+    def open_census(self, environment_id: int) -> Nodes | None:
+        """Return the nodes if a node's absence from their list shows that it is gone, else None."""
+        del environment_id
+        return None
+
+
+class _BusProvider(Provider):
+    is_remote = True
+
+    @contextmanager
+    def open(
+        self, session: Session, options: RunOptions, nailgun: NailgunClient | None, on_note: NoteHandler | None
+    ) -> Iterator[NodeSource]:
+        env, settings = options.environment, session.settings
+        roster = _fetch_roster(nailgun, env)
+
+        def report_ignored(node_ids: Sequence[str]) -> None:
+            if on_note is not None:
+                on_note(format_note(node_ids, f"skipped: it is not in environment {env}"))
+
+        with open_bus(settings) as bus:
+            connect = partial(_connect_bus_nodes, bus, settings, env)
+            if roster is not None:
+                nodes = connect(expected_ids=_list_expected_ids(roster, options.nodes))
+                yield NodeSource(SelectedNodes(nodes, roster, roster.by_id.keys(), options.nodes), roster)
+            else:
+                member_ids = session.list_member_ids(env)
+                nodes = connect(expected_ids=options.nodes, awaited_ids=() if options.nodes else member_ids or ())
+                yield NodeSource(SelectedNodes(nodes, None, member_ids, options.nodes, report_ignored))
+
+    def remove_backend(
+        self, session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest
+    ) -> Iterator[RemovalResult | NodeError]:
+        env, settings = request.environment, session.settings
+        expected_ids = [] if node_ids else [node.id for node in list_nailgun_nodes(session, env) or ()]
+        with open_bus(settings) as bus:
+            if not node_ids:
+                responding_ids = _connect_bus_nodes(bus, settings, env, expected_ids=expected_ids).list_ids()
+                node_ids = sorted({*responding_ids, *expected_ids}, key=natural_sort_key)
+            yield from remove_over_bus(bus, program, node_ids, request, timeout=settings.mco_timeout)
+
+
+class _NailgunProvider(Provider):
+    supports_writes = False
+    omits_departing_nodes = True
+
+    @contextmanager
+    def open(
+        self, _session: Session, options: RunOptions, nailgun: NailgunClient | None, _on_note: NoteHandler | None
+    ) -> Iterator[NodeSource]:
+        roster = _fetch_roster(nailgun, options.environment)
+        if nailgun is None or roster is None:
+            raise SettingsError("Nailgun's address is not set", hint="set `nailgun` to https://<master>:8443")
+        nodes = NailgunNodes(nailgun, roster)
+        nodes.list_ids()
+        yield NodeSource(nodes, roster, NailgunSource(nodes))
+
+    def remove_backend(self, *_: object) -> NoReturn:
+        raise SettingsError("Nailgun cannot change files on nodes", hint="set `source` to mcollective or a directory")
+
+
+@dataclass(frozen=True)
+class _DirectoryProvider(Provider):
+    root: Path
+
+    @contextmanager
+    def open(
+        self, session: Session, options: RunOptions, nailgun: NailgunClient | None, _on_note: NoteHandler | None
+    ) -> Iterator[NodeSource]:
+        roster = _fetch_roster(nailgun, options.environment)
+        nodes = DirectoryNodes(self.root, env=options.environment, writable=session.settings.writable)
+        nodes.list_ids()
+        yield NodeSource(nodes if roster is None else SelectedNodes(nodes, roster, requested=options.nodes), roster)
+
+    def remove_backend(
+        self, _session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest
+    ) -> Iterator[RemovalResult | NodeError]:
+        all_ids = self.open_census(request.environment).list_ids()
+        return remove_in_trees(self.root, program, node_ids or all_ids, request)
+
+    def open_census(self, environment_id: int) -> Nodes:
+        return DirectoryNodes(self.root, env=environment_id)
+
+
+_PROVIDERS: dict[str | Path, Provider] = {MCOLLECTIVE: _BusProvider(), NAILGUN: _NailgunProvider()}
+_SOURCES_BY_LOCATION = {BUS_LOCATION: MCOLLECTIVE, NAILGUN_LOCATION: NAILGUN}
+
+
+def get_provider(source: str | Path) -> Provider:
+    """Return the provider of a source. A ``Path``, or any unknown name, is a directory of node trees."""
+    return _PROVIDERS.get(source) or _DirectoryProvider(Path(source))
+
+
+def _parse_location(location: str) -> str | Path | None:
+    """Return the source whose nodes have the ``location`` that a run recorded, or None if there is none."""
+    if location.startswith(DIRECTORY_LOCATION_PREFIX):
+        return Path(location.removeprefix(DIRECTORY_LOCATION_PREFIX))
+    return _SOURCES_BY_LOCATION.get(location)
+
+
 def find_last_source(session: Session, environment_id: int) -> str | Path:
     """Return the source of an environment's last sync. Raises ``SettingsError`` if it was never synced.
 
     An upload from Nailgun writes to no node, so it counts only if no recorded sync read the nodes' files.
     """
     with closing(session.open_database()) as database:
-        recorded_sources = RunStore(database, session.clock).list_sources(environment_id)
-    for source in recorded_sources:
-        if source == BUS_LOCATION:
-            return MCOLLECTIVE
-        if source.startswith(DIRECTORY_LOCATION_PREFIX):
-            return Path(source.removeprefix(DIRECTORY_LOCATION_PREFIX))
-    if NAILGUN_LOCATION in recorded_sources:
-        return NAILGUN
-    raise SettingsError(
-        f"no source was given, and environment {environment_id} has not been synced yet",
-        hint="set `source` to mcollective, nailgun or a directory of node trees",
-    )
+        locations = RunStore(database, session.clock).list_sources(environment_id)
+    sources = [source for source in map(_parse_location, locations) if source is not None]
+    if not sources:
+        raise SettingsError(
+            f"no source was given, and environment {environment_id} has not been synced yet",
+            hint="set `source` to mcollective, nailgun or a directory of node trees",
+        )
+    return next((source for source in sources if get_provider(source).supports_writes), sources[0])
 
 
 @contextmanager
 def open_source(
-    session: Session, source: str | Path, options: RunOptions, on_note: Callable[[str], None] | None = None
+    session: Session, source: str | Path, options: RunOptions, on_note: NoteHandler | None = None
 ) -> Iterator[NodeSource]:
     """Yield the nodes of an environment from ``mcollective``, ``nailgun``, or a directory of node trees.
 
     If the settings name Nailgun, it provides the list of nodes (U4). Raises ``SettingsError``, ``NailgunError``,
     ``AccessError``, and ``EnvironmentMismatchError`` if Nailgun has no such environment.
     """
-    with ExitStack() as stack:
-        nailgun = session.connect_nailgun()
-        roster = None
-        if nailgun is not None:
-            stack.enter_context(nailgun)
-            roster = Roster(nailgun.url, options.environment, nailgun.list_nodes(options.environment))
-        if source == NAILGUN:
-            yield _open_nailgun_source(nailgun, roster)
-        elif source == MCOLLECTIVE:
-            bus = stack.enter_context(open_bus(session.settings))
-            yield NodeSource(_select_on_bus(session, bus, roster, options, on_note), roster)
-        else:
-            nodes = DirectoryNodes(Path(source), env=options.environment, writable=session.settings.writable)
-            nodes.list_ids()
-            yield NodeSource(nodes if roster is None else SelectedNodes(nodes, roster, requested=options.nodes), roster)
+    nailgun = session.connect_nailgun()
+    with nailgun or nullcontext(), get_provider(source).open(session, options, nailgun, on_note) as node_source:
+        yield node_source
 
 
-def _select_on_bus(
-    session: Session, bus: BusRpc, roster: Roster | None, options: RunOptions, on_note: Callable[[str], None] | None
+def list_nailgun_nodes(session: Session, environment_id: int) -> list[Node] | None:
+    """Return Nailgun's nodes of an environment; None if Nailgun is not configured or has no such environment."""
+    nailgun = session.connect_nailgun()
+    if nailgun is not None:
+        with nailgun, suppress(EnvironmentMismatchError):
+            return [Node(node.uid, (), node.fqdn, node.name, node.roles) for node in nailgun.list_nodes(environment_id)]
+    return None
+
+
+def _fetch_roster(nailgun: NailgunClient | None, environment_id: int) -> Roster | None:
+    return None if nailgun is None else Roster(nailgun.url, environment_id, nailgun.list_nodes(environment_id))
+
+
+def _connect_bus_nodes(
+    bus: BusRpc, settings: Settings, env: int, *, expected_ids: Sequence[str], awaited_ids: Collection[str] = ()
 ) -> Nodes:
-    """Return the environment's nodes among all nodes on the bus."""
     # Deferred: it loads stomp.py.
     from configdb_sync.nodes.mcollective import MCollectiveNodes
 
-    env, settings = options.environment, session.settings
-    connect_nodes = partial(MCollectiveNodes, bus, env=env, writable=settings.writable, timeout=settings.mco_timeout)
-    if roster is not None:
-        nodes = connect_nodes(expected_ids=_list_expected_ids(roster, options.nodes))
-        return SelectedNodes(nodes, roster, roster.by_id.keys(), options.nodes)
-
-    def report_ignored(node_ids: Sequence[str]) -> None:
-        if on_note is not None:
-            on_note(format_note(node_ids, f"skipped: it is not in environment {env}"))
-
-    member_ids = session.list_member_ids(env)
-    nodes = connect_nodes(expected_ids=options.nodes, awaited_ids=() if options.nodes else member_ids or ())
-    return SelectedNodes(nodes, None, member_ids, options.nodes, report_ignored)
+    return MCollectiveNodes(
+        bus,
+        env=env,
+        writable=settings.writable,
+        timeout=settings.mco_timeout,
+        expected_ids=expected_ids,
+        awaited_ids=awaited_ids,
+    )
 
 
 def _list_expected_ids(roster: Roster, requested_ids: tuple[str, ...]) -> tuple[str, ...]:
@@ -123,14 +245,6 @@ def _list_expected_ids(roster: Roster, requested_ids: tuple[str, ...]) -> tuple[
         for node in roster.nodes
         if get_skip_reason(node) is None and (not requested_ids or node.uid in requested_ids)
     )
-
-
-def _open_nailgun_source(nailgun: NailgunClient | None, roster: Roster | None) -> NodeSource:
-    if nailgun is None or roster is None:
-        raise SettingsError("Nailgun's address is not set", hint="set `nailgun` to https://<master>:8443")
-    nodes = NailgunNodes(nailgun, roster)
-    nodes.list_ids()
-    return NodeSource(nodes, roster, NailgunSource(nodes))
 
 
 def open_bus(settings: Settings) -> BusRpc:

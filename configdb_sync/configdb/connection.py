@@ -63,8 +63,8 @@ class ServerConnection:
     def probe_capabilities(self) -> Capabilities:
         """Like ``get_capabilities``, but always ask the server, so that an outage raises an error."""
         capabilities = self._detect_capabilities()
-        if capabilities is TUNING_BOX_0_1:
-            # This version is recognized by a missing route, which any other web server also lacks.
+        if not capabilities.supports_updates:
+            # Such a server is recognized by a missing route, which any other web server also lacks.
             self.get("/components", list[Component])
         return capabilities
 

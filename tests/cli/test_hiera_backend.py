@@ -100,6 +100,11 @@ def test_default_covers_replying_nodes_and_those_in_nailgun(
     assert "master" not in bus.called_ids
 
 
+def test_source_that_cannot_write_is_rejected(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
+    result = remove(product, monkeypatch, FakeNailgun((1,)), "--from", "nailgun")
+    assert (result.code, "cannot change files" in result.err) == (2, True)
+
+
 def test_environment_deleted_from_nailgun_can_be_cleaned_up(
     product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
 ) -> None:
