@@ -6,14 +6,13 @@ from collections import defaultdict
 from collections.abc import Iterable
 from typing import Any
 
-import click
 import msgspec
 
 from configdb_sync.api.doctor import DISCOVERY_TIMEOUT_SECONDS, HealthCheck, SettingInfo, list_settings, run_checks
 from configdb_sync.api.session import Session
 from configdb_sync.cli.help import command, replace_parameter_names
 from configdb_sync.cli.options import SETTING_OPTIONS, env_option, selection_options, with_session
-from configdb_sync.cli.output import output_option, show_json, show_wrapped
+from configdb_sync.cli.output import output_option, show_json, show_message
 from configdb_sync.common.exit_codes import ExitCode
 
 _RESULT_LABELS = {"ok": "ok", "failed": "FAIL", "skipped": "-"}
@@ -56,29 +55,29 @@ def doctor(session: Session, *, environment: int | None, output_format: str, **s
 
 
 def _show_settings(settings: Iterable[SettingInfo]) -> None:
-    click.echo("Settings:")
+    show_message("Settings:")
     for setting in settings:
         value = setting.value if "//" in setting.value else setting.value.replace(",", ", ")  # Let long lists wrap.
-        show_wrapped(f"  {setting.name:<21} {value}  ({setting.origin})", indent=_VALUE_INDENT)
+        show_message(f"  {setting.name:<21} {value}  ({setting.origin})", indent=_VALUE_INDENT)
 
 
 def _show_checks(results: Iterable[HealthCheck]) -> list[HealthCheck]:
     """Print each result as soon as it is available, then the nodes and a summary. Return the results."""
-    click.echo("Checks:")
+    show_message("Checks:")
     checks = []
     node_ids_by_result = defaultdict(list)
     for check in results:
         checks.append(check)
         message = replace_parameter_names(check.message)
-        show_wrapped(f"  {_RESULT_LABELS[check.result]:<5} {check.name:<15} {message}", indent=_VALUE_INDENT)
+        show_message(f"  {_RESULT_LABELS[check.result]:<5} {check.name:<15} {message}", indent=_VALUE_INDENT)
         if check.hint:
-            show_wrapped(f"{_VALUE_INDENT}hint: {replace_parameter_names(check.hint)}", indent=_VALUE_INDENT)
+            show_message(f"{_VALUE_INDENT}hint: {replace_parameter_names(check.hint)}", indent=_VALUE_INDENT)
         for node in check.nodes:
             node_ids_by_result[node.result.replace("-", " ")].append(node.node)
     if node_ids_by_result:
-        click.echo("Nodes:")
+        show_message("Nodes:")
         for label, node_ids in node_ids_by_result.items():
-            show_wrapped(f"  {label:<21} {', '.join(node_ids)}", indent=_VALUE_INDENT)
+            show_message(f"  {label:<21} {', '.join(node_ids)}", indent=_VALUE_INDENT)
     failure_count = sum(check.result == "failed" for check in checks)
-    click.echo(f"{failure_count} of {len(checks)} checks failed." if failure_count else "All checks passed.")
+    show_message(f"{failure_count} of {len(checks)} checks failed." if failure_count else "All checks passed.")
     return checks

@@ -71,8 +71,10 @@ class ResultWriter:
     def show(self, result: Plan | Report) -> None:
         """Print the result."""
         lines = _render(result, self.output_format, brief=self.brief)
-        is_text = self.output_format == "text"
-        show_lines(map(complete_suggestions, lines) if is_text else lines, color=is_text)
+        if self.output_format == "text":
+            show_lines(map(complete_suggestions, lines))
+        else:
+            click.echo("\n".join(lines))
 
     def _build_write_error(self, reason: str | None) -> SettingsError:
         return SettingsError(

@@ -10,8 +10,8 @@ import click
 import msgspec
 
 from configdb_sync.api import RunNode, StoredRun
-from configdb_sync.cli.output import DATA_FORMATS, show_json, show_lines
-from configdb_sync.cli.override_output import format_assignment, format_origin, show_wrapped_lines
+from configdb_sync.cli.output import DATA_FORMATS, show_escaped_lines, show_json, show_lines, show_message
+from configdb_sync.cli.override_output import format_assignment, format_origin
 from configdb_sync.cli.tables import Table, TableOutput
 from configdb_sync.common.names import format_level_path, format_names, sanitize_line
 from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
@@ -174,7 +174,7 @@ def show_details(details: RunDetails | ChangeDetails, output: TableOutput) -> No
         return
     _reject_markdown(output)
     if output.is_text:
-        show_wrapped_lines(_format_change(details))
+        show_escaped_lines(_format_change(details))
     else:
         _show_entry(_build_change_details(details), output)
 
@@ -206,7 +206,7 @@ def show_version_diff(diff: VersionDiff, output: TableOutput) -> None:
 
 def _show_errors(errors: Iterable[ConfigDBSyncError]) -> None:
     for error in errors:
-        click.echo(sanitize_line(f"Warning: changes are missing, because they cannot be read: {error}"), err=True)
+        show_message(sanitize_line(f"Warning: changes are missing, because they cannot be read: {error}"), err=True)
 
 
 def _reject_markdown(output: TableOutput) -> None:

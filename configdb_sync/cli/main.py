@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import logging
 import os
 import sys
@@ -56,7 +57,7 @@ def cli() -> None:
 
 
 def main(arguments: list[str] | None = None) -> None:
-    """Run a command and exit with its exit code. An error is printed as one line on standard error."""
+    """Run a command and exit with its exit code. An error is printed on standard error."""
     output.guard_standard_streams()
     if shell.COMPLETION_VARIABLE in os.environ:
         shell.complete_and_exit(cli)
@@ -66,7 +67,9 @@ def main(arguments: list[str] | None = None) -> None:
     except ConfigDBSyncError as error:
         _fail(str(error), get_exit_code(error))
     except click.ClickException as error:
-        error.show()
+        usage = io.StringIO()
+        error.show(usage)
+        output.show_message(usage.getvalue().rstrip(), err=True)
         sys.exit(ExitCode.USAGE)
     except UnicodeEncodeError:
         # File names may be arbitrary bytes, and have their own errors. All other arguments must be valid text.
@@ -87,5 +90,5 @@ def _get_color_mode() -> bool | None:
 
 
 def _fail(text: str, code: ExitCode) -> None:
-    click.echo(f"configdb-sync: {text}", err=True)
+    output.show_error(text)
     sys.exit(code)

@@ -21,9 +21,9 @@ from configdb_sync.cli.options import (
     target_option,
     with_environment,
 )
-from configdb_sync.cli.output import output_option, show_json, show_lines
+from configdb_sync.cli.output import output_option, show_escaped_lines, show_json, show_lines
 from configdb_sync.cli.override_options import dry_run_option
-from configdb_sync.cli.override_output import format_result, format_status, show_outcome, show_wrapped_lines
+from configdb_sync.cli.override_output import format_result, format_status, show_outcome
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_level_path, format_names, sanitize_line
@@ -131,7 +131,7 @@ def show_node(env: Environment, *, name: str, output_format: str) -> None:
         overrides = [status.to_record() for status in details.overrides]
         show_json(NodeDetailsOutput(env.id, _build_node_row(details.node), details.hierarchy, overrides), output_format)
         return
-    show_wrapped_lines(
+    show_escaped_lines(
         [
             f"Names:     {', '.join(details.node.aliases)}",
             f"Roles:     {', '.join(details.node.roles) or 'none'}",
@@ -157,7 +157,7 @@ def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> ExitCode
     hold the old node's other values too; turn them into rules first with `configdb-sync override adopt`.
     """
     replacement = env.nodes.replace(dry_run=dry_run, **options)
-    show_wrapped_lines(
+    show_escaped_lines(
         [*format_result(replacement.result), *(f"Warning: {warning}" for warning in replacement.warnings)]
     )
     return show_outcome(replacement.result, dry_run=dry_run)

@@ -13,7 +13,6 @@ import logging
 import os
 import re
 import select
-import shutil
 import sys
 import textwrap
 from collections.abc import Callable, Iterable, Sequence
@@ -38,7 +37,17 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 DATA_FORMATS = ("json", "yaml")
 
-_NO_BREAK_SPACE = "\N{NO-BREAK SPACE}"
+_DEFAULT_WIDTH = 80
+_PROTECTED_SPACE = "\0"
+_UNBREAKABLE_TEXT = re.compile(
+    r"""
+    `[^`]*`                                 # a command
+    | (?<=\.)"[^"]*" | "[^"]*"(?=[.:])      # a quoted segment of a key
+    | <masked\ \w+>
+    | ^[-+~]\ \S                            # the sign of a change, with its key
+    """,
+    re.VERBOSE,
+)
 _SIGN_COLORS = {"+": "green", "-": "red", "~": "yellow"}
 
 
@@ -79,30 +88,60 @@ def format_json(output: Any, output_format: str = "json") -> str:
     return typed.render(fields, "yaml") if output_format == "yaml" else json.dumps(fields, indent=2)
 
 
-def wrap_text(text: str, *, indent: str = "") -> list[str]:
-    """Wrap text to the terminal or to 80 columns. ``indent`` precedes the continuation lines.
+def wrap_text(text: str, width: int, *, indent: str | None = None) -> list[str]:
+    """Wrap one line of text. Paths, URLs, keys and backticked commands are never split, so that they can be copied.
 
-    Long words and backticked commands are never split, so that they can be copied.
+    ``indent`` precedes the continuation lines. By default, they are indented four spaces more than the first.
     """
-    protected_text = re.sub(r"`[^`]*`", lambda match: match[0].replace(" ", _NO_BREAK_SPACE), text)
-    width = shutil.get_terminal_size().columns
+    if len(text) <= width:
+        return [text]
+    body = text.lstrip(" ")
+    margin = text.removesuffix(body)
     lines = textwrap.wrap(
-        protected_text, width, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
+        _UNBREAKABLE_TEXT.sub(lambda match: match[0].replace(" ", _PROTECTED_SPACE), body),
+        width,
+        initial_indent=margin,
+        subsequent_indent=f"{margin}    " if indent is None else indent,
+        break_long_words=False,
+        break_on_hyphens=False,
     )
-    return [line.replace(_NO_BREAK_SPACE, " ") for line in lines]
+    return [line.replace(_PROTECTED_SPACE, " ") for line in lines]
 
 
-def show_wrapped(text: str, *, indent: str = "") -> None:
-    """Print text as ``wrap_text`` wraps it."""
-    click.echo("\n".join(wrap_text(text, indent=indent)))
+def get_terminal_width(stream: TextIO) -> int | None:
+    """Return the width of a stream's terminal, which ``COLUMNS`` overrides, or None if it is a pipe or a file."""
+    if not stream.isatty():
+        return None
+    # Unlike shutil.get_terminal_size, this measures standard error if only standard output is redirected.
+    with contextlib.suppress(OSError, ValueError):
+        return max(int(os.environ.get("COLUMNS") or os.get_terminal_size(stream.fileno()).columns), 0) or _DEFAULT_WIDTH
+    return _DEFAULT_WIDTH
 
 
-def show_lines(lines: Iterable[str], *, color: bool = True) -> None:
-    """Print lines. On a terminal, indented lines that start with ``+``, ``-`` or ``~`` are colored."""
+def show_message(text: str, *, err: bool = False, indent: str | None = None, color: str | None = None) -> None:
+    """Print a message, wrapped by ``wrap_text`` on a terminal. In a pipe or a log it stays one line, for grep."""
+    width = get_terminal_width(sys.stderr if err else sys.stdout)
+    if width is not None:
+        text = "\n".join(part for line in text.split("\n") for part in wrap_text(line, width, indent=indent))
+    click.echo(click.style(text, fg=color) if color else text, err=err)
+
+
+def show_error(message: str) -> None:
+    """Print an error on standard error, after the program's name."""
+    show_message(f"configdb-sync: {message}", err=True)
+
+
+def show_lines(lines: Iterable[str], *, err: bool = False, color: bool = True) -> None:
+    """Print each line as a message. On a terminal, indented lines that start with ``+``, ``-`` or ``~`` are colored."""
     for line in lines:
         sign = line.lstrip()[:2]
         line_color = _SIGN_COLORS.get(sign[:1]) if color and sign[1:] == " " and line.startswith("    ") else None
-        click.echo(click.style(line, fg=line_color) if line_color else line)
+        show_message(line, err=err, color=line_color)
+
+
+def show_escaped_lines(lines: Iterable[str], *, err: bool = False) -> None:
+    """Like ``show_lines``, but escape control characters and complete the suggested commands."""
+    show_lines((complete_suggestions(sanitize_line(line)) for line in lines), err=err)
 
 
 def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) -> None:
@@ -116,7 +155,7 @@ def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) ->
 def show_note(text: str) -> None:
     """Print a note on standard error, unless ``--quiet`` was given."""
     if not is_quiet():
-        click.echo(complete_suggestions(text), err=True)
+        show_message(complete_suggestions(text), err=True)
 
 
 def show_notes(notes: Iterable[str]) -> None:

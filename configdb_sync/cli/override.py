@@ -24,6 +24,7 @@ from configdb_sync.cli.options import (
     target_option,
     with_environment,
 )
+from configdb_sync.cli.output import show_escaped_lines, show_message
 from configdb_sync.cli.override_file import apply_overrides, export_overrides
 from configdb_sync.cli.override_options import (
     CHANGE_SETTINGS,
@@ -38,7 +39,6 @@ from configdb_sync.cli.override_output import (
     format_status,
     show_outcome,
     show_result,
-    show_wrapped_lines,
 )
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
@@ -184,12 +184,12 @@ def list_overrides(env: Environment, *, details: bool, output: TableOutput, **fi
     """
     statuses = env.overrides.list(**filters)
     if details and statuses and output.is_text:
-        show_wrapped_lines(line for status in statuses for line in format_status(status))
+        show_escaped_lines(line for status in statuses for line in format_status(status))
     else:
         message = "No override matches." if any(filters.values()) else f"Environment {env.id} has no overrides."
         output.show(OverrideList(env.id, [status.to_record() for status in statuses]), empty_message=message)
     for warning in env.overrides.check_upgrade():
-        show_wrapped_lines([f"Warning: {warning.message}"], err=True)
+        show_escaped_lines([f"Warning: {warning.message}"], err=True)
 
 
 @override.command("adopt", example="configdb-sync override adopt nova --node 2")
@@ -210,17 +210,17 @@ def adopt_overrides(env: Environment, *, keys: Sequence[str], dry_run: bool, yes
     if not (yes or dry_run or _is_interactive()):
         raise SettingsError("there is no terminal to ask for confirmation", hint="give --dry-run or --yes")
     adoption = env.overrides.adopt(*keys, dry_run=True, **options)
-    show_wrapped_lines(format_adoption(adoption))
+    show_escaped_lines(format_adoption(adoption))
     exit_code = ExitCode.PARTIAL if adoption.skipped or adoption.skipped_standing else ExitCode.OK
     if not adoption.has_changes:
-        click.echo("Nothing to adopt.")
+        show_message("Nothing to adopt.")
         return exit_code
     if not dry_run:
         if not (yes or click.confirm("Make these changes?", err=True)):
-            click.echo("Nothing was changed.")
+            show_message("Nothing was changed.")
             return ExitCode.PARTIAL
         adoption = env.overrides.adopt(*keys, digest=adoption.digest, **options)
-        click.echo("Not finished: run this command again." if adoption.rules.errors else "Adopted.")
+        show_message("Not finished: run this command again." if adoption.rules.errors else "Adopted.")
     return show_outcome(adoption.rules, dry_run=dry_run) or exit_code
 
 

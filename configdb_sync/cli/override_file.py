@@ -14,7 +14,7 @@ import msgspec
 from configdb_sync.api import Environment
 from configdb_sync.cli.help import DocumentedCommand, complete_suggestions
 from configdb_sync.cli.options import file_option, read_text, reason_option, with_environment
-from configdb_sync.cli.output import output_option, show_json, write_output_file
+from configdb_sync.cli.output import output_option, show_json, show_message, write_output_file
 from configdb_sync.cli.override_options import (
     CHANGE_SETTINGS,
     READ_SETTINGS,
@@ -79,7 +79,7 @@ def export_overrides(env: Environment, *, output: Path | None, name: str | None,
         click.echo(result.text, nl=False)
     else:
         write_output_file(output, result.text, "--output")
-        click.echo(f"Wrote {format_count(len(result.rules), 'rule')} to {output}.")
+        show_message(f"Wrote {format_count(len(result.rules), 'rule')} to {output}.")
     if result.variables:
         _warn("Secrets are left out. Set these variables before you apply the file:")
         for variable in result.variables:
@@ -179,4 +179,4 @@ def _format_notes(result: ApplyResult) -> Iterator[str]:
 
 
 def _warn(message: str) -> None:
-    click.echo(sanitize_line(complete_suggestions(message)), err=True)
+    show_message(sanitize_line(complete_suggestions(message)), err=True)

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-
-import click
+from collections.abc import Iterator, Sequence
 
 from configdb_sync.cli.help import complete_suggestions, replace_parameter_names
-from configdb_sync.cli.output import show_lines, show_notes, wrap_text
+from configdb_sync.cli.output import show_error, show_escaped_lines, show_message, show_notes
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.common.masking import Masker
@@ -31,7 +29,7 @@ def show_result(result: ChangeResult, *, dry_run: bool = False, syncing: bool = 
 
     ``syncing`` means that a sync follows, so the user is not told to run one.
     """
-    show_wrapped_lines(format_result(result))
+    show_escaped_lines(format_result(result))
     return show_outcome(result, dry_run=dry_run, syncing=syncing)
 
 
@@ -40,13 +38,13 @@ def show_raw_result(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
     for document in result.documents:
         address, keys = document.address, format_names(map(format_key, document.changed_keys))
         outcome = f"{'would be ' if dry_run else ''}{verb}: {keys}" if keys else "nothing to do"
-        click.echo(
+        show_message(
             sanitize_line(f"{address.data_source} at {address.level_text}, environment {address.env}: {outcome}.")
         )
-    show_wrapped_lines(format_result(result))
+    show_escaped_lines(format_result(result))
     for status in result.statuses:
         if isinstance(status.override, RawOverride) and status.nodes and not status.has_effect:
-            click.echo(
+            show_message(
                 sanitize_line(f"Warning: the raw override of {format_key(status.key)} has no effect on any node.")
             )
     show_notes(result.notes)
@@ -59,28 +57,17 @@ def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool =
     """Print only the end of ``show_result``, for a change whose details have already been shown."""
     if result.errors:
         for error in result.errors:
-            click.echo(f"configdb-sync: {sanitize_line(replace_parameter_names(str(error)))}", err=True)
-        click.echo("The change is stored, but not rendered for all nodes. The next sync retries.")
+            show_error(sanitize_line(replace_parameter_names(str(error))))
+        show_message("The change is stored, but not rendered for all nodes. The next sync retries.")
         return ExitCode.PARTIAL
     is_pending = any(node.state is State.PENDING for status in result.statuses for node in status.nodes.values())
     if dry_run:
-        click.echo("Dry run: nothing was changed.")
+        show_message("Dry run: nothing was changed.")
     elif not result.value_changes and not is_pending:
-        click.echo("No effective value changes." if result.change else "Nothing changed.")
+        show_message("No effective value changes." if result.change else "Nothing changed.")
     elif not syncing:
-        click.echo(complete_suggestions("Run `configdb-sync sync` to update the nodes."))
+        show_message(complete_suggestions("Run `configdb-sync sync` to update the nodes."))
     return ExitCode.OK
-
-
-def show_wrapped_lines(lines: Iterable[str], *, err: bool = False) -> None:
-    """Print lines with control characters escaped, wrapped with a hanging indent."""
-    for line in map(sanitize_line, lines):
-        indent = " " * (len(line) - len(line.lstrip()) + 4)
-        wrapped_lines = wrap_text(complete_suggestions(line), indent=indent)
-        if err:
-            click.echo("\n".join(wrapped_lines), err=True)
-        else:
-            show_lines(wrapped_lines)
 
 
 def format_result(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANGES) -> Iterator[str]:

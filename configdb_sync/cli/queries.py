@@ -21,7 +21,7 @@ from configdb_sync.cli.options import (
     target_option,
     with_environment,
 )
-from configdb_sync.cli.output import output_option, show_json, show_note, show_notes
+from configdb_sync.cli.output import output_option, show_json, show_lines, show_note, show_notes
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.names import format_level_path, sanitize_line
@@ -128,7 +128,7 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
         if lookup.exists:
             click.echo(typed.render(lookup.value, "plain" if output_format == "text" else output_format))
     elif output_format == "text":
-        click.echo("\n".join(map(sanitize_line, _format_explanation(lookup.explanation))))
+        show_lines(map(sanitize_line, _format_explanation(lookup.explanation)))
     else:
         show_json(lookup.explanation, output_format)
     show_notes(lookup.notes)

@@ -24,7 +24,7 @@ from configdb_sync.cli.options import (
     with_environment,
     with_session,
 )
-from configdb_sync.cli.output import create_progress, output_option
+from configdb_sync.cli.output import create_progress, output_option, show_message
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 from configdb_sync.sync.render.outputs import PlanOutput, ReportOutput
@@ -143,7 +143,7 @@ def approve(session: Session, *, digest: str) -> None:
     """
     change_count = Workspace.from_session(session).approve(digest)
     if change_count is None:
-        click.echo(f"Approved digest {digest}. No sync has withheld these changes yet.")
+        show_message(f"Approved digest {digest}. No sync has withheld these changes yet.")
     else:
-        click.echo(f"Approved {format_count(change_count, 'change')}.")
-    click.echo(f"Now sync or deploy again. The approval expires after {APPROVAL_LIFETIME_RUNS} runs.")
+        show_message(f"Approved {format_count(change_count, 'change')}.")
+    show_message(f"Now sync or deploy again. The approval expires after {APPROVAL_LIFETIME_RUNS} runs.")

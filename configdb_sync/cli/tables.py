@@ -15,7 +15,7 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.cli.output import DATA_FORMATS, F, output_option, show_json
+from configdb_sync.cli.output import DATA_FORMATS, F, output_option, show_json, show_message
 from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent, dumps
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.errors import SettingsError
@@ -105,9 +105,9 @@ class TableOutput:
         elif self.format == "csv":
             click.echo(format_csv(columns, ([value for _, value in row] for row in cells)), nl=False)
         elif self.columns:
-            click.echo("\n".join(format_table(columns, ([value for _, value in row] for row in cells))))
+            click.echo("\n".join(format_table(columns, ([value for _, value in row] for row in cells), fit=False)))
         elif not rows and empty_message and self.is_text:
-            click.echo(empty_message)
+            show_message(empty_message)
         else:
             click.echo("\n".join(self.table.format(rows)))
 
@@ -140,22 +140,24 @@ def table_options(output_type: Any, *tables: Table, text_formats: Sequence[str] 
 
 
 def format_table(
-    headings: Sequence[str], rows: Iterable[Sequence[Any]], *, truncate: Collection[str] = ()
+    headings: Sequence[str], rows: Iterable[Sequence[Any]], *, truncate: Collection[str] = (), fit: bool = True
 ) -> list[str]:
     """Return a heading line and one line per row.
 
     The columns named in ``truncate`` are shortened, the widest first, until the table fits the terminal. Other cells
     are IDs and are never shortened. An unusually long ID takes space from the rest of its row instead of widening all
-    rows. If that leaves too little, the row continues on a second line, as in the output of ``df``.
+    rows. If that leaves too little, the row continues on a second line, as in the output of ``df``. An ID
+    that is too long even for that gets a line to itself. It is never split, so that it can be copied.
+
+    Without ``fit``, the table is a regular grid of any width.
     """
     # Deferred: most commands print no table.
     from rich.cells import cell_len, set_cell_size
 
     text_rows = [[sanitize_line(_format_table_cell(value)) for value in row] for row in rows]
     is_truncatable = [heading in truncate for heading in headings]
-    # Without any column to shorten, a regular grid is more useful than a narrow one.
-    gaps_width = len(_COLUMN_GAP) * (len(headings) - 1)
-    max_total = shutil.get_terminal_size().columns - gaps_width if truncate else sys.maxsize
+    max_width = shutil.get_terminal_size().columns if fit else sys.maxsize
+    max_total = max_width - len(_COLUMN_GAP) * (len(headings) - 1)
     column_lengths = [[cell_len(cells[index]) for cells in text_rows] for index in range(len(headings))]
     column_widths = _compute_column_widths(headings, column_lengths, is_truncatable, max_total)
 
@@ -172,10 +174,17 @@ def format_table(
         ]
         widths = _fit_widths(list(map(max, column_widths, min_widths)), min_widths, max_total)
         overflowing_columns = [index for index, width in enumerate(widths) if width > column_widths[index]]
-        if sum(widths) <= max_total or not overflowing_columns or not any(cells[overflowing_columns[0] + 1 :]):
+        if sum(widths) <= max_total or not overflowing_columns:
             return [join_cells(cells, widths)]
-        split = overflowing_columns[0] + 1
-        return [join_cells(cells[:split], widths[:split]), *format_row([""] * split + cells[split:])]
+        id_column = overflowing_columns[0]
+        split = id_column + 1
+        lines = [join_cells(cells[:split], widths[:split])]
+        if cell_len(lines[0]) > max_width:
+            margin = " " * min(len(_COLUMN_GAP), max_width - cell_len(cells[id_column]))
+            lines = [join_cells(cells[:id_column], column_widths[:id_column]), margin + cells[id_column]]
+        if any(cells[split:]):
+            lines += format_row([""] * split + cells[split:])
+        return [line for line in lines if line]
 
     return [line for cells in (list(headings), *text_rows) for line in format_row(cells)]
 

@@ -24,7 +24,7 @@ from configdb_sync.api.tenant_operations import (
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import CONNECTION_SETTINGS, target_option, with_session
-from configdb_sync.cli.output import F, output_option, show_json, show_wrapped
+from configdb_sync.cli.output import F, output_option, show_error, show_json, show_message
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import sanitize_line
@@ -210,7 +210,7 @@ def show_tenant(
     )
     fields |= {"Created": format_time(details.created_at), "Updated": format_time(details.updated_at)}
     for label, value in fields.items():
-        click.echo(sanitize_line(f"{label + ':':13}{value}"))
+        show_message(sanitize_line(f"{label + ':':13}{value}"), indent=" " * 13)
     if table:
         click.echo("\n".join(["", *table]))
 
@@ -223,7 +223,7 @@ def show_tenant(
 def create_tenant(tenants: Tenants, *, tenant: str, metadata: dict[str, str], fixed: bool) -> None:
     """Create a tenant."""
     tenants.create(tenant, metadata, updatable=not fixed)
-    click.echo(f"Created tenant {tenant!r}.")
+    show_message(f"Created tenant {tenant!r}.")
 
 
 @tenant_group.command("set", example="configdb-sync tenant set acme --metadata tier=gold --unset contact")
@@ -237,10 +237,10 @@ def set_metadata(tenants: Tenants, *, tenant: str, metadata: dict[str, str], uns
     Keys that you do not name keep their values.
     """
     changes = tenants.set(tenant, metadata, unset=unset)
-    click.echo(f"Changed the metadata of tenant {tenant!r}:" if changes else f"Tenant {tenant!r} is unchanged.")
+    show_message(f"Changed the metadata of tenant {tenant!r}:" if changes else f"Tenant {tenant!r} is unchanged.")
     for change in changes:
         before, after = ("(unset)" if value is None else repr(value) for value in (change.before, change.after))
-        click.echo(sanitize_line(f"  {change.key}: {before} -> {after}"))
+        show_message(sanitize_line(f"  {change.key}: {before} -> {after}"))
 
 
 @tenant_group.command("delete", example="configdb-sync tenant delete acme --retention 7")
@@ -260,10 +260,10 @@ def delete_tenant(tenants: Tenants, *, tenant: str, retention: float) -> None:
     Its data sources stop syncing at once. It can be recovered until the retention period is over.
     """
     deletion = tenants.delete(tenant, retention=timedelta(days=retention))
-    click.echo(f"Marked tenant {tenant!r} for deletion.")
+    show_message(f"Marked tenant {tenant!r} for deletion.")
     _show_environments(deletion.environments, "will stop syncing")
-    click.echo(f"To undo this, run `configdb-sync tenant recover {shlex.quote(tenant)}`")
-    click.echo(f"before {format_time(deletion.recoverable_until)}.")
+    deadline = format_time(deletion.recoverable_until)
+    show_message(f"To undo this, run `configdb-sync tenant recover {shlex.quote(tenant)}` before {deadline}.")
 
 
 @tenant_group.command("recover", example="configdb-sync tenant recover acme")
@@ -272,7 +272,7 @@ def delete_tenant(tenants: Tenants, *, tenant: str, retention: float) -> None:
 def recover_tenant(tenants: Tenants, *, tenant: str) -> None:
     """Recover a tenant that is marked for deletion."""
     environments = tenants.recover(tenant)
-    click.echo(f"Recovered tenant {tenant!r}.")
+    show_message(f"Recovered tenant {tenant!r}.")
     _show_environments(environments, "will sync again")
 
 
@@ -298,9 +298,9 @@ def move(
     """
     transfer = tenants.move(tenant, destination, environment=environment, data_sources=data_sources, dry_run=dry_run)
     if transfer.data_sources:
-        click.echo(f"{'Would move' if dry_run else 'Moved'} from tenant {tenant!r} to tenant {destination!r}:")
+        show_message(f"{'Would move' if dry_run else 'Moved'} from tenant {tenant!r} to tenant {destination!r}:")
     else:
-        click.echo(f"Tenant {tenant!r} has nothing to move.")
+        show_message(f"Tenant {tenant!r} has nothing to move.")
     _show_transfer(transfer)
 
 
@@ -315,7 +315,7 @@ def adopt(tenants: Tenants, *, tenant: str, environment: int | None, data_source
     An older plugin may have left such data sources. The tenant is created if it does not exist.
     """
     transfer = tenants.adopt(tenant, environment=environment, data_sources=data_sources)
-    click.echo(f"Tenant {tenant!r} adopted:" if transfer.data_sources else "All data sources already have an owner.")
+    show_message(f"Tenant {tenant!r} adopted:" if transfer.data_sources else "All data sources already have an owner.")
     _show_transfer(transfer)
 
 
@@ -340,9 +340,9 @@ def purge(tenants: Tenants, *, clock_is_right: bool) -> None:
     """
     result = tenants.purge(clock_is_right=clock_is_right)
     for tenant_id in result.tenant_ids:
-        click.echo(f"Permanently deleted tenant {tenant_id!r}.")
+        show_message(f"Permanently deleted tenant {tenant_id!r}.")
     if not result.tenant_ids:
-        click.echo("No tenant is due to be purged.")
+        show_message("No tenant is due to be purged.")
     _show_configdb_changes(result.configdb_changes)
 
 
@@ -356,7 +356,7 @@ def repair(tenants: Tenants) -> None:
     results = tenants.repair()
     _show_configdb_changes(results)
     if not any(result.actions for result in results):
-        click.echo("ConfigDB is in sync with the tenant registry.")
+        show_message("ConfigDB is in sync with the tenant registry.")
 
 
 @tenant_group.command("token", example="configdb-sync tenant token acme")
@@ -378,7 +378,7 @@ def check_proxy(*, url: str) -> None:
     The proxy at URL must pass request targets through unchanged, even long ones, and must not compress responses.
     """
     check_service_url(url)
-    click.echo(f"{url} passes requests and responses through unchanged.")
+    show_message(f"{url} passes requests and responses through unchanged.")
 
 
 @tenant_group.command("usage", example="configdb-sync tenant usage usage.log usage.log.1 --since 2026-11")
@@ -395,7 +395,7 @@ def show_usage(*, files: tuple[Path, ...], since: str | None, until: str | None,
     report = summarize_usage(files, since, until)
     output.show(report, empty_message="There were no requests in this period.")
     if report.invalid_lines:
-        click.echo(f"configdb-sync: skipped {format_count(report.invalid_lines, 'invalid line')}", err=True)
+        show_error(f"skipped {format_count(report.invalid_lines, 'invalid line')}")
         return ExitCode.PARTIAL
     return ExitCode.OK
 
@@ -407,22 +407,22 @@ def show_policy(*, file: Path | None) -> None:
     if file is None:
         click.echo(render_policy_sample(), nl=False)
     else:
-        click.echo(f"{file} is valid and has {format_count(len(validate_policy_file(file)), 'rule')}.")
+        show_message(f"{file} is valid and has {format_count(len(validate_policy_file(file)), 'rule')}.")
 
 
 def _show_environments(environments: Sequence[TenantEnvironment], consequence: str) -> None:
     for environment in environments:
         data_sources = format_count(environment.data_source_count, "data source")
-        click.echo(f"Environment {environment.environment}: {data_sources} {consequence}.")
+        show_message(f"Environment {environment.environment}: {data_sources} {consequence}.")
 
 
 def _show_transfer(transfer: TenantTransfer) -> None:
     for environment, names in transfer.data_sources.items():
         home_note = " (home)" if environment in transfer.home_environments else ""
         listing = ", ".join(names) or "no data sources"
-        show_wrapped(sanitize_line(f"  environment {environment}{home_note}: {listing}"), indent="    ")
+        show_message(sanitize_line(f"  environment {environment}{home_note}: {listing}"))
     for environment in transfer.busy_environments:
-        click.echo(f"A run is in progress in environment {environment}; the move would fail now.")
+        show_message(f"A run is in progress in environment {environment}; the move would fail now.")
     _show_configdb_changes(transfer.configdb_changes, verbose=False)
 
 
@@ -430,7 +430,7 @@ def _show_configdb_changes(results: Sequence[OutboxResult], *, verbose: bool = T
     """Print the actions taken in ConfigDB if ``verbose``. Raises ``SettingsError`` if any of them failed."""
     for result in results if verbose else ():
         for action in result.actions:
-            click.echo(sanitize_line(f"Environment {result.environment}: {action}"))
+            show_message(sanitize_line(f"Environment {result.environment}: {action}"))
     for result in results:
         if result.failure is not None:
             raise SettingsError(

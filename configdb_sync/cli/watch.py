@@ -18,7 +18,7 @@ from configdb_sync.api.watch import EnvironmentCheck, Watcher, WatchReport
 from configdb_sync.cli.help import command, complete_suggestions, replace_parameter_names
 from configdb_sync.cli.history_output import SHORT_RUN_ID_LENGTH
 from configdb_sync.cli.options import PLAN_SETTINGS, env_option, file_option, target_option, with_session
-from configdb_sync.cli.output import create_progress, set_log_run_id, write_output_file
+from configdb_sync.cli.output import create_progress, set_log_run_id, show_error, show_lines, write_output_file
 from configdb_sync.cli.service_options import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
@@ -169,14 +169,14 @@ def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
     environments = [_build_environment(check) for check in report.checks]
     if output.is_text:
         lines = [line for environment in environments for line in _format_environment(environment)]
-        click.echo("\n".join(map(sanitize_line, lines)) or "There are no environments yet.")
+        show_lines(map(sanitize_line, lines or ["There are no environments yet."]))
     else:
         output.show(WatchOutput(environments), rows=(row for env in environments for row in env.findings))
     return report.exit_code
 
 
 def _show_error(message: str) -> None:
-    click.echo(f"configdb-sync: {replace_parameter_names(message)}", err=True)
+    show_error(replace_parameter_names(message))
 
 
 def _build_environment(check: EnvironmentCheck) -> WatchedEnvironment:

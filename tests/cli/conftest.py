@@ -32,3 +32,9 @@ def database(tmp_path: Path) -> str:
 def run(database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     monkeypatch.delenv("CONFIGDB_SYNC_SETTINGS", raising=False)
     return Run(tmp_path / "state", ("--configdb", "embedded", "--configdb-database", database))
+
+
+@pytest.fixture
+def terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make commands wrap their messages as on a terminal of 80 columns."""
+    monkeypatch.setattr("configdb_sync.cli.output.get_terminal_width", lambda _stream: 80)

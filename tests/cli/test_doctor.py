@@ -50,8 +50,8 @@ def test_each_setting_is_shown_with_its_origin(
     assert settings["wait"] == ("240.0", "default")
 
 
-def test_text_fits_80_columns(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("COLUMNS", "80")
+@pytest.mark.usefixtures("terminal")
+def test_text_fits_80_columns(product: Product) -> None:
     lines = product("doctor", "--env", 5, "--nailgun", "http://127.0.0.1:9").out.splitlines()
     assert [line for line in lines if len(line) > 80 and str(product.state) not in line] == []
 

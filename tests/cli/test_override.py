@@ -175,6 +175,7 @@ def test_failure_to_render_exits_3(cloud: Cloud, monkeypatch: pytest.MonkeyPatch
     assert "unavailable" in run(cloud, "set workers=4 --all", code=ExitCode.PARTIAL)
 
 
+@pytest.mark.usefixtures("terminal")
 def test_list_shows_rules_and_raw_overrides(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"nova": {"db_password": "CANARY"}})
     run(cloud, f"set nova.port=2 --all --reason '\x1b[2J{'long ' * 30}'")

@@ -83,6 +83,21 @@ def test_row_continues_on_a_second_line_if_its_ordinary_ids_do_not_fit() -> None
     assert lines[2].index("pending") == lines[0].index("state")
 
 
+@pytest.mark.parametrize("length", [60, 72, 73, 79, 80, 81, 200])
+def test_long_key_stays_whole_and_overflows_only_if_it_is_wider_than_the_terminal(length: int) -> None:
+    key = "k" * length
+    rows = [["astute", "debug", "true"], ["astute", key, "false"]]
+    lines = format_table(["source", "key", "value"], rows, truncate=["value"])
+    assert " ".join(lines[2:]).split() == rows[1]
+    assert [line for line in lines if len(line) > 80] == ([key] if length > 80 else [])
+
+
+def test_table_without_truncatable_columns_fits_unless_told_otherwise() -> None:
+    rows = [["a", "ACTIVE"], ["t" * 78, "ERROR"]]
+    assert max(map(len, format_table(["id", "status"], rows))) <= 80
+    assert format_table(["id", "status"], rows, fit=False)[2].split() == rows[1]
+
+
 def test_truncation_counts_wide_characters_twice() -> None:
     _, line = format_table(["text"], [["界" * 100]], truncate=["text"])
     assert line.count("界") == 39

@@ -63,7 +63,7 @@ def check_demo(source: Path, scratch: Path) -> None:
     assert changed
     assert find_lines(rf"\({len(original) - len(changed)} other files.*")
     assert all(f"debug: {before}\n" in (source / path).read_text(encoding="utf-8") for path in changed)
-    assert find_lines(rf"Synchronized {summary}, (.*) files? written in .*") == [
+    assert find_lines(rf"Synced {summary}, (.*) files? written in .*") == [
         f"{file_count} documents uploaded, 0",
         *[f"0 documents uploaded, {len(changed)}"] * 2,
     ]

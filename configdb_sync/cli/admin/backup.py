@@ -11,7 +11,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.backup.archive import STATE_DATABASE_NAME, BackupManifest
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import STATE_SETTINGS, with_session
-from configdb_sync.cli.output import show_wrapped
+from configdb_sync.cli.output import show_message
 
 _file_argument = click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 
@@ -26,7 +26,7 @@ def backup(session: Session, *, file: Path) -> None:
     active. FILE contains passwords and is readable only by its owner. The settings file is not included.
     """
     manifest = create_backup(session, file)
-    show_wrapped(f"Created {file} with {', '.join(manifest.parts) or 'no files'}.")
+    show_message(f"Created {file} with {', '.join(manifest.parts) or 'no files'}.")
     _show_external_databases(manifest, "included", "pg_dump -Fc -f FILE")
 
 
@@ -41,12 +41,12 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
     """
     manifest = restore_backup(session, file, replace=replace)
     parts = ", ".join(manifest.parts) or "no files"
-    show_wrapped(f"Restored {parts} to {session.state.path} from the backup of {manifest.created}.")
-    show_wrapped("To make running services use the restored tokens, run `configdb-sync admin services apply`.")
+    show_message(f"Restored {parts} to {session.state.path} from the backup of {manifest.created}.")
+    show_message("To make running services use the restored tokens, run `configdb-sync admin services apply`.")
     _show_external_databases(manifest, "restored", "pg_restore -d NAME FILE")
 
 
 def _show_external_databases(manifest: BackupManifest, outcome: str, suggested_command: str) -> None:
     for name, url in manifest.external_databases.items():
         database = "state database" if name == STATE_DATABASE_NAME else "ConfigDB database"
-        show_wrapped(f"The {database} at {url} was not {outcome}. Use `{suggested_command}` for it.")
+        show_message(f"The {database} at {url} was not {outcome}. Use `{suggested_command}` for it.")

@@ -8,7 +8,7 @@ from configdb_sync.api import Environment
 from configdb_sync.api.dashboard_link import update_dashboard_link
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import CONNECTION_SETTINGS, NAILGUN_SETTINGS, with_environment
-from configdb_sync.cli.output import show_wrapped
+from configdb_sync.cli.output import show_message
 
 
 @command("dashboard-link", example="configdb-sync admin dashboard-link --env 1 --page-url https://10.20.0.2:8083")
@@ -21,6 +21,6 @@ def dashboard_link(env: Environment, *, remove: bool) -> None:
     """
     update = update_dashboard_link(env.session, env.id, remove=remove)
     if update.url is None:
-        click.echo("Removed the dashboard link." if update.is_changed else "There is no dashboard link to remove.")
+        show_message("Removed the dashboard link." if update.is_changed else "There is no dashboard link to remove.")
     else:
-        show_wrapped(f"The dashboard {'now' if update.is_changed else 'already'} links to {update.url}")
+        show_message(f"The dashboard {'now' if update.is_changed else 'already'} links to {update.url}")

@@ -18,7 +18,7 @@ from configdb_sync.cli.options import (
     with_environment,
     with_session,
 )
-from configdb_sync.cli.output import show_wrapped
+from configdb_sync.cli.output import show_message
 
 _directory_argument = click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
 
@@ -41,7 +41,7 @@ def dump(env: Environment, *, levels: tuple[str, ...], encrypt: bool, directory:
     owner. Without --encrypt they contain passwords in clear text.
     """
     document_count = write_dump(env.session, directory, env.id, levels=levels, encrypt=encrypt)
-    show_wrapped(f"environment {env.id}: {document_count} documents written to {directory}.")
+    show_message(f"environment {env.id}: {document_count} documents written to {directory}.")
 
 
 @command("load", example="configdb-sync admin load /var/backups/environment-1 --replace")
@@ -56,4 +56,4 @@ def load(session: Session, *, environment: int | None, replace: bool, reason: st
     Writes the dump in DIRECTORY to ConfigDB, creating the environment if necessary.
     """
     environment_id, counts = load_dump(session, directory, environment, overwrite=replace, reason=reason)
-    click.echo(f"environment {environment_id}: {counts.written} documents written, {counts.unchanged} unchanged.")
+    show_message(f"environment {environment_id}: {counts.written} documents written, {counts.unchanged} unchanged.")

@@ -10,7 +10,7 @@ from configdb_sync.api import encryption as api
 from configdb_sync.api.session import Session
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import STATE_SETTINGS, with_session
-from configdb_sync.cli.output import show_wrapped
+from configdb_sync.cli.output import show_message
 from configdb_sync.sync.render.wording import format_count
 
 
@@ -30,9 +30,9 @@ def create_key(file: Path) -> None:
     FILE gets mode 0600. Store a copy separately from your backups: encrypted data cannot be read without the key.
     """
     key_id = api.create_key_file(file)
-    show_wrapped(f"Created {file.absolute()} with key {key_id}.")
-    show_wrapped("Keep a copy in a safe place: backups do not include it, and it cannot be recovered.")
-    show_wrapped(
+    show_message(f"Created {file.absolute()} with key {key_id}.")
+    show_message("Keep a copy in a safe place: backups do not include it, and it cannot be recovered.")
+    show_message(
         "Next, set key_file in the settings file, then run `configdb-sync admin services apply` and"
         " `configdb-sync admin encryption convert`."
     )
@@ -46,8 +46,8 @@ def add_key(session: Session) -> None:
     The new key encrypts everything that is written from now on. Services do not need a restart.
     """
     key_id = api.add_key(session)
-    show_wrapped(f"Added key {key_id} to {session.settings.key_file}.")
-    show_wrapped("To re-encrypt existing data, run `configdb-sync admin encryption convert`.")
+    show_message(f"Added key {key_id} to {session.settings.key_file}.")
+    show_message("To re-encrypt existing data, run `configdb-sync admin encryption convert`.")
 
 
 @encryption.command("list-keys", example="configdb-sync admin encryption list-keys")
@@ -56,19 +56,19 @@ def list_keys(session: Session) -> None:
     """Show the keys and how many values each one encrypts."""
     usage = api.get_key_usage(session)
     if not usage.key_ids:
-        click.echo("No key file is set (key_file).")
+        show_message("No key file is set (key_file).")
     for key_id in usage.key_ids:
-        click.echo(f"{key_id}  {'encrypts' if key_id == usage.key_ids[0] else 'only decrypts'}")
+        show_message(f"{key_id}  {'encrypts' if key_id == usage.key_ids[0] else 'only decrypts'}")
     for database, counts in usage.value_counts.items():
-        click.echo(f"{database}:")
+        show_message(f"{database}:")
         for used_id, count in sorted(counts.items(), key=lambda pair: pair[0] or ""):
             if used_id is None:
-                click.echo(f"  {count} values in clear text")
+                show_message(f"  {count} values in clear text")
             else:
                 warning = "" if used_id in usage.key_ids else ", which is not in the key file"
-                click.echo(f"  {count} values with key {used_id}{warning}")
+                show_message(f"  {count} values with key {used_id}{warning}")
         if not counts:
-            click.echo("  no values")
+            show_message("  no values")
 
 
 @encryption.command("convert", example="configdb-sync admin encryption convert")
@@ -81,9 +81,9 @@ def convert(session: Session, *, to_clear: bool) -> None:
     """
     for database, row_count in api.convert_databases(session, decrypt=to_clear):
         if row_count:
-            click.echo(f"{'Decrypted' if to_clear else 'Encrypted'} {format_count(row_count, 'row')} of {database}.")
+            show_message(f"{'Decrypted' if to_clear else 'Encrypted'} {format_count(row_count, 'row')} of {database}.")
         else:
-            click.echo(f"Nothing to {'decrypt' if to_clear else 'encrypt'} in {database}.")
+            show_message(f"Nothing to {'decrypt' if to_clear else 'encrypt'} in {database}.")
 
 
 @encryption.command("drop-key", example="configdb-sync admin encryption drop-key 3f9c2a71")
@@ -95,5 +95,5 @@ def drop_key(session: Session, *, key_id: str) -> None:
     Fails if a database still contains data that is encrypted with the key ID.
     """
     api.drop_key(session, key_id)
-    show_wrapped(f"Removed key {key_id} from {session.settings.key_file}.")
-    show_wrapped("Older backups and dumps may still need it, so keep your copy of the key.")
+    show_message(f"Removed key {key_id} from {session.settings.key_file}.")
+    show_message("Older backups and dumps may still need it, so keep your copy of the key.")

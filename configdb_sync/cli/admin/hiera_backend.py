@@ -20,7 +20,7 @@ from configdb_sync.cli.options import (
     target_option,
     with_environment,
 )
-from configdb_sync.cli.output import output_option, show_json, show_wrapped
+from configdb_sync.cli.output import output_option, show_json, show_message
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import natural_sort_key
 
@@ -76,14 +76,14 @@ def _show_removal(removal: BackendRemoval) -> None:
     prefix = f"node {removal.node}:"
     if removal.result == "failed":
         hint = f" ({replace_parameter_names(removal.hint)})" if removal.hint else ""
-        show_wrapped(f"{prefix} failed: {removal.message}{hint}", indent="  ")
+        show_message(f"{prefix} failed: {removal.message}{hint}")
     elif removal.result == "not-installed":
-        click.echo(f"{prefix} not installed")
+        show_message(f"{prefix} not installed")
     elif removal.paths:
         action = "removed" if removal.result == "removed" else "would remove"
-        show_wrapped(f"{prefix} {action} {', '.join(removal.paths)}", indent="  ")
+        show_message(f"{prefix} {action} {', '.join(removal.paths)}")
     if removal.kept_config is not None:
-        show_wrapped(f"{prefix} kept the hand-written {removal.kept_config}, which may contain a password", indent="  ")
+        show_message(f"{prefix} kept the hand-written {removal.kept_config}, which may contain a password")
 
 
 def _show_summary(removals: Sequence[BackendRemoval], *, dry_run: bool) -> None:
@@ -95,4 +95,4 @@ def _show_summary(removals: Sequence[BackendRemoval], *, dry_run: bool) -> None:
     ]
     if environment_ids := sorted({removal.other_environment for removal in removals if removal.other_environment}):
         parts.append(f"{counts['skipped']} skipped (environment {', '.join(map(str, environment_ids))})")
-    show_wrapped(f"Summary: {', '.join(parts)}")
+    show_message(f"Summary: {', '.join(parts)}")

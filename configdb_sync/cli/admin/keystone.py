@@ -11,7 +11,7 @@ from configdb_sync.api.keystone import INTERFACES, Registration, register_config
 from configdb_sync.api.session import Session
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import file_option, read_text, with_session
-from configdb_sync.cli.output import show_wrapped
+from configdb_sync.cli.output import show_message
 from configdb_sync.errors import SettingsError
 
 _MAX_PASSWORD_LENGTH = 4096
@@ -62,8 +62,8 @@ def register(session: Session, *, interfaces: tuple[str, ...], password_file: Pa
     change_count = 0
     for step in register_configdb(session, registration):
         change_count += step.action is not None
-        show_wrapped(f"{step.description}: {step.action or 'unchanged'}", indent="  ")
-    click.echo(f"Resources changed: {change_count}" if change_count else "Nothing was changed.")
+        show_message(f"{step.description}: {step.action or 'unchanged'}")
+    show_message(f"Resources changed: {change_count}" if change_count else "Nothing was changed.")
 
 
 def _read_password(path: Path) -> str:

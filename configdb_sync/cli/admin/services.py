@@ -6,7 +6,7 @@ import click
 
 from configdb_sync.api.systemd import UnitStep, apply_services, get_service_statuses
 from configdb_sync.cli.help import CommandGroup
-from configdb_sync.cli.output import show_wrapped
+from configdb_sync.cli.output import show_message
 from configdb_sync.cli.serve.configdb import serve_configdb
 from configdb_sync.cli.serve.tenants import serve_tenants
 from configdb_sync.cli.service_options import build_service_definition
@@ -47,11 +47,11 @@ def apply() -> ExitCode:
     exit_code = ExitCode.OK
     for update in apply_services(_DEFINITIONS):
         if update.steps:
-            click.echo(f"{update.name}: {', '.join(_STEP_DESCRIPTIONS[step] for step in update.steps)}")
+            show_message(f"{update.name}: {', '.join(_STEP_DESCRIPTIONS[step] for step in update.steps)}")
         elif update.error is None:
-            click.echo(f"{update.name}: {'up to date' if update.is_enabled else 'off'}")
+            show_message(f"{update.name}: {'up to date' if update.is_enabled else 'off'}")
         if update.error is not None:
-            click.echo(f"{update.name}: {update.error}", err=True)
+            show_message(f"{update.name}: {update.error}", err=True)
             exit_code = ExitCode.PARTIAL
     return exit_code
 
@@ -66,8 +66,8 @@ def status() -> ExitCode:
     for service in statuses:
         state = "running" if service.unit.active else "failed" if service.unit.failed else "not running"
         verdict = "out of date" if service.pending_steps else "up to date"
-        click.echo(f"{service.name}: {'on' if service.is_enabled else 'off'} in the settings, {state}, {verdict}")
+        show_message(f"{service.name}: {'on' if service.is_enabled else 'off'} in the settings, {state}, {verdict}")
     if any(service.pending_steps for service in statuses):
-        show_wrapped("Run `configdb-sync admin services apply` to update the services.")
+        show_message("Run `configdb-sync admin services apply` to update the services.")
         return ExitCode.PARTIAL
     return ExitCode.OK

@@ -60,7 +60,7 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
 def render_report_text(report: Report, *, brief: bool = False) -> Iterator[str]:
     """Yield the lines of a report, ending with the outcome. With ``brief``, an idle run has at most three lines."""
     yield (
-        f"Synchronized environment {report.environment}: {format_count(len(report.nodes), 'node')},"
+        f"Synced environment {report.environment}: {format_count(len(report.nodes), 'node')},"
         f" {format_count(report.uploads, 'document')} uploaded, {format_count(report.writes, 'file')} written"
         f" in {report.seconds:.1f} s"
     )
