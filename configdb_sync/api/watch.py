@@ -75,7 +75,7 @@ class Watcher:
         source: As for ``Workspace.environment``. An environment that was never synced is read over MCollective.
         apply: Sync each environment whose findings a sync would resolve.
         notify: Post new findings to the Fuel UI, if Nailgun is configured.
-        create_listener: Returns the progress listener for one plan or sync.
+        create_plan_listener, create_sync_listener: Return the progress listener for one plan or sync.
         on_run_id: Called with the ID of each sync before it starts, and with the session's ID after it.
     """
 
@@ -85,7 +85,8 @@ class Watcher:
     limits: WatchLimits = field(default_factory=WatchLimits)
     apply: bool = False
     notify: bool = True
-    create_listener: Callable[[], AbstractContextManager[ProgressListener | None]] = nullcontext
+    create_plan_listener: Callable[[], AbstractContextManager[ProgressListener | None]] = nullcontext
+    create_sync_listener: Callable[[], AbstractContextManager[ProgressListener | None]] = nullcontext
     on_run_id: Callable[[str], None] = lambda _: None
 
     def check(self) -> WatchReport:
@@ -154,7 +155,7 @@ class Watcher:
         run_id = generate_run_id()
         self.on_run_id(run_id)
         try:
-            with self.create_listener() as listener:
+            with self.create_sync_listener() as listener:
                 return env.sync(run_id=run_id, listener=listener)
         finally:
             self.on_run_id(self.session.run_id)
@@ -173,7 +174,7 @@ class Watcher:
         if session.settings.origins["parallel"] == "default":
             session = replace(session, settings=replace(session.settings, parallel=_DEFAULT_PARALLEL))
         options, source = build_options(session.settings, environment_id), self._get_source(environment_id)
-        with self.create_listener() as listener, open_run(session, source, options, listener) as run:
+        with self.create_plan_listener() as listener, open_run(session, source, options, listener) as run:
             yield run
 
     def _notify_fuel(self, database: Database, environment_id: int, finding_count: int) -> None:

@@ -170,8 +170,9 @@ _MAX_PROGRESS_LINES = 10
 class LineProgress:
     """Reports progress as a few plain lines, for logs. Prints nothing if ``quiet``."""
 
-    def __init__(self, *, quiet: bool = False) -> None:
+    def __init__(self, *, quiet: bool = False, show_problems: bool = True) -> None:
         self._quiet = quiet
+        self._show_problems = show_problems
         self._total = 0
         self._done_count = 0
         self._last_step = 0
@@ -193,7 +194,7 @@ class LineProgress:
         self._is_idle = self._is_idle and not problems and not has_changes
         if self._quiet or self._is_idle:
             return
-        if problems:
+        if problems and self._show_problems:
             print(f"node {node}: {problems} problem{'s' if problems > 1 else ''}", file=sys.stderr)
         step = self._done_count * _MAX_PROGRESS_LINES // self._total if self._total else 0
         if step > self._last_step and self._total > _MAX_PROGRESS_LINES:
@@ -209,11 +210,14 @@ def set_log_run_id(run_id: str) -> None:
             handler.setFormatter(logging.Formatter(f"{time_format}%(levelname)s {run_id} %(name)s: %(message)s"))
 
 
-def create_progress() -> AbstractContextManager[ProgressListener]:
-    """Return a progress bar if standard error is a terminal, and plain lines otherwise. Honors ``--quiet``."""
+def create_progress(*, show_problems: bool = True) -> AbstractContextManager[ProgressListener]:
+    """Return a progress bar if standard error is a terminal, and plain lines otherwise. Honors ``--quiet``.
+
+    ``show_problems`` adds a plain line for each node with problems.
+    """
     if not is_quiet() and sys.stderr.isatty() and os.environ.get("TERM", "dumb") != "dumb":
         return BarProgress()
-    return LineProgress(quiet=is_quiet())
+    return LineProgress(quiet=is_quiet(), show_problems=show_problems)
 
 
 class BarProgress:

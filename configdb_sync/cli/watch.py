@@ -139,7 +139,9 @@ def watch(
         ),
         apply=options["apply"],
         notify=not options["no_notify"],
-        create_listener=create_progress,
+        # The findings name the problems of a plan, and --apply plans both before and after its sync.
+        create_plan_listener=partial(create_progress, show_problems=False),
+        create_sync_listener=create_progress,
         on_run_id=set_log_run_id,
     )
     if last:

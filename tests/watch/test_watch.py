@@ -252,6 +252,14 @@ def test_environment_removed_from_fuel_is_forgotten(cli: Product, trees: Path) -
     assert cli("watch", "--last").out == "There are no environments yet.\n"
 
 
+def test_apply_counts_the_problems_of_a_node_once(cli: Product, trees: Path) -> None:
+    edit_node_file(trees)
+    (trees / "node-2/etc/hiera/globals.yaml").write_text('a: "unclosed\n')
+    result = cli("watch", "--apply")
+    assert result.err.count("node 2: 1 problem") == 1
+    assert "node-failed: node 2" in result.out
+
+
 def test_apply_reports_what_it_changed(cli: Product) -> None:
     assert cli("override", "set", "use_syslog=false", "--all").code == ExitCode.OK
     result = cli("watch", "--apply")
