@@ -74,13 +74,15 @@ def format_result(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANGES) -
     """Yield lines about the rules that change, the values that change with them, and the warnings."""
     added_rules = set(result.change.added if result.change else ())
     added_ids = {rule.id for rule in added_rules}
+    # A raw change lists an existing rule only if that rule is blocked.
+    existing_label = "Blocked rule:" if isinstance(result, RawResult) else "Unchanged:"
     removed_rules = list(result.change.removed if result.change else ())
     for status in result.statuses:
         rule = status.override
         if not isinstance(rule, Rule):
             yield from format_status(status)
             continue
-        yield f"{'Set' if rule in added_rules else 'Unchanged:'} {format_rule(rule, result.masker)}"
+        yield f"{'Set' if rule in added_rules else existing_label} {format_rule(rule, result.masker)}"
         for old_rule in list(filter(rule.replaces, removed_rules)) if rule in added_rules else ():
             if old_rule.id != rule.id and old_rule.id in added_ids:
                 continue  # The same change sets a new temporary rule, and that is what replaces it.

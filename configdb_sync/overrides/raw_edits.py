@@ -99,8 +99,8 @@ def set_keys(
             notes.append(f"Puppet reads {format_key(key)} from {source}.")
         if kind == OVERRIDES and len(key) > 1:
             notes.append(
-                f"The rest of {format_key(key[:1])} is frozen at its current content, because ConfigDB replaces entire"
-                " top-level keys. `configdb-sync override set KEY=VALUE --node NODE` changes only the key."
+                f"ConfigDB replaces entire top-level keys, so the rest of {format_key(key[:1])} is frozen at the values"
+                " that it has without rules. `configdb-sync override set KEY=VALUE --node NODE` changes only the key."
             )
         for levels in level_paths:
             address = documents.locate(levels, source)
