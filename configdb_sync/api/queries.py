@@ -12,7 +12,7 @@ from configdb_sync.api.arguments import Selection
 from configdb_sync.api.session import Session
 from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.common.masking import Masker
-from configdb_sync.common.names import LevelPath
+from configdb_sync.common.names import LevelPath, format_names
 from configdb_sync.configdb import changes, model
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import DocumentError, NodeError, SettingsError, UnknownNameError
@@ -23,7 +23,7 @@ from configdb_sync.hiera.layers import LayerBuilder, NodeSettings, PuppetCaller
 from configdb_sync.hiera.lookup import HieraLookupError, MergeStrategy
 from configdb_sync.inventory.discovery import select_in_source
 from configdb_sync.inventory.keys import is_overlapping, suggest_keys
-from configdb_sync.inventory.nodes import Node
+from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries import comparison, explanation
@@ -36,7 +36,7 @@ from configdb_sync.queries.stored_keys import StoredKey, find_stored_keys
 
 @dataclass
 class _StoredNodes:
-    """The selected nodes of an environment in ConfigDB. ``notes`` collects those that have no usable settings."""
+    """The selected nodes of an environment in ConfigDB. ``notes`` names those that are missing or unusable."""
 
     client: ConfigDBClient
     environment: model.StoredEnvironment
@@ -101,6 +101,7 @@ class Queries:
             if files is None:
                 stored_nodes = stack.enter_context(self._open())
                 layer_builder = replace(stored_nodes.layer_builder, hierarchy=custom_hierarchy, caller=caller)
+                notes += stored_nodes.notes
                 nodes = replace(stored_nodes, layer_builder=layer_builder, notes=notes).read()
                 client, environment = stored_nodes.client, stored_nodes.environment
             else:
@@ -139,7 +140,8 @@ class Queries:
         with self.session.open_client() as client:
             inventory = self.session.load_inventory(client, self.environment_id)
             storage = OverrideStorage.open(client, self.environment_id)
-            innermost_paths = [(), *(node.levels for node in inventory.select(*self.selection))]
+            nodes = inventory.select(*self.selection)
+            innermost_paths = [(), *(node.levels for node in nodes)]
             if self.selection.is_all:
                 innermost_paths += inventory.vacant_levels
             masker = storage.extend_masker(self.session.masker, innermost_paths)
@@ -151,7 +153,8 @@ class Queries:
                 Search(pattern, masker),
                 parallel=self.session.reader_threads,
             )
-        return SearchResult(tuple(replace(match, value=masker.mask(match.path, match.value)) for match in matches))
+        masked_matches = tuple(replace(match, value=masker.mask(match.path, match.value)) for match in matches)
+        return SearchResult(masked_matches, tuple(self._describe_missing_nodes(inventory, nodes)))
 
     def compare_nodes(self, key: KeyPath | None) -> Comparison:
         """Compare the selected nodes with each other."""
@@ -179,25 +182,41 @@ class Queries:
             if key is not None and not any(comparison.compare_key(side, key) for side in sides):
                 raise _build_key_error("no node has the key", key, first.read())
             masker = second.extend_masker(first.extend_masker(self.session.masker))
+        notes = [*first.notes, *second.notes]
+        if comparison.has_mixed_layouts(*sides):
+            sides = comparison.convert_to_fuel9_layout(sides[0]), comparison.convert_to_fuel9_layout(sides[1])
+            notes.append("The layouts differ: Fuel 10's cluster and node are merged and shown as astute.")
         keys = tuple(
             tuple(_mask(difference, masker) for difference in pair)
             for pair in comparison.compare_environments(*sides)
             if key is None or is_overlapping(key, pair[0].path)
         )
         environment_ids = self.environment_id, other.environment_id
-        return Comparison(environment_ids, keys, sum(map(len, sides)), (*first.notes, *second.notes), key)
+        return Comparison(environment_ids, keys, sum(map(len, sides)), tuple(notes), key)
 
     @contextmanager
     def _open(self) -> Iterator[_StoredNodes]:
         with self.session.open_client() as client:
             inventory = self.session.load_inventory(client, self.environment_id)
+            nodes = inventory.select(*self.selection)
             yield _StoredNodes(
                 client,
                 changes.require_environment(client, self.environment_id),
-                inventory.select(*self.selection),
+                nodes,
                 LayerBuilder(self.session.settings.data_sources or inventory.data_sources),
                 self.session.reader_threads,
+                self._describe_missing_nodes(inventory, nodes),
             )
+
+    def _describe_missing_nodes(self, inventory: Inventory, nodes: Iterable[Node]) -> list[str]:
+        """Return a note if any of the nodes may have been removed. Their data stays until they are forgotten."""
+        node_ids = [node.id for node in nodes if node.id in inventory.missing_ids]
+        if not node_ids:
+            return []
+        return [
+            f"This includes old data of nodes that the last full sync did not find: {format_names(node_ids)}."
+            f" To drop removed nodes, see `configdb-sync node forget --env {self.environment_id}`."
+        ]
 
     def _load_masker(self, levels: LevelPath) -> Masker:
         with self.session.open_client() as client:

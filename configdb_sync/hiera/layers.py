@@ -90,8 +90,8 @@ class NodeSettings:
         return {layer.name: layer.document for layer in self.all_layers}
 
     def select_key(self, key: str) -> dict[str, Document]:
-        """Return ``documents`` reduced to a single top-level key."""
-        return {layer.name: {key: layer.document[key]} for layer in self.all_layers if key in layer.document}
+        """Return ``documents`` reduced to a single top-level key. Those that lack it are empty."""
+        return {name: {key: document[key]} if key in document else {} for name, document in self.documents.items()}
 
 
 @dataclass(frozen=True)

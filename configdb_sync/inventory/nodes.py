@@ -114,12 +114,14 @@ class Inventory:
         nodes: The nodes, ordered by ID.
         data_sources: The ``data_sources`` setting of the last sync.
         vacant_levels: Levels that exist in ConfigDB but contain no node. They may still hold raw overrides.
+        missing_ids: The nodes that the last sync of all nodes did not find. They may be removed, or just powered off.
     """
 
     addresses: Addresses
     nodes: tuple[Node, ...]
     data_sources: tuple[Json, ...] = ()
     vacant_levels: tuple[LevelPath, ...] = ()
+    missing_ids: tuple[str, ...] = ()
 
     def resolve(self, name: str) -> Node:
         """Return the node with this name; see ``resolve_node``."""

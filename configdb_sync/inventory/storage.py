@@ -30,6 +30,7 @@ _INDEX_KEY = "inventory"
 class _Index:
     nodes: tuple[Node, ...] = ()
     data_sources: tuple[Json, ...] | None = None
+    missing_ids: tuple[str, ...] = ()
 
 
 def load_inventory(
@@ -65,6 +66,7 @@ def load_inventory(
         _sort_nodes(nodes.values()),
         tuple(data_sources) if index.data_sources is None else index.data_sources,
         tuple(path for path in unindexed_paths if path[-1] not in occupied_levels),
+        index.missing_ids,
     )
 
 
@@ -74,13 +76,22 @@ def load_addresses(client: ConfigDBClient, environment_id: int, levels: Levels) 
     return Addresses(environment_id, read_recorded_levels(_read_records(client, environment_id, definitions)) or levels)
 
 
-def add_to_index(records: Document, nodes: Collection[Node], data_sources: Sequence[Json]) -> dict[str, Json]:
-    """Return an environment's records with these nodes added to the index, or updated in it."""
+def add_to_index(
+    records: Document, nodes: Collection[Node], data_sources: Sequence[Json], existing_ids: Collection[str] | None
+) -> dict[str, Json]:
+    """Return an environment's records with these nodes added to the index, or updated in it.
+
+    Nodes that are not among ``existing_ids`` are marked as missing. With None, the other nodes keep their marks.
+    """
+    index = _parse_index(records)
     node_ids, node_levels = {node.id for node in nodes}, {node.levels[-1:] for node in nodes}
-    other_nodes = [
-        node for node in _parse_index(records).nodes if node.id not in node_ids and node.levels[-1:] not in node_levels
-    ]
-    return _replace_index(records, _Index(_sort_nodes([*other_nodes, *nodes]), tuple(data_sources)))
+    other_nodes = [node for node in index.nodes if node.id not in node_ids and node.levels[-1:] not in node_levels]
+    missing_ids = tuple(
+        node.id
+        for node in other_nodes
+        if (node.id in index.missing_ids if existing_ids is None else node.id not in existing_ids)
+    )
+    return _replace_index(records, _Index(_sort_nodes([*other_nodes, *nodes]), tuple(data_sources), missing_ids))
 
 
 def remove_from_index(client: ConfigDBClient, address: DocumentAddress, node_ids: Collection[str]) -> None:
@@ -89,7 +100,10 @@ def remove_from_index(client: ConfigDBClient, address: DocumentAddress, node_ids
     def remove(records: dict[str, Json]) -> dict[str, Json]:
         index = _parse_index(records)
         remaining = tuple(node for node in index.nodes if node.id not in node_ids)
-        return records if remaining == index.nodes else _replace_index(records, _Index(remaining, index.data_sources))
+        if remaining == index.nodes:
+            return records
+        missing_ids = tuple(node_id for node_id in index.missing_ids if node_id not in node_ids)
+        return _replace_index(records, _Index(remaining, index.data_sources, missing_ids))
 
     changes.rewrite(client, address, remove)
 

@@ -80,6 +80,33 @@ def compare_environments(
     return differences
 
 
+def has_mixed_layouts(*environments: Mapping[str, NodeDocuments]) -> bool:
+    """Return whether some nodes have the base data source of Fuel 9, and others those of Fuel 10."""
+    return len({"astute" in documents for nodes in environments for documents in nodes.values()}) > 1
+
+
+def convert_to_fuel9_layout(nodes: Mapping[str, NodeDocuments]) -> dict[str, NodeDocuments]:
+    """Merge each Fuel 10 node's ``node`` over its ``cluster``, which gives what Fuel 9 keeps in ``astute``."""
+
+    def convert(documents: NodeDocuments) -> NodeDocuments:
+        if "astute" in documents:
+            return documents
+        other_documents = dict(documents)
+        base_document = _merge(other_documents.pop("node", {}), other_documents.pop("cluster", {}))
+        return {**other_documents, "astute": base_document}
+
+    return {node_id: convert(documents) for node_id, documents in nodes.items()}
+
+
+def _merge(upper: Document, lower: Document) -> Document:
+    """Merge mappings recursively. Unlike in Hiera's deep merge, any other value of ``upper`` wins unchanged."""
+    document = dict(lower)
+    for key, value in upper.items():
+        are_mappings = isinstance(value, Mapping) and isinstance(lower.get(key), Mapping)
+        document[key] = _merge(value, lower[key]) if are_mappings else value
+    return document
+
+
 def _list_data_sources(nodes: Mapping[str, NodeDocuments]) -> list[str]:
     return list(dict.fromkeys(source for documents in nodes.values() for source in documents))
 

@@ -54,7 +54,7 @@ class LookupResult:
 
 @dataclass(frozen=True)
 class SearchResult(Generic[MatchT]):
-    """The matching keys, with secrets masked. ``notes`` name the nodes that had to be skipped."""
+    """The matching keys, with secrets masked. ``notes`` name the nodes that are missing or were skipped."""
 
     matches: tuple[MatchT, ...]
     notes: tuple[str, ...] = ()
@@ -82,7 +82,7 @@ class Comparison:
     Attributes:
         keys: For each reported key, its values in each of ``environment_ids``.
         node_count: The number of nodes that were compared.
-        notes: The nodes that had to be skipped.
+        notes: The nodes that are missing or were skipped, and how different layouts were compared.
         key: The key that the comparison was restricted to, if any.
     """
 

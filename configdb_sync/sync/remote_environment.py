@@ -154,9 +154,11 @@ class RemoteEnvironment:
             definitions[RECORDS_DATA_SOURCE] = self._records_id
         return OverrideStorage(self._client, self._environment_id, definitions)
 
-    def index_nodes(self, nodes: Collection[Node], data_sources: Sequence[Json]) -> None:
-        """Add nodes to the inventory. No request is sent if it is up to date."""
-        update = partial(add_to_index, nodes=nodes, data_sources=data_sources)
+    def index_nodes(
+        self, nodes: Collection[Node], data_sources: Sequence[Json], existing_ids: Collection[str] | None
+    ) -> None:
+        """Update the inventory as ``add_to_index`` does. No request is sent if it is up to date."""
+        update = partial(add_to_index, nodes=nodes, data_sources=data_sources, existing_ids=existing_ids)
         if self._records_id is not None and nodes and not is_json_equal(update(self._root_records), self._root_records):
             address = DocumentAddress(self._environment_id, (), RECORDS_DATA_SOURCE, self._records_id, innermost=False)
             changes.rewrite(self._client, address, update)

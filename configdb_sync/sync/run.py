@@ -140,7 +140,7 @@ class Run:
                 problems = [Problem(error.data_source, error.message) for error in outcome.problems]
                 self.journal.record_node(outcome.journal_entry, problems)
         plans = [report.plan for report in progress.reports]
-        self._update_inventory(context, plans, progress)
+        self._update_inventory(context, plans, progress, None if options.nodes else node_ids)
         fingerprints = {
             report.plan.node: encode_fingerprint(report.fingerprint)
             for report in progress.reports
@@ -151,12 +151,14 @@ class Run:
         failpoints.hit("run-done")
         return progress.build_report()
 
-    def _update_inventory(self, context: RunContext, plans: list[NodePlan], progress: RunProgress) -> None:
+    def _update_inventory(
+        self, context: RunContext, plans: list[NodePlan], progress: RunProgress, existing_ids: list[str] | None
+    ) -> None:
         if isinstance(progress.fatal_error, ConfigDBError | BusyError):
             return
         nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
         try:
-            context.remote.index_nodes(nodes, self.options.data_sources)
+            context.remote.index_nodes(nodes, self.options.data_sources, existing_ids)
         except ConfigDBError as error:
             progress.stop(error)
 

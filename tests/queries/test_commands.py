@@ -204,6 +204,44 @@ def test_diff_of_environments_compares_their_values(cli: Product) -> None:
     assert "same values" in cli("diff", "--env", "5,6", "--key", "list").out
 
 
+def test_diff_of_fuel9_and_fuel10_ignores_which_base_file_has_a_key(cli: Product, tmp_path: Path) -> None:
+    write_node(tmp_path / "fuel10", "9", GLOBALS, environment_id=6)
+    hiera = tmp_path / "fuel10/node-9/etc/hiera"
+    (hiera / "astute.yaml").rename(hiera / "cluster.yaml")
+    (hiera / "node.yaml").write_text("roles: [cinder]\n")
+    assert cli("sync", "--env", 6, "--from", tmp_path / "fuel10").code == ExitCode.OK
+    result = cli("diff", "--env", "5,6", "-f", "json")
+    keys = {difference["key"][0] for difference in result.json["differences"] if difference["data_source"] != "globals"}
+    assert keys == {"uid", "fqdn", "deployment_id", "roles"}
+    assert "layouts differ" in result.err
+    assert cli("diff", "--env", "5,6", "--key", "list", "--exit-code").code == ExitCode.OK
+
+
+def test_queries_name_a_node_that_the_last_full_sync_did_not_find(cli: Product, trees: Path, tmp_path: Path) -> None:
+    def has_note(command: str) -> bool:
+        return "did not find: 3." in cli(*command.split()).err
+
+    cli("sync", "--node", 1)
+    assert not has_note("find debug")
+    removed_tree = (trees / "node-3").rename(tmp_path / "removed")
+    cli("sync")
+    cli("sync", "--node", 1)
+    for command in ("find debug", "find debug --stored", "diff", "lookup debug --node 3"):
+        assert has_note(command), command
+    assert not has_note("diff --node 1,2")
+    removed_tree.rename(trees / "node-3")
+    cli("sync", "--node", 3)
+    assert not has_note("find debug")
+
+
+def test_raw_override_says_that_it_reverts_a_rule_in_the_same_block(cli: Product) -> None:
+    assert cli("override", "set", "nova.workers=8", "--all").code == ExitCode.OK
+    result = cli("config", "override", "--node", 1, "--set", "nova.debug=true")
+    assert "Blocked rule: nova.workers" in result.out
+    assert "nova.workers: 8 -> 4" in result.out
+    assert "without rules" in result.err
+
+
 def test_large_diff_is_summarized_unless_details_are_requested(cli: Product) -> None:
     blocks = {f"block{number}": {"a": 1, "b": 2} for number in range(100)}
     add_second_environment(cli, GLOBALS | blocks | {"largest": dict.fromkeys("abc", 1)})

@@ -7,7 +7,14 @@ import pytest
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.common.masking import Masker
 from configdb_sync.errors import SettingsError
-from configdb_sync.queries.comparison import NodeDocuments, compare_environments, compare_key, compare_nodes
+from configdb_sync.queries.comparison import (
+    NodeDocuments,
+    compare_environments,
+    compare_key,
+    compare_nodes,
+    convert_to_fuel9_layout,
+    has_mixed_layouts,
+)
 from configdb_sync.queries.search import Search, group_matches, parse_pattern
 
 MASKER = Masker(b"k" * 32)
@@ -96,3 +103,12 @@ def test_environments_are_compared_by_their_sets_of_values() -> None:
     differences = compare_environments(first_nodes, second_nodes)
     assert [difference.path for difference, _ in differences] == [("b",), ("c",)]
     assert [group.value for group in differences[0][1].groups] == [3]
+
+
+def test_fuel10_node_is_merged_over_cluster_for_a_comparison_with_fuel9() -> None:
+    fuel9: dict[str, NodeDocuments] = {"1": {"astute": {"a": {"b": 1, "c": [2]}}, "node": {"d": 1}}}
+    fuel10: dict[str, NodeDocuments] = {"2": {"cluster": {"a": {"b": 1, "c": [1]}}, "node": {"a": {"c": [2]}}, "g": {}}}
+    assert has_mixed_layouts(fuel9, fuel10)
+    assert not has_mixed_layouts(fuel10, fuel10)
+    assert convert_to_fuel9_layout(fuel9) == fuel9
+    assert convert_to_fuel9_layout(fuel10) == {"2": {"astute": fuel9["1"]["astute"], "g": {}}}
