@@ -207,9 +207,11 @@ def _compute_column_widths(
 
 
 def _get_usual_id_length(lengths: Sequence[int]) -> int:
-    """Return the width that holds all IDs of ordinary length, and at least a quarter of all."""
+    """Return the width that holds nine in ten IDs of ordinary length, and at least a quarter of all."""
+    ordinary_lengths = sorted(length for length in lengths if length <= _ORDINARY_ID_LENGTH)
+    upper_decile = ordinary_lengths[len(ordinary_lengths) * 9 // 10] if ordinary_lengths else 0
     lower_quartile = sorted(lengths)[len(lengths) // 4] if lengths else 0
-    return max([lower_quartile, *(length for length in lengths if length <= _ORDINARY_ID_LENGTH)])
+    return max(upper_decile, lower_quartile)
 
 
 def _fit_widths(widths: Sequence[int], min_widths: Sequence[int], max_total: int) -> list[int]:

@@ -92,6 +92,11 @@ def test_long_key_stays_whole_and_overflows_only_if_it_is_wider_than_the_termina
     assert [line for line in lines if len(line) > 80] == ([key] if length > 80 else [])
 
 
+def test_rare_wide_id_does_not_shorten_the_values_of_other_rows() -> None:
+    rows = [[source, "k" * 32, "v" * 20] for source in ["astute"] * 20 + ["override/configuration/cluster"]]
+    assert format_table(["source", "key", "value"], rows, truncate=["value"])[1].split() == rows[0]
+
+
 def test_table_without_truncatable_columns_fits_unless_told_otherwise() -> None:
     rows = [["a", "ACTIVE"], ["t" * 78, "ERROR"]]
     assert max(map(len, format_table(["id", "status"], rows))) <= 80
