@@ -9,6 +9,7 @@ import errno
 import fcntl
 import hashlib
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -31,6 +32,7 @@ CERTIFICATES = Path("/etc/ssl/certs/ca-certificates.crt")
 """Debian's pip cannot start without this CA bundle."""
 # These settings would make pip install outside the virtual environment.
 IGNORED_PIP_VARIABLES = ("PIP_USER", "PIP_TARGET", "PIP_PREFIX", "PIP_ROOT", "PIP_REQUIRE_VIRTUALENV", "PIP_PYTHON")
+PIP_LOCK_ENTRY = re.compile(r"^pip==(?:.*\\\n)*.*\n", re.MULTILINE)
 
 
 class BootstrapError(Exception):
@@ -159,16 +161,31 @@ def find_pip(base: str, directory: Path) -> list[str | Path]:
     return [python, "-m", "pip"]
 
 
-def install_packages(directory: Path, kind: str, *, packages: bool) -> None:
-    """Install the locked packages and the project into a virtual environment. Raises ``BootstrapError``."""
-    pip = [*find_pip(get_base_python(), directory), "install", "-qq"]
-    if packages:
-        log(f"installing the packages in {LOCKS[kind]}")
-        # Compiling every module would double the time, and the tests import only a fraction of them.
-        options = ["--no-compile"] if kind == "dev" else []
-        if not run([*pip, *options, "--require-hashes", "--no-deps", f"--requirement={LOCKS[kind]}"]):
+def run_pip_install(directory: Path, *arguments: str | Path) -> bool:
+    """Install into a virtual environment, without dependencies, and return whether that succeeded."""
+    return run([*find_pip(get_base_python(), directory), "install", "-qq", "--no-deps", *arguments])
+
+
+def install_locked_packages(directory: Path, kind: str) -> None:
+    """Install the packages of a lock file into a virtual environment. Raises ``BootstrapError``."""
+    log(f"installing the packages in {LOCKS[kind]}")
+    # Compiling every module would double the time, and the tests import only a fraction of them.
+    options = ["--require-hashes", *(["--no-compile"] if kind == "dev" else [])]
+    lock_files = [ROOT / LOCKS[kind]]
+    # The locked pip reads the package index twice as fast as the one that comes with Python 3.11, so it goes first.
+    if pip_entry := PIP_LOCK_ENTRY.search(lock_files[0].read_text(encoding="utf-8")):
+        lock_files.insert(0, CACHE / "requirements-pip.txt")
+        lock_files[0].write_text(pip_entry[0], encoding="utf-8")
+    for lock_file in lock_files:
+        if not run_pip_install(directory, *options, "--requirement", lock_file):
             raise BootstrapError("pip could not install the packages; check the network and pip's index settings")
-    if not run([*pip, "--no-deps", "--no-build-isolation", "--no-index", "--editable", ROOT]):
+
+
+def install_packages(directory: Path, kind: str, *, packages: bool) -> None:
+    """Install the project, and with ``packages`` its dependencies. Raises ``BootstrapError``."""
+    if packages:
+        install_locked_packages(directory, kind)
+    if not run_pip_install(directory, "--no-build-isolation", "--no-index", "--editable", ROOT):
         raise BootstrapError("pip could not install the project itself")
 
 
