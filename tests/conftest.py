@@ -88,12 +88,6 @@ def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
 
 
 @pytest.fixture
-def wide_terminal(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep commands from wrapping their output. It runs after ``product``, which sets 80 columns."""
-    monkeypatch.setenv("COLUMNS", "1000")
-
-
-@pytest.fixture
 def temporary_state(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """Give the commands that a test starts as processes a temporary state directory."""
     monkeypatch.setenv("CONFIGDB_SYNC_STATE", str(tmp_path / "state"))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gzip
-import signal
 from pathlib import Path
 
 import pytest
@@ -12,7 +11,6 @@ import yaml
 
 from configdb_sync.common.clock import SystemClock
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.failpoints import VARIABLE
 from configdb_sync.store.lease import acquire_file_lock
 from tests.support import processes
 from tests.support.configdb_server import NODE
@@ -97,8 +95,7 @@ def test_backup_of_interrupted_run_can_be_resumed(
             "bool",
         )
         run_ok(product, "override", "set", "use_syslog=false", "--env", 5, "--all")
-    process = processes.run(product.state, *sync, **{VARIABLE: f"{point}:1"})
-    assert process.returncode == -signal.SIGKILL, process.stderr
+    assert processes.wait_for_child(processes.fork(lambda: product(*sync), point)), "the run was not killed"
     run_ok(product, "admin", "backup", tmp_path / "a.tgz")
     run_ok(product, *sync)
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")

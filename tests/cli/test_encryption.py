@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import signal
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -11,7 +10,6 @@ import pytest
 import requests
 
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.failpoints import VARIABLE
 from configdb_sync.store import keyring
 from tests.support import processes
 from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product, snapshot_contents
@@ -169,10 +167,8 @@ def test_interrupted_conversion_can_be_resumed(
     overrides = run_ok(product, "override", "list", "--env", 5)
     keyring.create_key_file(key_file)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
-    process = processes.run(
-        product.state, "admin", "encryption", "convert", **{VARIABLE: point, "CONFIGDB_SYNC_KEY_FILE": str(key_file)}
-    )
-    assert process.returncode == -signal.SIGKILL, process.stderr
+    process_id = processes.fork(lambda: product("admin", "encryption", "convert"), point)
+    assert processes.wait_for_child(process_id), "the conversion was not killed"
     # A partly converted database is fully usable.
     assert run_ok(product, "override", "list", "--env", 5) == overrides
     run_ok(product, "sync", "--env", 5, "--from", trees)
@@ -283,15 +279,16 @@ def test_commands_require_a_key_file(product: Product) -> None:
     assert "No key file is set" in run_ok(product, "admin", "encryption", "list-keys")
 
 
-def test_create_key_prints_the_id_and_next_steps(tmp_path: Path) -> None:
-    process = processes.run(tmp_path / "state", "admin", "encryption", "create-key", tmp_path / "keys")
-    assert process.returncode == 0, process.stderr
+def test_create_key_prints_the_id_and_next_steps(product: Product, tmp_path: Path) -> None:
+    command = ("admin", "encryption", "create-key", tmp_path / "keys")
+    first_run = product(*command, with_state=False)
+    assert first_run.code == ExitCode.OK, first_run.err
     (key,) = keyring.read_key_file(tmp_path / "keys")
-    assert key.id in process.stdout
-    assert "encryption convert" in process.stdout
-    assert key.text.decode() not in process.stdout
-    second_run = processes.run(tmp_path / "state", "admin", "encryption", "create-key", tmp_path / "keys")
-    assert (second_run.returncode, "exists" in second_run.stderr) == (ExitCode.USAGE, True)
+    assert key.id in first_run.out
+    assert "encryption convert" in first_run.out
+    assert key.text.decode() not in first_run.out
+    second_run = product(*command, with_state=False)
+    assert (second_run.code, "exists" in second_run.err) == (ExitCode.USAGE, True)
 
 
 def test_key_is_not_dropped_while_a_database_is_locked(

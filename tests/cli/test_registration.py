@@ -16,8 +16,6 @@ from tests.peers import fuel_master
 from tests.peers import keystone as peer
 from tests.support.product import Product, Result
 
-pytestmark = pytest.mark.usefixtures("wide_terminal")
-
 URL = "https://configdb.example:8082"
 USER = ("--user", "configdb", "--password-file", "-", "--project", "admin")
 

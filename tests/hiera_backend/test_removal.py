@@ -19,8 +19,6 @@ from tests.hiera_backend.fuel_node import FUEL_HIERA_YAML, FuelNode, find_change
 from tests.nodes.shell import ShellRpc
 from tests.support.product import Product, create_product, snapshot_contents
 
-pytestmark = pytest.mark.usefixtures("wide_terminal")
-
 REMOVE = ("admin", "hiera-backend", "remove", "--env", 5)
 SETTINGS, CACHE = "/etc/configdb-sync/hiera.yaml", "/var/cache/configdb-sync-hiera"
 

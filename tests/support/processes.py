@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 import os
+import signal
 import subprocess
 import sys
+import traceback
+from collections.abc import Callable
 from pathlib import Path
+
+from configdb_sync.common import failpoints
 
 TIMEOUT_SECONDS = 120
 
@@ -45,3 +50,28 @@ def start(state: Path, *arguments: object, **variables: str) -> subprocess.Popen
         stderr=subprocess.PIPE,
         text=True,
     )
+
+
+def fork(action: Callable[[], object], failpoint: str | None = None) -> int:
+    """Call ``action`` in a child process that is killed at the failpoint, and return the child's process ID.
+
+    Forking is much faster than starting a new interpreter.
+    """
+    process_id = os.fork()
+    if process_id == 0:
+        try:
+            if failpoint is not None:
+                failpoints._failpoint = failpoints.Failpoint(failpoint)
+            action()
+            os._exit(0)
+        except BaseException:
+            traceback.print_exc()
+            os._exit(1)
+    return process_id
+
+
+def wait_for_child(process_id: int) -> bool:
+    """Wait for a child process from ``fork``, and return whether it was killed."""
+    exit_code = os.waitstatus_to_exitcode(os.waitpid(process_id, 0)[1])
+    assert exit_code in {0, -signal.SIGKILL}, "the child raised an exception; see standard error"
+    return exit_code == -signal.SIGKILL

@@ -19,9 +19,9 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.failpoints import RUN_NAMES, VARIABLE
 from configdb_sync.store.lease import LEASE_SECONDS
 from tests.support import processes
+from tests.support.processes import fork, wait_for_child
 from tests.support.product import Product, snapshot_contents
 from tests.support.trees import create_node_trees
-from tests.sync.helpers import fork, wait_for_child
 
 OVERRIDE_OPTIONS = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "nova.debug")
 

@@ -33,9 +33,10 @@ from configdb_sync.configdb.level_merge import merge_levels
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.inventory.keys import get_value, parse_key
+from tests.support.processes import fork, wait_for_child
 from tests.support.product import SKIP_TYPO_CHECKS, Product, Result, create_product
 from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, reverse_blocks
-from tests.sync.helpers import delete_local_records, fork, wait_for_child
+from tests.sync.helpers import delete_local_records
 
 ENV, OTHER_ENV = 5, 6
 SOURCES = ("globals", "override/common")

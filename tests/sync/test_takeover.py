@@ -18,9 +18,10 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.failpoints import TAKEOVER_NAMES
 from configdb_sync.hiera.keys import format_key
 from tests.support import lcm
+from tests.support.processes import fork, wait_for_child
 from tests.support.product import Product, snapshot_contents
 from tests.support.takeover import DIRECTORIES, DIRECTORY_ENTRIES, FILES, FQDN, LcmCloud, build_levels, create_lcm_cloud
-from tests.sync.helpers import delete_local_records, fork, run_config, set_override, wait_for_child
+from tests.sync.helpers import delete_local_records, run_config, set_override
 
 SERVERS = ("embedded", "tuning-box master")
 

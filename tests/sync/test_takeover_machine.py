@@ -22,9 +22,9 @@ from configdb_sync.common import failpoints
 from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.configdb.level_merge import merge_levels
 from tests.support import lcm
+from tests.support.processes import fork, wait_for_child
 from tests.support.product import create_product
 from tests.support.takeover import DIRECTORY_ENTRIES, FQDN, LcmCloud, build_levels, create_lcm_cloud
-from tests.sync.helpers import fork, wait_for_child
 
 FAILPOINTS = sorted(failpoints.TAKEOVER_NAMES | failpoints.RUN_NAMES)
 ENTRIES = [row for row in DIRECTORY_ENTRIES if row[0] in {"plugins", "override/node", "override/configuration"}]
