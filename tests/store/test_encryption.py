@@ -264,8 +264,13 @@ def test_convert_without_a_key_file_suggests_creating_one(tmp_path: Path) -> Non
         conversion.convert(database, bootstrap.STORE_TABLES)
 
 
-PUBLIC_DIGESTS = {("withheld", "digest"), ("runs", "digest"), ("tenant_ended_sessions", "digest")}
-"""Digests that need no encryption. Runs print those of plans and withheld changes, and cookies' reveal no document."""
+PUBLIC_DIGESTS = {
+    ("runs", "digest"),  # printed by `plan`
+    ("withheld", "digest"),  # printed for `approve`
+    ("tenant_ended_sessions", "digest"),  # of a revoked cookie
+    ("tenant_status_turns", "path_digest"),  # of a resource's path
+}
+"""The columns of digests that reveal nothing about a document, and so need no encryption."""
 
 
 def test_all_content_and_digest_columns_are_encrypted(tmp_path: Path) -> None:
