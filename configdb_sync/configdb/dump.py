@@ -18,19 +18,27 @@ import msgspec
 
 from configdb_sync.common import jsonvalues
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json, is_json_equal
-from configdb_sync.common.names import LevelPath, format_level_path
+from configdb_sync.common.names import LevelPath, format_level_path, format_names
 from configdb_sync.configdb.changes import require_environment
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, Component, DocumentAddress, DocumentEdit, StoredEnvironment
-from configdb_sync.errors import ConfigDBError, ConflictError, DocumentError, EnvironmentMismatchError, SettingsError
+from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, SettingsError
 from configdb_sync.store.encryption import ColumnCipher
 from configdb_sync.store.keyring import Keyring
 
 T = TypeVar("T")
 
-FORMAT_VERSION = 1
+FORMAT_VERSION = 2
 MANIFEST_FILE = "environment.json"
 _DUMP_HINT = "use a directory written by `configdb-sync admin dump DIRECTORY`"
+
+
+class InvalidDumpError(SettingsError):
+    """A dump is incomplete or damaged, or has an unsupported format."""
+
+
+class LoadConflictError(SettingsError):
+    """A stored document differs from the one in the dump."""
 
 
 class DumpComponent(msgspec.Struct, frozen=True):
@@ -47,6 +55,8 @@ class Manifest(msgspec.Struct, frozen=True):
     env: int = msgspec.field(name="environment")
     levels: tuple[str, ...]
     components: tuple[DumpComponent, ...]
+    files: tuple[str, ...] = ()
+    """The names of the dump's other files, so that a load can detect a missing one."""
 
 
 class DumpEntry(msgspec.Struct, frozen=True):
@@ -137,7 +147,7 @@ class EnvironmentImport:
     def load(self, documents: Iterable[DumpEntry], *, replace: bool) -> LoadResult:
         """Create whatever the environment lacks, and write the documents. Other documents are left alone.
 
-        Without ``replace``, a stored document with different content raises ``ConflictError`` before anything is
+        Without ``replace``, a stored document with different content raises ``LoadConflictError`` before anything is
         written. That check iterates ``documents`` a second time. Raises ``EnvironmentMismatchError`` if the
         environment has different levels.
         """
@@ -186,7 +196,7 @@ class EnvironmentImport:
             for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
                 current, _ = self._client.get_with_etag(environment.id, entry.levels, definition.id, kind)
                 if current and not is_json_equal(current, document):
-                    raise ConflictError(
+                    raise LoadConflictError(
                         f"{entry.data_source} at {format_level_path(entry.levels)} in environment {environment.id}"
                         f" already has different {kind}; nothing was written",
                         hint="pass `replace=True` to overwrite them",
@@ -255,14 +265,17 @@ class DumpWriter:
             ) from error
         self._directory = directory
         self._keyring = keyring
+        self._file_names: list[str] = []
 
     def write_entry(self, entry: DumpEntry) -> None:
         """Write the documents of one data source at one level."""
-        self._write_file(_build_file_name(entry.levels, entry.data_source), entry)
+        name = _build_file_name(entry.levels, entry.data_source)
+        self._write_file(name, entry)
+        self._file_names.append(name)
 
     def write_manifest(self, manifest: Manifest) -> None:
         """Write the manifest. Do this last, so that an interrupted dump cannot be mistaken for a complete one."""
-        self._write_file(MANIFEST_FILE, manifest)
+        self._write_file(MANIFEST_FILE, msgspec.structs.replace(manifest, files=tuple(self._file_names)))
 
     def _write_file(self, name: str, content: msgspec.Struct) -> None:
         path = self._directory / name
@@ -275,7 +288,7 @@ class DumpWriter:
 
 
 class DumpFiles:
-    """The entries of a dump. Each iteration reads the files again, one at a time, and may raise ``DocumentError``."""
+    """The entries of a dump. Each iteration reads the files again, one at a time. Raises ``InvalidDumpError``."""
 
     def __init__(self, paths: Sequence[Path], cipher: ColumnCipher) -> None:
         self._paths = paths
@@ -288,8 +301,8 @@ class DumpFiles:
 def read(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest, DumpFiles]:
     """Open a dump and validate all its files, so that a broken one is detected before anything is loaded.
 
-    Raises ``SettingsError`` if the directory has no dump, ``DocumentError`` for an invalid file, and ``StateError``
-    for a file that is encrypted with a key that is not in ``keyring``.
+    Raises ``SettingsError`` if the directory has no dump, ``InvalidDumpError`` for a missing or invalid file, and
+    ``StateError`` for a file that is encrypted with a key that is not in ``keyring``.
     """
     cipher = ColumnCipher(f"the dump {directory}", keyring)
     manifest_path = directory / MANIFEST_FILE
@@ -297,19 +310,35 @@ def read(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest, Dum
         raise SettingsError(f"{directory} is not a dump: it has no {MANIFEST_FILE}", hint=_DUMP_HINT)
     manifest = _read_file(manifest_path, cipher, Manifest)
     if manifest.format_version != FORMAT_VERSION:
-        raise DocumentError(
+        raise InvalidDumpError(
             f"{manifest_path} has format {manifest.format_version}, but only format {FORMAT_VERSION} is supported",
             hint="load it with the version of configdb-sync that wrote it",
         )
-    entries = DumpFiles(sorted(path for path in directory.glob("*.json") if path != manifest_path), cipher)
+    _check_file_names(directory, manifest)
+    entries = DumpFiles([directory / name for name in sorted(manifest.files)], cipher)
     data_sources = {name for component in manifest.components for name in component.data_sources}
     for entry in entries:
         if entry.data_source not in data_sources:
-            raise DocumentError(
+            raise InvalidDumpError(
                 f"{directory} has a document for {entry.data_source!r}, which {MANIFEST_FILE} does not list",
                 hint=_DUMP_HINT,
             )
     return manifest, entries
+
+
+def _check_file_names(directory: Path, manifest: Manifest) -> None:
+    """Raise ``InvalidDumpError`` unless the directory has exactly the files that the manifest lists."""
+    file_names = {path.name for path in directory.glob("*.json")} - {MANIFEST_FILE}
+    if missing_names := sorted(set(manifest.files) - file_names):
+        raise InvalidDumpError(
+            f"the dump {directory} is incomplete, so nothing was loaded; missing files: {format_names(missing_names)}",
+            hint="copy the whole directory again, or create a new dump",
+        )
+    if extra_names := sorted(file_names - set(manifest.files)):
+        raise InvalidDumpError(
+            f"{directory} has files that do not belong to the dump: {format_names(extra_names)}",
+            hint="move them out of the directory",
+        )
 
 
 def _build_file_name(levels: LevelPath, data_source: str) -> str:
@@ -326,7 +355,7 @@ def _read_file(path: Path, cipher: ColumnCipher, content_type: type[T]) -> T:
     except OSError as error:
         raise SettingsError(f"cannot read {path}: {error.strerror}", hint=_DUMP_HINT) from error
     except msgspec.ValidationError as error:
-        raise DocumentError(f"{path} is not a valid dump file: {error}", hint=_DUMP_HINT) from None
+        raise InvalidDumpError(f"{path} is not a valid dump file: {error}", hint=_DUMP_HINT) from None
     except ValueError:
         # The parser's message could quote a secret.
-        raise DocumentError(f"{path} is not valid JSON", hint=_DUMP_HINT) from None
+        raise InvalidDumpError(f"{path} is not valid JSON", hint=_DUMP_HINT) from None

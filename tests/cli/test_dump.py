@@ -10,7 +10,8 @@ import pytest
 
 from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.configdb import changes
-from configdb_sync.errors import ConflictError, DocumentError, EnvironmentMismatchError, NotFoundError, SettingsError
+from configdb_sync.configdb.dump import InvalidDumpError, LoadConflictError
+from configdb_sync.errors import EnvironmentMismatchError, NotFoundError, SettingsError
 from tests.cli.support import Run
 from tests.support.product import Product, create_product
 from tests.support.trees import create_node_trees
@@ -77,7 +78,7 @@ def test_differing_documents_require_replace(run: Run, other: Run, dump_director
     other("config override", "-k", "debug", "-t", "int", "-v", "2")
     other("config set", "-k", "debug", "-t", "int", "-v", "3")
     before = read_documents(other)
-    with pytest.raises(ConflictError, match=r"globals.*46"):
+    with pytest.raises(LoadConflictError, match=r"globals.*46"):
         other.bare("admin load", str(dump_directory))
     assert read_documents(other) == before
     assert "2 documents written" in other.bare("admin load", "--replace", str(dump_directory)).stdout
@@ -154,14 +155,30 @@ def test_invalid_document_is_detected_before_any_write(
 ) -> None:
     file = next(path for path in sorted(dump_directory.iterdir()) if path.name != "environment.json")
     file.write_text(json.dumps({**json.loads(file.read_text()), **change}))
-    with pytest.raises(DocumentError):
+    with pytest.raises(InvalidDumpError):
         other.bare("admin load", str(dump_directory))
     with connect_embedded(other.configdb[-1]) as client:
         assert client.list_components() == []
 
 
-@pytest.mark.parametrize("text", ["{", "[]", "{}", '{"format": 2}', '{"format": 1, "environment": 1, "levels": [1]}'])
+@pytest.mark.parametrize("text", ["{", "[]", "{}", '{"format": 3}', '{"format": 2, "environment": 1, "levels": [1]}'])
 def test_invalid_manifest_is_rejected(other: Run, dump_directory: Path, text: str) -> None:
     (dump_directory / "environment.json").write_text(text)
-    with pytest.raises(DocumentError):
+    with pytest.raises(InvalidDumpError):
         other.bare("admin load", str(dump_directory))
+
+
+def test_missing_and_foreign_files_are_named_before_any_write(other: Run, dump_directory: Path) -> None:
+    foreign_file = dump_directory / "foreign.json"
+    foreign_file.write_text("{}")
+    with pytest.raises(InvalidDumpError, match=foreign_file.name):
+        other.bare("admin load", str(dump_directory))
+    foreign_file.unlink()
+    files = [*dump_directory.glob("root-*"), *dump_directory.glob("nodes-46-*")]
+    for file in files:
+        file.unlink()
+    with pytest.raises(InvalidDumpError) as raised:
+        other.bare("admin load", str(dump_directory))
+    assert [file.name in raised.value.message for file in files] == [True, True]
+    with connect_embedded(other.configdb[-1]) as client:
+        assert client.list_components() == []

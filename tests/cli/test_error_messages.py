@@ -259,7 +259,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ("status --html /dev/null/x.html", USAGE, "cannot write", "/dev/null/x.html", "--html"),
     ("admin dump --env 1 TOP/cloud", USAGE, "TOP/cloud", "is not empty", "new directory"),
     ("admin load TOP/cloud", USAGE, "TOP/cloud", "environment.json", "`configdb-sync admin dump"),
-    ("admin load TOP/dump", PARTIAL, "TOP/dump/environment.json", "JSON", "`configdb-sync admin dump"),
+    ("admin load TOP/dump", USAGE, "TOP/dump/environment.json", "JSON", "`configdb-sync admin dump"),
     ("admin backup TOP/ok.yaml", USAGE, "TOP/ok.yaml", "already exists", "another file"),
     ("admin restore TOP/list.yaml", USAGE, "state", "configdb.sqlite", "--replace"),
     ("admin restore TOP/list.yaml --replace", USAGE, "backup", "TOP/list.yaml", "another backup"),
