@@ -29,7 +29,7 @@ _MAX_CACHED_DECISIONS = 10_000
 
 @dataclass(frozen=True)
 class _LoadedPolicy:
-    """One version of the rules. A decision takes oslo.policy 0.1 ms, so decisions are cached with it."""
+    """One version of the rules, with a cache of its decisions, because oslo.policy needs 0.1 ms for each."""
 
     enforcer: policy.Enforcer
     ownership_rules: frozenset[str]
@@ -69,6 +69,7 @@ class Policy:
             return decision
 
     def _get_rules(self) -> _LoadedPolicy:
+        """Return the current rules, first reloading the file if it is due for a check and has changed."""
         if self._path is None or self._clock.monotonic() - self._checked_at < RELOAD_SECONDS:
             return self._rules
         with self._lock:
@@ -99,4 +100,5 @@ class Policy:
 
 
 def _depends_on_ownership(checks: Mapping[str, str], name: str) -> bool:
+    """Return whether a rule, or any rule that it refers to, may use the ``%(own)s`` attribute."""
     return any("own" in checks.get(rule, "") for rule in {name, *find_references(checks, name)})

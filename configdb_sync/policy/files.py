@@ -52,7 +52,7 @@ def read_policy_file(path: Path, defaults: Iterable[RuleDefault]) -> tuple[dict[
     try:
         with path.open("rb") as file:
             file_stat = os.fstat(file.fileno())
-            _check_owner(path, file_stat)
+            _check_file_safety(path, file_stat)
             content = file.read(_MAX_FILE_BYTES + 1)
     except OSError as error:
         raise SettingsError(f"cannot read the policy file {path}: {error.strerror}", hint=_FILE_HINT) from None
@@ -68,7 +68,8 @@ def read_policy_file(path: Path, defaults: Iterable[RuleDefault]) -> tuple[dict[
     return _parse_rules(path, node, {rule.name: rule.check_str for rule in defaults}), get_file_stamp(file_stat)
 
 
-def _check_owner(path: Path, file_stat: os.stat_result) -> None:
+def _check_file_safety(path: Path, file_stat: os.stat_result) -> None:
+    """Raise ``SettingsError`` unless the file is a regular file that no other user can change."""
     if not stat.S_ISREG(file_stat.st_mode):
         raise SettingsError(f"the policy file {path} is not a regular file", hint=_FILE_HINT)
     if file_stat.st_mode & (stat.S_IWGRP | stat.S_IWOTH):
@@ -76,11 +77,12 @@ def _check_owner(path: Path, file_stat: os.stat_result) -> None:
     if not has_trusted_owner(file_stat):
         raise SettingsError(
             f"the policy file {path} belongs to user {file_stat.st_uid}",
-            hint="change its owner to root or to the service's user",
+            hint="make root or the service's user the owner of the file",
         )
 
 
 def _parse_rules(path: Path, node: yaml.Node | None, defaults: Mapping[str, str]) -> dict[str, str]:
+    """Return the check string of each rule in a YAML node, by rule name. Raises ``SettingsError``."""
     if node is None:
         return {}
     if not isinstance(node, yaml.MappingNode):
@@ -116,6 +118,7 @@ def _parse_rules(path: Path, node: yaml.Node | None, defaults: Mapping[str, str]
 
 
 def _find_rule_problem(name: str, check: str, defaults: Mapping[str, str]) -> str | None:
+    """Return why an entry of the policy file is invalid, or None if it is valid."""
     if ":" in name and name not in defaults:
         return f"unknown rule {name!r}; the names of custom rules must not contain a colon"
     if not check.strip():

@@ -26,7 +26,7 @@ from configdb_sync.store.findings import FindingKind, StoredFinding
 from configdb_sync.store.sync_states import NodeRow
 
 _DRIFT_KINDS = frozenset({FindingKind.DRIFT, FindingKind.WITHHELD})
-_CAUSE = re.compile(r"( is (?:blocked|shadowed) by )(.*)", re.DOTALL)
+_CAUSE = re.compile(r"(?P<prefix> is (?:blocked|shadowed) by )(?P<cause>.*)", re.DOTALL)
 
 
 def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner], *, is_tenant: bool) -> OverrideItem:
@@ -37,7 +37,8 @@ def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner
             node_id: NodeState(state.state, state.cause and _redact_cause(state.cause, owners))
             for node_id, state in status.nodes.items()
         }
-        # Keep the original verdict, which depends on winning rules that the redacted states no longer have.
+        # Keep the original ``ineffective`` flag. It cannot be recomputed, because the redacted states omit which rule
+        # wins.
         record = msgspec.structs.replace(
             replace(status, nodes=states).to_record(), ineffective=record.ineffective, manager=None
         )
@@ -139,7 +140,10 @@ def compute_node_marks(
     addresses: Addresses,
     visible_sources: Collection[str] | None,
 ) -> dict[str, tuple[NodeMark, ...]]:
-    """Return the marks of the nodes that have drifted or that have overrides at their own level, by node ID."""
+    """Return the labels "drifted" and "overridden" by node ID, for the nodes that have any.
+
+    A node counts as overridden if its own level is in ``overridden_levels``.
+    """
     drifted_ids = {
         stored.finding.node
         for stored in open_findings
@@ -150,7 +154,10 @@ def compute_node_marks(
         if row.node in drifted_ids:
             marks[row.node] = ("drifted",)
         levels = addresses.resolve_node(row.node, row.fqdn) if overridden_levels else None
-        if levels is not None and format_level_path(levels[-1:]) in overridden_levels:
+        if levels is None:
+            continue
+        innermost_level = format_level_path(levels[-1:])
+        if innermost_level in overridden_levels:
             marks[row.node] = (*marks.get(row.node, ()), "overridden")
     return marks
 
@@ -164,9 +171,10 @@ def _is_visible(data_source: str, visible_sources: Collection[str] | None) -> bo
 
 
 def _redact_finding(text: str, visible_sources: Collection[str] | None) -> str:
+    """Return a finding's text, hiding what follows "is blocked by" or "is shadowed by" if a tenant may not see it."""
     if visible_sources is None:
         return text
-    return _CAUSE.sub(lambda match: match[1] + _redact_cause(match[2], visible_sources), text)
+    return _CAUSE.sub(lambda match: match["prefix"] + _redact_cause(match["cause"], visible_sources), text)
 
 
 def _redact_cause(cause: str, visible_sources: Collection[str]) -> str:

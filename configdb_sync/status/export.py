@@ -52,20 +52,23 @@ def build_export(
     with_html: bool,
     summary_period: timedelta | None,
 ) -> StatusExport:
-    """Return the status of one environment, or of all for None. Raises ``SettingsError`` if it has had no run."""
+    """Return the status of one environment, or of all if ``environment_id`` is None.
+
+    Raises ``SettingsError`` if the environment has had no run.
+    """
     now = history.clock.now()
     reader = StatusReader(registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT))
-    views = reader.list_environments(NumberedPageQuery(limit=_NO_LIMIT)).environments
+    environments = reader.list_environments(NumberedPageQuery(limit=_NO_LIMIT)).environments
     if environment_id is not None:
-        views = [view for view in views if view.environment == environment_id]
-        if not views:
+        environments = [environment for environment in environments if environment.environment == environment_id]
+        if not environments:
             raise SettingsError(
                 f"environment {environment_id} has had no run",
-                hint="`configdb-sync status` lists all environments",
+                hint="run `configdb-sync status` to list all environments",
             )
-    summary_lines = None if summary_period is None else render_summary(reader, views, now - summary_period, now)
+    summary_lines = None if summary_period is None else render_summary(reader, environments, now - summary_period, now)
     return StatusExport(
-        environments=views,
-        html=render_single_file(reader, views, now) if with_html else None,
+        environments=environments,
+        html=render_single_file(reader, environments, now) if with_html else None,
         summary=None if summary_lines is None else "".join(f"{line}\n" for line in summary_lines),
     )

@@ -22,22 +22,28 @@ from configdb_sync.store.runs import RunStore
 T = TypeVar("T")
 
 
+@dataclass(frozen=True)
+class _CacheEntry:
+    stamp: object
+    value: Any
+
+
 class StampedCache:
-    """A thread-safe LRU cache whose entries are valid as long as the caller passes an equal stamp."""
+    """A thread-safe LRU cache. An entry is recomputed when its stamp, such as a version number, changes."""
 
     def __init__(self, max_entries: int = 16) -> None:
-        self._entries: LRUCache[Hashable, tuple[object, Any]] = LRUCache(max_entries)
+        self._entries: LRUCache[Hashable, _CacheEntry] = LRUCache(max_entries)
         self._lock = threading.Lock()
 
     def get_or_compute(self, key: Hashable, stamp: object, compute: Callable[[], T]) -> T:
         """Return the cached value for ``key``, or compute and store it if it is missing or its stamp differs."""
         with self._lock:
             entry = self._entries.get(key)
-        if entry is None or entry[0] != stamp:
-            entry = stamp, compute()
+        if entry is None or entry.stamp != stamp:
+            entry = _CacheEntry(stamp, compute())
             with self._lock:
                 self._entries[key] = entry
-        value: T = entry[1]
+        value: T = entry.value
         return value
 
 

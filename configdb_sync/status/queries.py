@@ -80,30 +80,36 @@ def list_environments(
     id_query = sa.select(HOLDINGS.c.environment).select_from(holdings_with_tenants).where(*conditions).distinct()
     page = build_page(list(connection.scalars(id_query.order_by(HOLDINGS.c.environment).limit(limit + 1))), limit, str)
     holding_query = (
-        sa.select(HOLDINGS, TENANTS.c.id.label("owner"))
+        sa.select(TENANTS.c.id, HOLDINGS)
         .select_from(holdings_with_tenants)
         .where(*conditions, HOLDINGS.c.environment.in_(page.items))
         .order_by(TENANTS.c.id)
     )
     holdings: dict[int, dict[str, Holding]] = defaultdict(dict)
-    for row in connection.execute(holding_query):
-        holdings[row.environment][row.owner] = parse_holding(row[:-1])
+    for tenant_id, *holding_columns in connection.execute(holding_query):
+        holding = parse_holding(holding_columns)
+        holdings[holding.environment][tenant_id] = holding
     return Page(
         [EnvironmentHoldings(environment_id, holdings[environment_id]) for environment_id in page.items], page.marker
     )
 
 
 def read_owners(connection: Connection, environment_id: int, scope: str | None) -> dict[str, SourceOwner]:
-    """Return the owners of an environment's data sources, by name. Operators also get deleted tenants."""
+    """Return the owners of an environment's data sources, by data source name.
+
+    ``scope`` limits the result to one tenant. Without it, tenants that are marked for deletion are included.
+    """
     query = (
-        sa.select(RESOURCES, TENANTS.c.id.label("owner"))
+        sa.select(TENANTS.c.id, RESOURCES)
+        .select_from(RESOURCES)
         .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
         .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
         .where(RESOURCES.c.environment == environment_id)
     )
     if scope is not None:
         query = query.where(TENANTS.c.id == scope)
-    return {row.name: SourceOwner(row.owner, parse_resource(row[:-1])) for row in connection.execute(query)}
+    owners = [SourceOwner(tenant_id, parse_resource(columns)) for tenant_id, *columns in connection.execute(query)]
+    return {owner.resource.name: owner for owner in owners}
 
 
 def read_node_matrix(
@@ -168,8 +174,9 @@ def list_version_changes(
     page = build_page(versions, limit, lambda version: str(version.number))
     entries = []
     for index, version in enumerate(page.items):
-        if index + 1 < len(contents) or version.number == 1:
-            previous_content = contents[index + 1] if index + 1 < len(contents) else {}
+        has_previous = index + 1 < len(contents)
+        if has_previous or version.number == 1:
+            previous_content = contents[index + 1] if has_previous else {}
             changes = diff_documents(previous_content, contents[index], masker)
             entries.append(
                 VersionChanges(version, changes[:MAX_LISTED_CHANGES], max(0, len(changes) - MAX_LISTED_CHANGES))
@@ -217,6 +224,7 @@ class EnvironmentRuns:
 
     @property
     def _visible_nodes(self) -> sa.Select[Any]:
+        """A subquery for the IDs of the nodes that have a document or a problem in one of ``data_sources``."""
         names = sorted(self.data_sources or ())
         queries = [
             sa.select(table.c.node).where(table.c.environment == self.environment_id, table.c.data_source.in_(names))
@@ -225,6 +233,7 @@ class EnvironmentRuns:
         return sa.select(sa.union(*queries).subquery().c.node)
 
     def _restrict_to_visible_nodes(self, runs: list[StoredRun]) -> list[StoredRun]:
+        """Return copies of the runs whose node count and outcome cover only the visible nodes."""
         counts = self._count_outcomes(runs)
 
         def compute_outcome(run: StoredRun) -> str:

@@ -61,7 +61,7 @@ _VERSIONS_PER_PAGE = 10
 _RESOLVED_FINDINGS_PERIOD = timedelta(days=7)
 _OVERRIDE_CACHE_SECONDS = 10
 """How long the matrix caches which nodes have overrides."""
-_RUN_ID_LENGTH = len("req-") + 36
+_RUN_ID_LENGTH = len("req-00000000-0000-0000-0000-000000000000")
 _VERSION_NUMBER = re.compile("[0-9]{1,18}")
 
 T = TypeVar("T")
@@ -306,7 +306,10 @@ class StatusReader:
 
     def _resolve_document(self, resource: Resource, query: DataSourceQuery) -> DocumentAddress:
         if query.level is None:
-            raise SettingsError("show requires a level: level=nodes=<id>, or level= for the root", hint="pass `level`")
+            raise SettingsError(
+                "the parameter show requires a level, such as level=nodes=46, or level= for the root",
+                hint="pass `level`",
+            )
         return self.get_documents().resolve(build_document_address(resource, parse_level(query.level)))
 
     def _compute_marks(
@@ -317,6 +320,7 @@ class StatusReader:
         rows: Iterable[NodeRow],
         addresses: Addresses,
     ) -> dict[str, tuple[NodeMark, ...]]:
+        """Return the labels "drifted" and "overridden" by node ID. ``owners`` names the owned data sources."""
         visible_sources = None if scope is None else owners
 
         def fetch_overridden_levels() -> frozenset[str]:
@@ -326,6 +330,7 @@ class StatusReader:
                     return environment_lists.find_overridden_levels(overrides, visible_sources)
             return frozenset()
 
+        # The stamp changes every few seconds, which makes the cache entry expire.
         stamp = (self.clock.monotonic() // _OVERRIDE_CACHE_SECONDS, tuple(owners))
         levels = self.history.cache.get_or_compute(
             ("overridden", environment_id, scope), stamp, fetch_overridden_levels
@@ -338,12 +343,15 @@ class StatusReader:
         if self.drivers is None:
             return True
         tenants = self._list_tenants(environment_id) if scope is None else [scope]
-        outcomes = [self.drivers.refresh(ResourcePath(tenant, environment_id)) for tenant in tenants]
-        return all(outcomes)
+        # Build a list, so that all() cannot stop before every tenant has been refreshed.
+        refresh_results = [self.drivers.refresh(ResourcePath(tenant, environment_id)) for tenant in tenants]
+        return all(refresh_results)
 
     def _list_tenants(self, environment_id: int) -> list[str]:
         page = self.registry.read(
-            lambda connection: queries.list_environments(connection, None, None, 1, only_id=environment_id)
+            lambda connection: queries.list_environments(
+                connection, scope=None, marker=None, limit=1, only_id=environment_id
+            )
         )
         return [tenant for environment in page.items for tenant in environment.holdings]
 

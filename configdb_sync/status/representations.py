@@ -95,7 +95,7 @@ class RunView(RunItem, kw_only=True):
 
 
 class TenantShare(Body, kw_only=True):
-    """A tenant's share of an environment. New data sources go to the tenant that is the home."""
+    """A tenant's share of an environment. If home is true, new data sources of the environment go to this tenant."""
 
     tenant: str
     home: bool
@@ -192,7 +192,7 @@ class OverridePage(Body, kw_only=True):
 
 
 class FindingItem(Body, kw_only=True):
-    """A problem that the watch found. The changes show how a file differs, with secrets masked."""
+    """A problem that the watch command found. The changes show how a file differs, with secrets masked."""
 
     kind: str
     text: str
@@ -208,7 +208,7 @@ class FindingItem(Body, kw_only=True):
 
 
 class WatchRoundItem(Body, kw_only=True):
-    """A round of the watch."""
+    """One check of an environment by the watch command."""
 
     started_at: datetime
     finished_at: datetime
@@ -235,7 +235,7 @@ class LookupView(Explanation, frozen=True, kw_only=True):
 
 
 class LeafItem(Body, kw_only=True):
-    """A key in the values, the override and the effective data. Each is omitted if it lacks the key."""
+    """One key of a document, with its uploaded value, override and effective value. Missing ones are omitted."""
 
     key: list[str]
     values: Json = UNSET
@@ -438,7 +438,7 @@ def count_documents(rows: Iterable[NodeRow]) -> dict[str, int]:
 
 
 def build_round_item(watch_round: WatchRound) -> WatchRoundItem:
-    """Return the representation of a watch round."""
+    """Return the representation of one check by the ``watch`` command."""
     return WatchRoundItem(
         started_at=watch_round.started,
         finished_at=watch_round.finished,
@@ -448,7 +448,7 @@ def build_round_item(watch_round: WatchRound) -> WatchRoundItem:
 
 
 def build_leaf_item(leaf: Leaf, masker: Masker) -> LeafItem:
-    """Return the representation of a leaf, with secrets masked."""
+    """Return one key of a document with its value, override and effective value. Secrets are masked."""
 
     def mask(value: Json) -> Json:
         return UNSET if value is ABSENT else masker.mask(leaf.path, value)

@@ -102,7 +102,7 @@ class TenantsApplication:
         self.context.registry.close()
 
     def _handle(self, environ: WSGIEnvironment, logged_request: LoggedRequest) -> tuple[ApiResponse, Match | None]:
-        """Return the response, even after an error, and the match if the URL had one."""
+        """Return the response and the URL's match, which is None if no route matched. Errors become responses."""
         match, is_page = None, False
         try:
             target = get_target(environ)
@@ -122,6 +122,7 @@ class TenantsApplication:
         return build_error_response(error, logged_request.request_id), match
 
     def _dispatch(self, environ: WSGIEnvironment, target: RequestTarget, match: Match, request_id: str) -> ApiResponse:
+        """Authenticate, authorize and validate a request, then call its handler."""
         route = self._select_route(match, environ["REQUEST_METHOD"])
         caller = _ANONYMOUS if route.rules is None else self._authenticate(environ, route, match, target)
         parse = pages.parse_form_query if route.is_page else parse_query
@@ -187,6 +188,7 @@ class TenantsApplication:
         return caller if caller.admin is is_operator else replace(caller, admin=is_operator)
 
     def _is_owner(self, caller: Caller, tenant_id: str, rule: str) -> bool:
+        """Return whether the caller is a user of the tenant. Queries the registry only if ``rule`` needs it."""
         if caller.tenant is not None:
             return caller.tenant == tenant_id
         # oslo.policy compares strings, so a token without a project would match a project named "None".
@@ -198,7 +200,7 @@ class TenantsApplication:
     def _record_usage(
         self, method: str, match: Match | None, response: ApiResponse, request_id: str, seconds: float
     ) -> None:
-        """Count a request and log it under the tenant in its URL, even if it was rejected (T14)."""
+        """Count a request and log it under the tenant in its URL, even if the request was rejected (T14)."""
         resource = None if match is None else match.resource
         tenant = None if resource is None else resource.tenant
         endpoint = "public" if self.public else "admin"

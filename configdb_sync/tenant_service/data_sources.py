@@ -34,7 +34,7 @@ def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:
     if query.show is not None:
         return status_handlers.show_document(request)
     if (query.kind, query.key, query.marker) != (None, None, None):
-        raise http_error(400, "the parameters kind, key and marker require show")
+        raise http_error(400, "the parameters kind, key and marker require show=layers or show=history")
     if query.level is not None and context.documents is not None:
         return _show_effective(request, context.documents, query.level)
     is_fresh = refresh_status(request, query.fields)
@@ -50,6 +50,7 @@ def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:
 
 
 def _show_effective(request: Request[DataSourceQuery], documents: ServiceApi, level: str) -> ApiResponse:
+    """Show a data source with its effective data at a level, or without the data (203) if ConfigDB is unavailable."""
     tenant_id, levels = request.resource.tenant, parse_level(level)
     resource = request.context.registry.get_data_source(request.resource)
     data_source_fields = msgspec.structs.asdict(build_data_source_view(tenant_id, resource))
@@ -78,10 +79,12 @@ def put_overrides(request: Request[LevelQuery]) -> ApiResponse:
     resource = context.registry.get_data_source(path)
     address = context.documents.resolve(build_document_address(resource, levels))
 
-    def check(effective: Document) -> None:
+    def check_preconditions(effective: Document) -> None:
         request.conditions.check(_compute_effective_etag(path.tenant, resource, address, effective))
 
-    context.documents.put_overrides(address, overrides, author=request.caller.name, run=request.id, check=check)
+    context.documents.put_overrides(
+        address, overrides, author=request.caller.name, run=request.id, check=check_preconditions
+    )
     details = {"level": dict(address.levels), "keys": sorted(overrides)[:MAX_AUDITED_NAMES]}
     context.registry.write(
         describe_change(request),

@@ -15,7 +15,10 @@ NOT_FOUND_MESSAGE = "there is no resource at this URL"
 
 
 class _Translation(NamedTuple):
-    """A ``message`` replaces the error's own, which might reveal another tenant's data or the service's setup."""
+    """How an error class maps to HTTP.
+
+    ``message`` replaces the error's message if that might reveal another tenant's data or the service's setup.
+    """
 
     status: int
     message: str | None = None
@@ -44,10 +47,10 @@ _TRANSLATIONS: dict[type[errors.ConfigDBSyncError], _Translation] = {
     errors.NotFoundError: _Translation(404, "ConfigDB has no such environment, level or data source"),
     errors.PreconditionError: _Translation(412, "the document was changed by another request"),
     errors.RequestRejectedError: _Translation(400, "ConfigDB rejected the request for this level"),
-    errors.ConflictError: _Translation(409, "another change is in progress; try again", 5),
-    errors.BusyError: _Translation(409, "a sync or another change is in progress; try again", 5),
-    errors.StateError: _Translation(503, "the service's database is unavailable", 5),
-    errors.ConfigDBSyncError: _Translation(503, "ConfigDB is unavailable", 5),
+    errors.ConflictError: _Translation(409, "another change is in progress; try again", retry_seconds=5),
+    errors.BusyError: _Translation(409, "a sync or another change is in progress; try again", retry_seconds=5),
+    errors.StateError: _Translation(503, "the service's database is unavailable", retry_seconds=5),
+    errors.ConfigDBSyncError: _Translation(503, "ConfigDB is unavailable", retry_seconds=5),
 }
 
 

@@ -94,13 +94,13 @@ def put_tenant(request: Request[Query]) -> ApiResponse:
     registry, limit = request.context.registry, request.context.limits.page_size
     body = _read_tenant_body(request)
 
-    def check(tenant: Tenant | None) -> None:
+    def check_preconditions(tenant: Tenant | None) -> None:
         _check_conditions(request.conditions, tenant)
         if body is not None:
             _check_status_unchanged(body, tenant)
 
     metadata = None if body is None else body.metadata
-    tenant, is_new = registry.put(describe_change(request), request.resource.tenant, metadata, check)
+    tenant, is_new = registry.put(describe_change(request), request.resource.tenant, metadata, check_preconditions)
     view = representations.build_tenant_view(tenant, registry.list_holdings(tenant.number, None, limit), limit)
     headers = build_state_headers(tenant.id, tenant, compute_row_etag(tenant.id, tenant))
     if is_new:
@@ -109,6 +109,7 @@ def put_tenant(request: Request[Query]) -> ApiResponse:
 
 
 def _read_tenant_body(request: Request[Query]) -> TenantBody | None:
+    """Return the body of a PUT, which may be wrapped in ``{"tenant": ...}``, or None if the request has none."""
     document = read_json(request)
     if document is UNSET:
         return None
@@ -229,14 +230,16 @@ def move(request: Request[MoveQuery]) -> ApiResponse:
             # Even a 404 from ConfigDB says nothing about the resource that the client named.
             raise UnavailableError("ConfigDB did not report whether it supports moves") from error
 
-    def check(preview: MovePreview) -> None:
-        # The client may have read either form of the action.
+    def check_preconditions(preview: MovePreview) -> None:
+        # The client's ETag may be that of the JSON preview or of the XML preview.
         action = representations.build_move_action(preview)
         bodies = encode_body(action), move_xml.render_move(action.move)
         request.conditions.check(*map(compute_body_etag, bodies))
 
     is_conditional = request.conditions != Preconditions()
-    context.registry.move(describe_change(request), [request.resource], destination, check if is_conditional else None)
+    context.registry.move(
+        describe_change(request), [request.resource], destination, check_preconditions if is_conditional else None
+    )
     context.wake_worker()
     return ApiResponse(303, headers=(("Location", build_url(request.resource.with_tenant(destination))), _NO_STORE))
 
@@ -249,7 +252,7 @@ def read_audit_page(request: Request[NumberedPageQuery]) -> AuditPage:
 
 
 def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
-    """List the audit trail, newest first. It outlives a purged tenant (T15)."""
+    """List the audit trail, newest first. Entries are kept after their tenant is purged (T15)."""
     return respond(read_audit_page(request))
 
 

@@ -89,15 +89,17 @@ class _Schemas:
         self._schemas, self.components = msgspec.json.schema_components(self._types, ref_template=_REFERENCE)
 
     def get(self, annotation: Any) -> JsonObject:
+        """Return the JSON schema of a type."""
         schemas = [self._schemas[self._types.index(member)] for member in _list_alternatives(annotation)]
         return schemas[0] if len(schemas) == 1 else {"anyOf": schemas}
 
     def allow_field_selection(self, annotation: Any) -> JsonObject:
         """Return the schema of a response whose first alternative may be reduced by the ``fields`` parameter."""
         schemas = [self.get(member) for member in _list_alternatives(annotation)]
-        name = schemas[0]["$ref"].rpartition("/")[2]
-        self.components[f"{name}Fields"] = {**self.components[name], "title": f"{name}Fields", "required": []}
-        return {"anyOf": [*schemas, {"$ref": _REFERENCE.format(name=f"{name}Fields")}]}
+        full_name = schemas[0]["$ref"].removeprefix(_REFERENCE.format(name=""))
+        partial_name = f"{full_name}Fields"
+        self.components[partial_name] = {**self.components[full_name], "title": partial_name, "required": []}
+        return {"anyOf": [*schemas, {"$ref": _REFERENCE.format(name=partial_name)}]}
 
 
 def _build_operation(route: Route, schemas: _Schemas, *, public: bool) -> JsonObject:
@@ -121,6 +123,7 @@ def _build_operation(route: Route, schemas: _Schemas, *, public: bool) -> JsonOb
 
 
 def _build_head_operation(get_operation: JsonObject) -> JsonObject:
+    """Return the HEAD operation for a GET operation: the same, but with 204 for success and without bodies."""
     statuses = [204, *(status for status in map(int, get_operation["responses"]) if status >= 300)]
     return {**get_operation, "responses": {str(status): _build_response(status) for status in statuses}}
 

@@ -76,7 +76,7 @@ class DataSourceList(Body, kw_only=True):
 
 
 class EnvironmentItem(ResourceBody, kw_only=True):
-    """A tenant's share of an environment. New data sources go to the tenant that is the home."""
+    """A tenant's share of an environment. If home is true, new data sources of the environment go to this tenant."""
 
     environment: Count
     home: bool
@@ -153,7 +153,7 @@ class MoveTenant(Body, kw_only=True):
 
 
 class MoveResource(Body, kw_only=True):
-    """An environment or a data source that a move affects. Only environments have home."""
+    """An environment or a data source that a move affects. The home field is only present for environments."""
 
     id: str
     status: StatusName | None
@@ -161,7 +161,7 @@ class MoveResource(Body, kw_only=True):
 
 
 class MoveCounts(Body, kw_only=True):
-    """Replaces a long list of resources. The tag changes whenever that list would."""
+    """A summary that replaces the list of resources in a large move. The tag changes whenever that list would."""
 
     tag: str
     size: Count
@@ -294,7 +294,7 @@ def build_move_action(preview: MovePreview) -> MoveAction:
 
 
 def compute_row_etag(tenant_id: str, row: Tenant | Holding | Resource) -> str:
-    """Return the ETag of a tenant, an environment or a data source. The row's version covers all that is shown."""
+    """Return the ETag of a tenant, an environment or a data source. A row's version increases with each change."""
     return compute_etag(type(row).__name__, tenant_id, row.number, row.created_at, row.version)
 
 

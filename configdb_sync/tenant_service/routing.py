@@ -31,7 +31,7 @@ Handler = Callable[["Request[Any]"], ApiResponse]
 
 @dataclass(frozen=True)
 class PolicyRules:
-    """The policy rule on each endpoint. Without a ``public`` rule, the public endpoint does not have the route."""
+    """The names of the policy rules that guard a route. If ``public`` is None, the public endpoint lacks the route."""
 
     admin: str
     public: str | None = None
@@ -146,7 +146,8 @@ class Router:
         """
         for prefix in _TENANT_PREFIXES:
             if len(segments) > len(prefix) and tuple(segments[: len(prefix)]) == prefix:
-                paths.validate_tenant_id(segments[len(prefix)])
+                tenant_id = segments[len(prefix)]
+                paths.validate_tenant_id(tenant_id)
         if not segments[0]:
             raise http_error(404, NOT_FOUND_MESSAGE)  # Werkzeug would strip the extra leading slashes.
         try:

@@ -77,7 +77,8 @@ def check_listeners(service: TenantsService) -> None:
         # PortDispatcher relies on different ports.
         if service.public.port == service.admin.port != 0:
             raise SettingsError(
-                f"--admin and --public both use port {service.admin.port}", hint="give them different ports"
+                f"--admin and --public both use port {service.admin.port}",
+                hint="use a different port for each endpoint",
             )
 
 
@@ -98,6 +99,7 @@ def serve(service: TenantsService, announce: Callable[[list[str]], None]) -> Non
     addresses = [service.admin] if service.public is None else [service.admin, service.public]
 
     def start_self_check(worker_age: int, ports: list[int]) -> None:
+        # gunicorn numbers its workers from 1 and calls that number their age. Only the first one runs the check.
         if worker_age == 1:
             arguments = (list(zip(addresses, ports, strict=True)), service.transport, announce)
             threading.Thread(target=_run_self_check, args=arguments, daemon=True).start()
@@ -135,7 +137,8 @@ def _create_application(
     admin = create_endpoint(service.access(), public=False)
     if service.public is None or service.public_access is None:
         return admin, admin
-    return admin, PortDispatcher(ports[1], admin, create_endpoint(service.public_access(), public=True))
+    _, public_port = ports
+    return admin, PortDispatcher(public_port, admin, create_endpoint(service.public_access(), public=True))
 
 
 def _create_context(service: TenantsService, metrics_directory: Path) -> ServiceContext:

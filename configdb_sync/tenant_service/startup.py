@@ -61,8 +61,8 @@ def run_tenant_service(
 ) -> None:
     """Serve the tenant API until SIGTERM or SIGINT, then raise ``SystemExit``.
 
-    ``on_ready`` receives the URLs, the admin endpoint's first, and with token authentication the path of the token
-    file. Raises ``SettingsError`` or ``StateError`` before it starts listening.
+    ``on_ready`` is called with the endpoints' URLs (the admin endpoint first) and the path of the token file, which is
+    None without token authentication. Raises ``SettingsError`` or ``StateError`` before the service starts listening.
     """
     formatter = (
         JsonFormatter(run=session.service_id) if options.log_format == "json" else TextFormatter(session.service_id)
@@ -90,7 +90,7 @@ def run_tenant_service(
             secure=options.tls_cert is not None or options.behind_proxy,
         )
 
-    # Each worker creates its own. Creating them once here reports invalid logins and policies before the fork.
+    # Each worker creates these objects again. Creating them here reports invalid logins and policies before the fork.
     authentication.create_admin_access()
     authentication.create_public_access()
     create_policy()

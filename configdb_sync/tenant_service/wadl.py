@@ -72,7 +72,8 @@ def _add_method(resource: ET.Element, method: str, operation: JsonObject) -> Non
     # Group the statuses by media type, and keep errors apart from successes.
     groups: dict[tuple[bool, tuple[str, ...]], list[str]] = {}
     for status, response in operation["responses"].items():
-        groups.setdefault((int(status) >= 400, tuple(response.get("content", ()))), []).append(status)
+        is_error, media_types = int(status) >= 400, tuple(response.get("content", ()))
+        groups.setdefault((is_error, media_types), []).append(status)
     for (_, media_types), statuses in groups.items():
         response_element = ET.SubElement(element, "response", status=" ".join(statuses))
         for media_type in media_types:

@@ -59,9 +59,15 @@ def validate_metadata(metadata: Mapping[str, str]) -> dict[str, str]:
         )
     for key, value in metadata.items():
         if problem := find_text_problem(key, MAX_METADATA_KEY_LENGTH):
-            raise InvalidMetadataError(f"the metadata key {key[:80]!r} {problem}", hint="use another key")
+            raise InvalidMetadataError(
+                f"the metadata key {key[:80]!r} {problem}",
+                hint=f"use a non-empty key of at most {MAX_METADATA_KEY_LENGTH} valid characters",
+            )
         if value and (problem := find_text_problem(value, MAX_METADATA_VALUE_LENGTH)):
-            raise InvalidMetadataError(f"the value of metadata key {key!r} {problem}", hint="use another value")
+            raise InvalidMetadataError(
+                f"the value of metadata key {key!r} {problem}",
+                hint=f"use at most {MAX_METADATA_VALUE_LENGTH} valid characters",
+            )
     return dict(sorted(metadata.items()))
 
 
@@ -144,7 +150,7 @@ def _insert_tenant(
 
 
 def _lock_existing(transaction: RegistryTransaction, tenant_id: str) -> Tenant:
-    """Lock a tenant that existed a moment ago."""
+    """Lock and return a tenant that was just seen to exist. Raises ``ConcurrentPurgeError`` if it has been purged."""
     tenant = transaction.lock_one(tenant_id)
     if tenant is None:
         raise ConcurrentPurgeError(f"tenant {tenant_id!r} has just been purged", hint="try again")
@@ -168,7 +174,7 @@ def _replace_metadata(transaction: RegistryTransaction, tenant: Tenant, metadata
     if not tenant.updatable:
         raise TenantNotUpdatableError(
             f"the metadata of tenant {tenant.id!r} is read-only",
-            hint="create a new tenant and move the environments to it",
+            hint="create a new tenant and move this tenant's environments there",
         )
     if metadata == tenant.metadata:
         return tenant
@@ -206,7 +212,7 @@ def mark_deleted(
 
 
 def recover_tenant(transaction: RegistryTransaction, tenant_id: str) -> list[Holding]:
-    """Undo a deletion and return what the tenant owns (T6).
+    """Undo a deletion, and return the tenant's share of each environment (T6).
 
     Raises ``TenantNotFoundError`` or ``TenantNotDeletedError``.
     """

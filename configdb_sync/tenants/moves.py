@@ -1,4 +1,7 @@
-"""Move a data source, an environment, or everything a tenant owns to another tenant (T7, T8, T10, T11)."""
+"""Move a data source, an environment, or everything a tenant owns to another tenant (T7, T8, T10, T11).
+
+A *holding* is one tenant's share of one environment. Each move records the former owner, whose URLs then redirect.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ from configdb_sync.tenants.status import Status, StatusCounts, count_status
 
 @dataclass(frozen=True)
 class MoveItem:
-    """An environment or a data source that a move affects. Only environments have ``home``."""
+    """An environment or a data source that a move affects. ``home`` is None for a data source."""
 
     path: ResourcePath
     status: Status | None
@@ -34,7 +37,7 @@ class MoveItem:
 
 @dataclass(frozen=True)
 class MoveSummary:
-    """Replaces a long list of ``MoveItem``. ``tag`` changes whenever that list would."""
+    """A summary that replaces the list of items in a large move. ``tag`` changes whenever that list would."""
 
     tag: str
     counts: StatusCounts
@@ -51,7 +54,7 @@ class MovePreview:
 
 @dataclass(frozen=True)
 class _MoveScope:
-    """The rows of a move. Without ``resource`` the holding moves; without ``holding``, all that ``source`` owns."""
+    """What a move transfers: one ``resource``, else one ``holding``, else everything that ``source`` owns."""
 
     source: Tenant
     destination: Tenant
@@ -110,6 +113,7 @@ def move(
 
 
 def _resolve_move(connection: Connection, path: ResourcePath, destination: str) -> _MoveScope:
+    """Look up the two tenants of a move and the rows at ``path``."""
     if path.tenant == destination:
         raise InvalidMoveError(
             f"the source and the destination are both tenant {destination!r}", hint="choose another destination"
@@ -131,6 +135,7 @@ def _build_preview(connection: Connection, scope: _MoveScope, max_listed: int) -
 
 
 def _list_affected(connection: Connection, scope: _MoveScope, max_listed: int) -> list[MoveItem] | MoveSummary:
+    """Return the environments and data sources that a move affects, or a summary if they exceed ``max_listed``."""
     tenant = scope.source
 
     def build_item(resource: Resource) -> MoveItem:
@@ -158,6 +163,7 @@ def _list_affected(connection: Connection, scope: _MoveScope, max_listed: int) -
 def _move_resource(
     transaction: RegistryTransaction, tenant: Tenant, holding: Holding, resource: Resource, destination: Tenant
 ) -> None:
+    """Move one data source to another tenant, and update the counters of both tenants."""
     counts = count_status(resource.status)
     target = transaction.ensure_holding(destination, resource.environment)
     is_moving = RESOURCES.c.number == resource.number
@@ -171,6 +177,7 @@ def _move_resource(
 
 
 def _assign_resources(transaction: RegistryTransaction, condition: sa.ColumnElement[bool], target: Holding) -> None:
+    """Move the data sources that match ``condition`` into ``target``, a tenant's share of their environment."""
     values = {"holding": target.number, "entered": target.version + 1, "version": RESOURCES.c.version + 1}
     transaction.connection.execute(sa.update(RESOURCES).where(condition).values(**values, updated=transaction.time))
 
@@ -178,6 +185,7 @@ def _assign_resources(transaction: RegistryTransaction, condition: sa.ColumnElem
 def _move_holdings(
     transaction: RegistryTransaction, tenant: Tenant, holdings: list[Holding], destination: Tenant
 ) -> None:
+    """Give a tenant's shares of environments to the destination, merging them with any shares that it already has."""
     total = StatusCounts()
     for holding in holdings:
         total += holding.counts
@@ -193,7 +201,7 @@ def _move_holdings(
 
 
 def _transfer_holding(transaction: RegistryTransaction, tenant: Tenant, holding: Holding, destination: Tenant) -> None:
-    """Reassign a whole holding to a destination that has none in the environment."""
+    """Give a tenant's share of an environment to a destination that has no share of that environment yet."""
     version = holding.version + 1
     _clear_redirects(transaction, holding.environment, tenant.number, destination.number)
     transaction.connection.execute(
@@ -210,7 +218,10 @@ def _transfer_holding(transaction: RegistryTransaction, tenant: Tenant, holding:
 
 
 def _merge_holding(transaction: RegistryTransaction, tenant: Tenant, holding: Holding, target: Holding) -> None:
-    """Move the data sources of a holding into the destination's holding of the same environment."""
+    """Move all data sources of ``holding`` into ``target``, another tenant's share of the same environment.
+
+    Environment URLs that redirected to ``holding`` then redirect to ``target``.
+    """
     _clear_redirects(transaction, holding.environment, tenant.number, target.tenant)
     _record_former_owners(transaction, holding, target, sa.true())
     _assign_resources(transaction, RESOURCES.c.holding == holding.number, target)
@@ -229,9 +240,9 @@ def _merge_holding(transaction: RegistryTransaction, tenant: Tenant, holding: Ho
 def _record_former_owners(
     transaction: RegistryTransaction, holding: Holding, target: Holding, condition: sa.ColumnElement[bool]
 ) -> None:
-    """Record the current and former holders as former owners of the data sources that leave a holding.
+    """Record who has owned the data sources that move from ``holding`` to ``target``, so that old URLs redirect.
 
-    The target's tenant needs no record until it gives them away again.
+    ``condition`` selects the data sources. The receiving tenant is not recorded, because it is now their owner.
     """
     is_leaving = sa.and_(RESOURCES.c.holding == holding.number, condition)
     current_owner = sa.select(sa.literal(holding.tenant, sa.BigInteger), RESOURCES.c.number).where(is_leaving)
@@ -248,7 +259,7 @@ def _record_former_owners(
 
 
 def _clear_redirects(transaction: RegistryTransaction, environment: int, *tenant_numbers: int) -> None:
-    """Stop redirecting these tenants' paths of an environment, because they receive it or move it again."""
+    """Stop redirecting these tenants' URLs of an environment. Redirects of single data sources are kept."""
     is_in_environment = FORMER_HOLDERS.c.holding.in_(
         sa.select(HOLDINGS.c.number).where(HOLDINGS.c.environment == environment)
     )
@@ -262,6 +273,11 @@ def _clear_redirects(transaction: RegistryTransaction, environment: int, *tenant
 def _record_former_holder(
     transaction: RegistryTransaction, tenant_number: int, holding_number: int, *, cutoff_version: int, moved_at: int
 ) -> None:
+    """Record that a tenant used to own a share of an environment, so that the tenant's old URLs redirect.
+
+    Only data sources that joined the share before ``cutoff_version`` redirect. If there is already a record, the
+    larger of each value is kept.
+    """
     statement = transaction.database.insert(FORMER_HOLDERS).values(
         tenant=tenant_number, holding=holding_number, cutoff_version=cutoff_version, moved_at=moved_at
     )

@@ -66,7 +66,7 @@ class Outbox:
         if current_lease is not None:
             raise BusyError(
                 f"process {current_lease.holder} is already applying tenant changes to ConfigDB",
-                hint="wait for it to finish; it applies all pending changes",
+                hint="wait for that process to finish applying all pending changes",
             )
         with lease.keep_alive():
             return self._process_entries(lease)
@@ -107,6 +107,7 @@ class Outbox:
         return self.registry.read(lambda connection: connection.execute(statement).first())
 
     def _process_entry(self, row: sa.Row[Any]) -> OutboxResult:
+        """Apply one outbox entry to ConfigDB. Delete the entry if that succeeds, and otherwise record the failure."""
         actions: list[str] = []
         failure = None
         try:
@@ -141,7 +142,9 @@ class Outbox:
 
 
 def _has_exited(holder: str) -> bool:
-    return not process_exists(int(holder.rsplit("/", 2)[1]))
+    """Return whether the local process that holds a lease has exited. ``holder`` is ``host/pid/nonce``."""
+    _host, pid, _nonce = holder.rsplit("/", 2)
+    return not process_exists(int(pid))
 
 
 class LazyClient:
@@ -180,7 +183,8 @@ class PurgeDelay:
     def confirm(self, retentions: Mapping[str, int]) -> list[str]:
         """Record which tenants are expired now, and return those that have stayed expired for long enough.
 
-        ``retentions`` maps each to its retention period in microseconds. A period of 0 is confirmed at once.
+        ``retentions`` maps each expired tenant's ID to its retention period in microseconds. A tenant with a period of
+        0 is confirmed at once.
         """
         now = self._clock.monotonic()
         previous_observations, self._observations = self._observations, {}
@@ -199,7 +203,9 @@ def check_clock(registry: Registry, clock: Clock) -> None:
     """Raise ``SettingsError`` if a purge would rely on a clock that is a day or more ahead of the audit trail."""
     now = read_microseconds(clock)
     tenant_ids = sorted(tenant_id for tenant_id, retention in registry.find_expired(now).items() if retention)
-    last_change = max((entry.time for entry in registry.list_audit_entries(None, None, 1).items), default=now)
+    last_change = max(
+        (entry.time for entry in registry.list_audit_entries(tenant=None, marker=None, limit=1).items), default=now
+    )
     if tenant_ids and now - last_change >= MICROSECONDS_PER_DAY:
         raise SettingsError(
             f"purging {', '.join(map(repr, tenant_ids))} relies on this machine's clock, which may be wrong: it shows"

@@ -27,7 +27,10 @@ StatusUpdate = tuple[Status | None, str | None]
 
 
 def find_home(connection: Connection, environment: int) -> Tenant | None:
-    """Return an environment's home tenant, even one marked for deletion, or None."""
+    """Return the tenant that receives an environment's new data sources (its home), or None.
+
+    The tenant may be marked for deletion.
+    """
     row = connection.execute(
         sa.select(TENANTS)
         .join(HOLDINGS, HOLDINGS.c.tenant == TENANTS.c.number)
@@ -43,6 +46,7 @@ def ensure_home(transaction: RegistryTransaction, environment: int, tenant_id: s
         return home
     tenant = lifecycle.ensure_tenant(transaction, tenant_id)
     holding = transaction.ensure_holding(tenant, environment)
+    # Adding empty counts only sets the flag and increases the versions of both rows.
     transaction.add_counts(holding, StatusCounts(), home=True)
     transaction.add_counts(tenant, StatusCounts())
     transaction.audit(tenant_id, ResourcePath(tenant_id, environment).relative, "home")
@@ -51,7 +55,7 @@ def ensure_home(transaction: RegistryTransaction, environment: int, tenant_id: s
 
 
 def is_registered(connection: Connection, environment: int, definition_ids: Mapping[str, int | None]) -> bool:
-    """Return whether the environment has a home, and all these data sources are registered with these IDs."""
+    """Return whether the environment has a home tenant, and all these data sources are registered with these IDs."""
     if find_home(connection, environment) is None:
         return False
     stored_ids = list_owned(connection, environment, definition_ids)
@@ -149,7 +153,8 @@ def set_status(
         resource = parse_resource(row)
         if expected_versions is not None and expected_versions.get(resource.name) != resource.version:
             continue
-        status, details = updates[resource.name][0], truncate_details(updates[resource.name][1])
+        status, full_details = updates[resource.name]
+        details = truncate_details(full_details)
         if (status, details) == (resource.status, resource.details):
             if run != resource.run:
                 run_changes.append({"resource_number": resource.number, "new_run": run})
@@ -163,7 +168,7 @@ def set_status(
     for statement, rows in ((_UPDATE_STATUS, status_changes), (_UPDATE_RUN, run_changes)):
         if rows:
             transaction.connection.execute(statement, rows)
-    _roll_up(transaction, deltas, tenants)
+    _update_parent_counts(transaction, deltas, tenants)
     return len(status_changes)
 
 
@@ -183,10 +188,10 @@ _UPDATE_STATUS = (
 )
 
 
-def _roll_up(
+def _update_parent_counts(
     transaction: RegistryTransaction, deltas: Mapping[int, StatusCounts], tenants: Mapping[int, Tenant]
 ) -> None:
-    """Add the changes in counters, given by holding number, to the holdings and their tenants."""
+    """Apply counter changes to the tenants' shares of environments (``deltas`` by row number) and to the tenants."""
     totals: dict[int, StatusCounts] = defaultdict(StatusCounts)
     for number, delta in deltas.items():
         holding = parse_holding(

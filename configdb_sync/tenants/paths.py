@@ -65,7 +65,7 @@ def validate_data_source(name: str) -> str:
     if problem is None and segments[-2:] == ["action", "move"]:
         problem = "ends in the reserved suffix action/move"
     if problem is not None:
-        raise InvalidNameError(f"the data source name {name[:80]!r} {problem}", hint="use another name")
+        raise InvalidNameError(f"the data source name {name[:80]!r} {problem}", hint="rename the data source")
     return name
 
 

@@ -92,7 +92,7 @@ def list_tenants(connection: Connection, marker: str | None, limit: int, *, reco
 
 
 def list_holdings(connection: Connection, tenant_number: int, marker: int | None, limit: int) -> Page[Holding]:
-    """List a tenant's live holdings, ordered by environment."""
+    """List a tenant's shares of environments, ordered by environment, omitting those that are not ``is_live``."""
     is_after_marker = HOLDINGS.c.environment > (-1 if marker is None else marker)
     statement = (
         sa.select(HOLDINGS)
@@ -103,14 +103,15 @@ def list_holdings(connection: Connection, tenant_number: int, marker: int | None
 
 
 def get_tenant_with_holdings(connection: Connection, tenant_id: str, limit: int) -> tuple[Tenant, Page[Holding]]:
-    """Return a tenant and the first page of its holdings, read consistently in one statement.
+    """Return a tenant and the first page of its shares of environments, read consistently in one statement.
 
     Raises ``TenantNotFoundError`` or ``TenantDeletedError``.
     """
     rows = connection.execute(_SELECT_WITH_HOLDINGS, {"tenant": tenant_id, "limit": limit + 1}).all()
-    width = len(TENANTS.c)
-    tenant = require_tenant(parse_tenant(rows[0][:width]) if rows else None, tenant_id)
-    holdings = [parse_holding(row[width:]) for row in rows if row[width] is not None]
+    # Each row has the tenant's columns followed by the holding's, which are NULL if the tenant has no holdings.
+    holding_start = len(TENANTS.c)
+    tenant = require_tenant(parse_tenant(rows[0][:holding_start]) if rows else None, tenant_id)
+    holdings = [parse_holding(row[holding_start:]) for row in rows if row[holding_start] is not None]
     return tenant, build_page(holdings, limit, _get_holding_marker)
 
 
@@ -128,7 +129,7 @@ _SELECT_WITH_HOLDINGS = (
 
 
 def list_resources(connection: Connection, holding_number: int, marker: str | None, limit: int) -> Page[Resource]:
-    """List the data sources of a holding, ordered by name."""
+    """List the data sources in one tenant's share of an environment, ordered by name."""
     statement = sa.select(RESOURCES).where(RESOURCES.c.holding == holding_number).order_by(RESOURCES.c.name)
     if marker is not None:
         statement = statement.where(RESOURCES.c.name > marker)
@@ -206,13 +207,15 @@ def locate(connection: Connection, path: ResourcePath) -> ResourceLocation:
     if location is None:
         raise ResourceNotFoundError(
             f"tenant {tenant.id!r} does not own {path.describe()}",
-            hint=f"run `configdb-sync tenant show {shlex.quote(tenant.id)}` to see what it owns",
+            hint=f"run `configdb-sync tenant show {shlex.quote(tenant.id)}` to see the tenant's environments",
         )
     if location.holding.tenant != tenant.number:
         select_owner = sa.select(TENANTS.c.id).where(TENANTS.c.number == location.holding.tenant)
         owner = connection.execute(select_owner).scalar_one()
         raise ResourceMovedError(
-            f"{path.describe()} has been moved to tenant {owner!r}", hint="name that tenant instead", owner=owner
+            f"{path.describe()} has been moved to tenant {owner!r}",
+            hint=f"use tenant {owner!r} instead of {tenant.id!r}",
+            owner=owner,
         )
     return location
 
@@ -237,7 +240,7 @@ def build_document_address(resource: Resource, levels: LevelPath) -> DocumentAdd
 
 
 def _find_environment(connection: Connection, tenant: Tenant, environment: int) -> ResourceLocation | None:
-    """Return the tenant's holding in an environment, or else the holding that it was moved to."""
+    """Return the tenant's share of an environment. If the tenant gave it away, return the new owner's share."""
     holding = find_holding(connection, tenant.number, environment)
     if holding is not None and holding.is_live:
         return ResourceLocation(holding)
@@ -257,7 +260,7 @@ def _find_environment(connection: Connection, tenant: Tenant, environment: int) 
 
 
 def _find_data_source(connection: Connection, tenant: Tenant, environment: int, name: str) -> ResourceLocation | None:
-    """Return a data source if the tenant owns it or used to own it."""
+    """Return the location of a data source if the tenant owns it or used to own it, and None otherwise."""
     resource = find_resource(connection, environment, name)
     if resource is None:
         return None

@@ -111,8 +111,9 @@ def _record_home(client: ConfigDBClient, owners: DesiredOwners, components: list
 def purge_definitions(client: ConfigDBClient, environment: int, body: Mapping[str, Any], now: datetime) -> list[str]:
     """Delete a purged tenant's rules and definitions, and then its empty component. Return the actions taken.
 
-    Servers may reuse IDs, so a definition is only deleted if it still has the name that the registry stored and is in a
-    tenant's component.
+    ``body`` is the body of the outbox entry: the ``tenant`` ID, and ``definitions`` as pairs of ID and name. Servers
+    may
+    reuse IDs, so a definition is only deleted if it still has that name and is in a tenant's component.
     """
     component_name = format_component_name(body["tenant"], environment)
     definitions = {
@@ -157,8 +158,10 @@ def _delete_empty_component(client: ConfigDBClient, name: str) -> list[str]:
 
 
 def _is_tenant_component(component_name: str, expected_name: str, environment: int) -> bool:
+    """Return whether a component is the purged tenant's (``expected_name``) or may be another tenant's."""
     # If a recent move has not reached ConfigDB yet, the definition is still in the former owner's component.
-    return component_name == expected_name or component_name.endswith(f"/{environment}") or "~" in component_name
+    is_shortened_name = "~" in component_name  # Long names are cut, and end in ~ and a digest.
+    return component_name == expected_name or component_name.endswith(f"/{environment}") or is_shortened_name
 
 
 @dataclass(frozen=True)

@@ -30,7 +30,7 @@ class TenantInfo(_StatusInfo, frozen=True, kw_only=True):
 
 
 class TenantEnvironment(_StatusInfo, frozen=True, kw_only=True):
-    """A tenant's share of an environment. New data sources go to the tenant that is the ``home``."""
+    """A tenant's share of an environment. If ``home`` is set, the environment's new data sources go to this tenant."""
 
     environment: int
     home: bool

@@ -83,7 +83,7 @@ class Tenant(StatusRow):
 
 @dataclass(frozen=True)
 class Holding(StatusRow):
-    """A tenant's share of one environment. New data sources go to the environment's ``home`` holding."""
+    """A tenant's share of one environment. If ``home`` is set, the environment's new data sources go to this tenant."""
 
     tenant: int
     environment: int
@@ -92,7 +92,7 @@ class Holding(StatusRow):
 
     @property
     def is_live(self) -> bool:
-        """Whether the holding is visible: it is the home, or has data sources."""
+        """Whether the API shows this share: it has data sources, or it receives the environment's new ones."""
         return self.home or self.counts.size > 0
 
 
@@ -200,7 +200,7 @@ def require_tenant(tenant: Tenant | None, tenant_id: str) -> Tenant:
 
 
 def find_holding(connection: Connection, tenant_number: int, environment: int) -> Holding | None:
-    """Return a tenant's holding in an environment, even an empty one, or None."""
+    """Return a tenant's share of an environment, even an empty one, or None."""
     row = connection.execute(_SELECT_HOLDING, {"tenant": tenant_number, "environment": environment}).first()
     return None if row is None else parse_holding(row)
 
@@ -211,7 +211,7 @@ _SELECT_HOLDING = sa.select(HOLDINGS).where(
 
 
 def find_live_holdings(connection: Connection, tenant_number: int) -> list[Holding]:
-    """Return a tenant's live holdings, ordered by environment."""
+    """Return a tenant's shares of environments, ordered by environment, omitting those that are not ``is_live``."""
     statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == tenant_number, IS_LIVE).order_by(HOLDINGS.c.environment)
     return [parse_holding(row) for row in connection.execute(statement)]
 
@@ -262,7 +262,7 @@ class RegistryTransaction:
         return [parse_tenant(row) for row in self.connection.execute(statement)]
 
     def ensure_holding(self, tenant: Tenant, environment: int) -> Holding:
-        """Return a tenant's holding in an environment, creating an empty one if necessary."""
+        """Return a tenant's share of an environment, creating an empty one if necessary."""
         holding = find_holding(self.connection, tenant.number, environment)
         if holding is not None:
             return holding

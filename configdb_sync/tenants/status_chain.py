@@ -68,7 +68,7 @@ class DriverChain:
         self._suspended_until: dict[str, float] = {}
 
     def refresh(self, path: ResourcePath) -> bool:
-        """Update the stored status of a path. Return False if a remote driver failed, so that it may be stale.
+        """Update the stored status of a path. Return False if a remote driver failed and the status may be stale.
 
         Never raises: failures are logged and counted, and the stored status is kept (S7).
         """
@@ -95,7 +95,7 @@ class DriverChain:
         """Poll unless another process just did. Return whether the last poll succeeded, and its age in seconds."""
         if not self._max_age:
             return self._refresh(path), 0.0
-        # Raise for a path that does not exist before it gets a row in the throttle's table.
+        # Check that the path exists first, so that made-up paths get no row in the throttle's table.
         if path.environment is None:
             self._registry.get_tenant(path.tenant)
         else:
@@ -109,6 +109,7 @@ class DriverChain:
         return is_fresh, 0.0
 
     def _refresh(self, path: ResourcePath) -> bool:
+        """Poll the drivers for a path and the data sources below it. Return whether all remote drivers responded."""
         registry = self._registry
         if path.environment is None:
             tenant = registry.get_tenant(path.tenant)
@@ -123,6 +124,7 @@ class DriverChain:
         return self._refresh_aggregate(path, registry.locate(path).holding) and is_fresh
 
     def _refresh_data_sources(self, tenant_id: str, resources: Sequence[Resource]) -> bool:
+        """Poll the drivers for data sources and store the changes. Return whether all remote drivers responded."""
         contexts = []
         for resource in resources:
             path = ResourcePath(tenant_id, resource.environment, resource.name)
@@ -172,10 +174,12 @@ class DriverChain:
                 is_fresh = is_fresh and driver.local
                 continue
             results, failure = driver.poll(kind, contexts)
+            unpolled_contexts = contexts[len(results) :]
             if failure is not None:
-                self._suspend_driver(name, contexts[min(len(results), len(contexts) - 1)].path, failure)
+                failed_context = unpolled_contexts[0] if unpolled_contexts else contexts[-1]
+                self._suspend_driver(name, failed_context.path, failure)
                 is_fresh = is_fresh and driver.local
-            contexts = [*results, *contexts[len(results) :]]
+            contexts = [*results, *unpolled_contexts]
         return contexts, is_fresh
 
     def _suspend_driver(self, name: str, path: ResourcePath, failure: str) -> None:
@@ -237,6 +241,7 @@ class PollThrottle:
         self.database.write(lambda connection: connection.execute(statement))
 
     def _prune(self, max_age: float) -> None:
+        """Delete the rows of paths that have not been polled for ``max_age`` seconds. Runs at most once per hour."""
         if self.clock.monotonic() - self._pruned_at < _PRUNE_SECONDS:
             return
         self._pruned_at = self.clock.monotonic()

@@ -189,7 +189,7 @@ def load_drivers(names: Sequence[str], services: DriverServices) -> dict[str, St
         except _DriverLoadError as error:
             raise SettingsError(
                 f"status driver {name!r} cannot be loaded: {error}",
-                hint="reinstall its package, or remove it from `drivers`",
+                hint="reinstall the driver's package, or remove the driver from `drivers`",
             ) from error.__cause__
     return drivers
 
@@ -219,7 +219,7 @@ def _create_driver(
     if drivers:
         return drivers[0]
     if not errors:
-        raise _DriverLoadError(f"it took more than {_LOAD_SECONDS:g} s")
+        raise _DriverLoadError(f"loading took more than {_LOAD_SECONDS:g} s")
     if isinstance(errors[0], _DriverLoadError):
         raise errors[0]
     raise _DriverLoadError(type(errors[0]).__name__) from errors[0]
@@ -228,10 +228,12 @@ def _create_driver(
 def _validate_driver(driver: StatusDriver) -> None:
     for method in ("get_tenant_status", "get_environment_status", "get_data_source_status"):
         if not callable(getattr(driver, method, None)):
-            raise _DriverLoadError(f"it has no method {method}")
+            raise _DriverLoadError(f"the driver has no method {method}")
     deadline = getattr(driver, "deadline", StatusDriver.deadline)
     if isinstance(deadline, bool) or not isinstance(deadline, int | float) or not 0 < deadline <= MAX_DEADLINE_SECONDS:
-        raise _DriverLoadError(f"its deadline must be more than 0 and at most {MAX_DEADLINE_SECONDS:g} seconds")
+        raise _DriverLoadError(
+            f"the driver's deadline must be more than 0 and at most {MAX_DEADLINE_SECONDS:g} seconds"
+        )
 
 
 MAX_CONCURRENT_POLLS = 4
@@ -251,7 +253,7 @@ class _DriverPoll:
     method: str
     contexts: Sequence[StatusContext]
     results: list[StatusContext] = field(default_factory=list)
-    failure: str | None = "it stopped without a result"
+    failure: str | None = "the driver stopped without a result"
     is_closed: bool = False
     is_stuck: bool = False
     lock: threading.Lock = field(default_factory=threading.Lock)
@@ -284,7 +286,7 @@ class _DriverPoll:
         is_finished = self.finished.wait(timeout)
         with self.lock:
             self.is_closed = True
-            return list(self.results), self.failure if is_finished else f"it took more than {timeout:g} s"
+            return list(self.results), self.failure if is_finished else f"the poll took more than {timeout:g} s"
 
 
 class GuardedDriver:
@@ -322,6 +324,7 @@ class GuardedDriver:
         return results, failure
 
     def _run(self, driver_poll: _DriverPoll) -> None:
+        """Run a poll in the current thread, then free its slot."""
         try:
             driver_poll.run()
         finally:
@@ -333,16 +336,18 @@ class GuardedDriver:
 def validate_result(context: StatusContext, result: object) -> StatusContext:
     """Return a driver's result. Raises ``DriverResultError`` unless it differs only in status and details."""
     if not isinstance(result, StatusContext):
-        raise DriverResultError(f"it returned {type(result).__name__}, not a StatusContext")
+        raise DriverResultError(f"the driver returned {type(result).__name__}, not a StatusContext")
     if not (result.status is None or isinstance(result.status, Status)):
-        raise DriverResultError(f"it returned {type(result.status).__name__} for a status, not a Status or None")
+        raise DriverResultError(
+            f"the driver returned {type(result.status).__name__} for a status, not a Status or None"
+        )
     if not (result.details is None or isinstance(result.details, str)):
-        raise DriverResultError(f"it returned {type(result.details).__name__} for details, not text or None")
+        raise DriverResultError(f"the driver returned {type(result.details).__name__} for details, not text or None")
     if result.details is not None and len(result.details) > MAX_DRIVER_DETAILS_LENGTH:
         raise DriverResultError(
-            f"it returned {len(result.details)} characters of details, more than {MAX_DRIVER_DETAILS_LENGTH}"
+            f"the driver returned {len(result.details)} characters of details, more than {MAX_DRIVER_DETAILS_LENGTH}"
         )
     updated_context = context.with_status(result.status, result.details)
     if result != updated_context:
-        raise DriverResultError("it changed more than the status and details of its context")
+        raise DriverResultError("the driver changed more than the status and details")
     return updated_context

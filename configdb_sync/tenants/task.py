@@ -44,7 +44,11 @@ class TaskOwners:
         )
 
     def get_home_tenant(self, environment: int, recorded: str | None, setting: str) -> str:
-        """Return the registry's home tenant, else the one recorded in ConfigDB unless purged, else ``setting``."""
+        """Return the tenant that receives an environment's new data sources.
+
+        The registry's choice comes first, then ``recorded`` (from ConfigDB) unless that tenant was purged, and then
+        ``setting`` (from the settings).
+        """
         home = self.registry.find_home(environment)
         if home is not None:
             return home.id
@@ -59,7 +63,10 @@ class TaskOwners:
         return self.registry.read(lambda connection: connection.execute(statement).first()) is not None
 
     def check(self, environment: int, data_source: str, home: str) -> None:
-        """Raise ``ConfigDBSyncError`` if the name is invalid or the owner is marked for deletion."""
+        """Raise ``ConfigDBSyncError`` if a data source has an invalid name, or its owner is marked for deletion.
+
+        A data source that has no owner yet counts as owned by the tenant ``home``.
+        """
         paths.validate_data_source(data_source)
         with self._lock:
             cache_entry = self._owners_cache.get(environment)
@@ -69,8 +76,8 @@ class TaskOwners:
         owner = owners.get(data_source, home)
         if owner in deleted_tenants:
             raise ConfigDBSyncError(
-                f"its owner, tenant {owner!r}, is marked for deletion",
-                hint=f"run `configdb-sync tenant recover {shlex.quote(owner)}` to sync it again",
+                f"the data source's owner, tenant {owner!r}, is marked for deletion",
+                hint=f"run `configdb-sync tenant recover {shlex.quote(owner)}` to resume syncing",
             )
 
     def _read_owners(self, environment: int) -> tuple[frozenset[str], dict[str, str]]:
@@ -123,6 +130,7 @@ class TaskOwners:
         return dict.fromkeys(sources, (Status.BUILD, f"run {self._run} is in progress"))
 
     def _store_statuses(self, environment: int) -> None:
+        """Store BUILD for the environment's data sources during a run, and their recorded results afterwards."""
         try:
             data_sources = self.registry.list_owned(environment)
             updates = self._build_running_updates(data_sources)

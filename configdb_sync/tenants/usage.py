@@ -121,5 +121,6 @@ def _read_lines(path: Path) -> Iterable[bytes]:
             yield from file
     except OSError as error:
         raise SettingsError(
-            f"cannot read the usage log {path}: {error.strerror}", hint="name a usage log that the service wrote"
+            f"cannot read the usage log {path}: {error.strerror}",
+            hint="pass the path of a usage log that the service wrote",
         ) from None

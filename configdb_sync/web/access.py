@@ -141,28 +141,29 @@ class TokenBuckets:
     def take(self, name: str) -> None:
         """Take a token from a bucket, or raise ``HTTPError`` 429 with Retry-After if it is empty."""
         with self._lock:
-            now, level = self._refill(name)
-            if level >= 1.0:
-                self._buckets[name] = (now, level - 1.0)
+            now, token_count = self._refill(name)
+            if token_count >= 1.0:
+                self._buckets[name] = (now, token_count - 1.0)
                 return
-        raise self._build_error(level)
+        raise self._build_error(token_count)
 
     def check(self, name: str) -> None:
         """Raise ``HTTPError`` 429 if a bucket is empty, without taking a token."""
         with self._lock:
-            _, level = self._refill(name)
-        if level < 1.0:
-            raise self._build_error(level)
+            _, token_count = self._refill(name)
+        if token_count < 1.0:
+            raise self._build_error(token_count)
 
     def _refill(self, name: str) -> tuple[float, float]:
+        """Add the tokens earned since the bucket's last use. Return the current time and the number of tokens."""
         now = self.clock.monotonic()
-        updated_at, level = self._buckets.get(name, (now, self.burst))
-        level = min(self.burst, level + (now - updated_at) * self.rate)
-        self._buckets[name] = (now, level)
-        return now, level
+        updated_at, token_count = self._buckets.get(name, (now, self.burst))
+        token_count = min(self.burst, token_count + (now - updated_at) * self.rate)
+        self._buckets[name] = (now, token_count)
+        return now, token_count
 
-    def _build_error(self, level: float) -> HTTPError:
-        retry_after = max(1, math.ceil((1.0 - level) / self.rate))
+    def _build_error(self, token_count: float) -> HTTPError:
+        retry_after = max(1, math.ceil((1.0 - token_count) / self.rate))
         return http_error(429, "too many requests; try again later", ("Retry-After", str(retry_after)))
 
 
@@ -214,7 +215,7 @@ def limit_failures(inner: Access, clock: Clock, rate: float, *, keystone: bool =
     Processes do not share their counts, so ``rate`` is one process's share. Bursts are shorter with Keystone, where
     every invalid token costs a request. A local comparison is free, and many clients may share an address.
     """
-    buckets = create_buckets(clock, rate, 2 if keystone else 8)
+    buckets = create_buckets(clock, rate, burst_seconds=2 if keystone else 8)
     return inner if buckets is None else RateLimitedAccess(inner, buckets)
 
 
@@ -275,8 +276,11 @@ class KeystoneAccess:
         forwarded_environs: list[WSGIEnvironment] = []
         statuses: list[int] = []
 
-        def start_response(line: str, _headers: list[tuple[str, str]], _error: Any = None) -> Callable[[bytes], object]:
-            statuses.append(int(line[:3]))
+        def start_response(
+            status_line: str, _headers: list[tuple[str, str]], _error: Any = None
+        ) -> Callable[[bytes], object]:
+            code, _, _ = status_line.partition(" ")
+            statuses.append(int(code))
             return lambda _: None
 
         environ = {
@@ -323,6 +327,7 @@ _BLANK_ENVIRON: dict[str, Any] = {
 
 
 def _create_middleware(login: Cloud, name: str) -> WSGIApplication:
+    """Return keystonemiddleware, wrapped around an application that only records the requests that reach it."""
     # Imported here because it is slow to load and only needed with Keystone.
     from keystonemiddleware.auth_token import AuthProtocol
 

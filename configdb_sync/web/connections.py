@@ -187,17 +187,20 @@ class Connection:
         return state
 
     def _parse_head(self, cfg: Any) -> bool:
+        """Set ``request`` from the buffered request line and headers. Return False if they are still incomplete."""
         end = self.received.find(HEAD_END, max(0, self._scanned_bytes - len(HEAD_END)))
+        is_complete = end >= 0
         self._scanned_bytes = len(self.received)
-        if end < 0 and not is_invalid_head(self.received, MAX_HEAD_BYTES):
+        if not is_complete and not is_invalid_head(self.received, MAX_HEAD_BYTES):
             return False
-        if (end < 0 and len(self.received) > MAX_HEAD_BYTES) or end > MAX_HEAD_BYTES:
+        if (end if is_complete else len(self.received)) > MAX_HEAD_BYTES:
             raise LimitRequestHeaders("the request head is too long")
-        size = end + len(HEAD_END) if end >= 0 else len(self.received)
+        # An incomplete head is known to be invalid here. Parse it anyway, so that gunicorn raises the specific error.
+        size = end + len(HEAD_END) if is_complete else len(self.received)
         source = _RequestBuffer(bytes(self.received[:size]))
         del self.received[:size]
         self._scanned_bytes = 0
-        request = Request(cfg, SocketUnreader(source), self.client, 1)
+        request = Request(cfg, SocketUnreader(source), self.client, req_number=1)
         if request.unreader.take_buffered():
             raise NoMoreData
         reader = request.body.reader

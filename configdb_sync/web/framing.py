@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 HEAD_END = b"\r\n\r\n"
+_CRLF = b"\r\n"
 _MAX_LINE_BYTES = 8190
 _MAX_CHUNKS = 100_000
 _MAX_TRAILER_BYTES = 64 * 1024
@@ -26,11 +27,11 @@ class BodyState(Enum):
 
 def is_invalid_head(data: bytes | bytearray, limit: int) -> bool:
     """Return whether an incomplete request head is already too long or malformed."""
-    line_end = data.find(b"\r\n", 2)
+    line_end = data.find(_CRLF, len(_CRLF))  # One empty line may precede the request line.
     request_line = bytes(data if line_end < 0 else data[:line_end])
     return (
         len(data) > limit
-        or (line_end < 0 and len(data) > _MAX_LINE_BYTES + 4)
+        or (line_end < 0 and len(data) > _MAX_LINE_BYTES + 2 * len(_CRLF))
         or _NON_PRINTABLE.search(request_line) is not None
         or _BARE_LINE_END.search(data) is not None
     )
@@ -65,29 +66,33 @@ class ChunkedBody:
     def scan(self, body: bytes | bytearray) -> BodyState:
         """Return the state of the body, and advance ``end`` past the scanned bytes."""
         while not self._in_trailers:
-            line_end = body.find(b"\r\n", self.end, self.end + _MAX_LINE_BYTES + 2)
+            line_end = body.find(_CRLF, self.end, self.end + _MAX_LINE_BYTES + len(_CRLF))
             if line_end < 0:
                 return BodyState.MALFORMED if len(body) - self.end > _MAX_LINE_BYTES else BodyState.INCOMPLETE
-            size_match = _CHUNK_SIZE.fullmatch(bytes(body[self.end : line_end]).partition(b";")[0].rstrip(b" \t"))
-            if size_match is None:
+            size_field, _, _extensions = bytes(body[self.end : line_end]).partition(b";")
+            size_field = size_field.rstrip(b" \t")
+            if not _CHUNK_SIZE.fullmatch(size_field):
                 return BodyState.MALFORMED
-            length = int(size_match[0], 16)
+            length = int(size_field, 16)
             if self._size + length > self.limit or self._chunk_count >= _MAX_CHUNKS:
                 return BodyState.TOO_LARGE
+            data_start = line_end + len(_CRLF)
             if length:
-                chunk_end = line_end + 2 + length
-                if len(body) < chunk_end + 2:
+                data_end = data_start + length
+                if len(body) < data_end + len(_CRLF):
                     return BodyState.INCOMPLETE
-                if body[chunk_end : chunk_end + 2] != b"\r\n":
+                if not body.startswith(_CRLF, data_end):
                     return BodyState.MALFORMED
-                self.end, self._size, self._chunk_count = chunk_end + 2, self._size + length, self._chunk_count + 1
+                self.end = data_end + len(_CRLF)
+                self._size += length
+                self._chunk_count += 1
             else:
-                self.end, self._in_trailers = line_end + 2, True
+                self.end, self._in_trailers = data_start, True
         return self._scan_trailers(body)
 
     def _scan_trailers(self, body: bytes | bytearray) -> BodyState:
-        if body.startswith(b"\r\n", self.end):
-            self.end += 2
+        if body.startswith(_CRLF, self.end):
+            self.end += len(_CRLF)
             return BodyState.COMPLETE
         trailers_end = body.find(HEAD_END, self.end)
         if trailers_end >= 0:

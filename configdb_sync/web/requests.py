@@ -18,6 +18,7 @@ from configdb_sync.web.errors import HTTPError, http_error
 
 Environ = Mapping[str, Any]
 
+_MAX_ADDRESS_LENGTH = 64
 _RAW_TARGET_KEYS = ("RAW_URI", "REQUEST_URI")
 """The WSGI keys for the raw target: the first is gunicorn's, the second that of waitress, uWSGI and mod_wsgi."""
 
@@ -45,7 +46,7 @@ def get_target(environ: Environ) -> RequestTarget:
 def get_client_address(environ: Environ, *, behind_proxy: bool) -> str:
     """Return the client's address. Behind a proxy, this is the last X-Forwarded-For entry, which the proxy added."""
     forwarded_for = str(environ.get("HTTP_X_FORWARDED_FOR", "")).rpartition(",")[2].strip() if behind_proxy else ""
-    return forwarded_for[:64] or str(environ.get("REMOTE_ADDR") or "")
+    return forwarded_for[:_MAX_ADDRESS_LENGTH] or str(environ.get("REMOTE_ADDR") or "")
 
 
 @lru_cache(maxsize=1024)
@@ -64,7 +65,7 @@ def parse_target(raw: str) -> RequestTarget:
         raw = raw[origin_match.end() :]
         raw = raw if raw.startswith("/") else f"/{raw}"
     path, separator, query = raw.partition("?")
-    parts = path[1:].split("/")
+    parts = path.removeprefix("/").split("/")
     segments = tuple([percent_decode(part, "the path") for part in parts] if "%" in path else parts)
     return RequestTarget(segments, query if separator else None)
 
@@ -108,7 +109,7 @@ def parse_query(query: str | None, allowed_names: frozenset[str]) -> dict[str, s
     return parameters
 
 
-_TAG = re.compile(r'(W/)?"([\x21\x23-\x7e\x80-\xff]*)"')
+_TAG = re.compile(r'(?P<weak>W/)?"(?P<tag>[\x21\x23-\x7e\x80-\xff]*)"')
 _MAX_CONDITION_LENGTH = 4096
 _TAG_LENGTH = 40
 
@@ -205,7 +206,7 @@ def parse_entity_tags(name: str, text: str) -> EntityTags:
             expects_tag = True
             position += 1
         elif match:
-            (weak_tags if match[1] else strong_tags).add(match[2])
+            (weak_tags if match["weak"] else strong_tags).add(match["tag"])
             expects_tag = False
             position = match.end()
         else:

@@ -113,9 +113,10 @@ def check_bindable(listen: ListenAddress, flag: str = "--listen") -> None:
     """Raise ``SettingsError`` if the address cannot be bound."""
     # gunicorn would retry five times and then exit with only a log line.
     try:
-        family, socket_type, protocol, _, address = socket.getaddrinfo(
+        first_result, *_ = socket.getaddrinfo(
             listen.host, listen.port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
-        )[0]
+        )
+        family, socket_type, protocol, _, address = first_result
         with socket.socket(family, socket_type, protocol) as probe:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind(address)
@@ -196,6 +197,7 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
     def load_config(self) -> None:
         """Configure gunicorn."""
         options = self._options
+        max_open_files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         settings: dict[str, Any] = {
             "bind": [listen.format() for listen in self._listen],
             "worker_class": "configdb_sync.web.worker.Worker",
@@ -208,7 +210,7 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
             "forwarded_allow_ips": "",
             "secure_scheme_headers": {},
             "forwarder_headers": "",
-            "worker_connections": min(1000, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2),
+            "worker_connections": min(1000, max_open_files // 2),
             "keepalive": 75,
             "graceful_timeout": _GRACEFUL_TIMEOUT_SECONDS,
             "loglevel": "warning",

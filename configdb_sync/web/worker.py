@@ -169,6 +169,10 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
             self._close(connection)
 
     def _advance(self, connection: Connection) -> None:
+        """Move a connection through its phases until it is closed, is handed to a thread, or has had its turn.
+
+        Raises ``WouldBlock`` if the socket is not ready.
+        """
         received_bytes = 0
         while connection.phase not in {Phase.CLOSED, Phase.BUSY}:
             if connection.phase is Phase.HANDSHAKE:
@@ -189,6 +193,7 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
                 received_bytes += self._receive(connection)
 
     def _receive(self, connection: Connection) -> int:
+        """Read from a client, update the connection's deadline, and return the number of bytes read."""
         was_idle = connection.phase is Phase.HEAD and not connection.received
         size = connection.receive()
         if not size and connection.phase is Phase.HEAD:
@@ -233,6 +238,7 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
         self.enqueue_req(connection)
 
     def _finish_response(self, connection: Connection) -> None:
+        """After a response, wait for the next request or begin to close the connection."""
         timeouts = self._timeouts
         if connection.keep_alive:
             connection.phase = Phase.HEAD
@@ -265,6 +271,7 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
             self._close(connection)
 
     def _evict_connection(self) -> None:
+        """Close the connection that is closest to its deadline, unless all of them are being handled by threads."""
         candidates = [connection for connection in self._connections if connection.phase is not Phase.BUSY]
         if candidates:
             self._close(min(candidates, key=lambda connection: connection.deadline))
@@ -287,6 +294,7 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
             self._close(largest)
 
     def _register(self, connection: Connection, event: int) -> None:
+        """Resume serving a connection when its socket is ready for a selector event."""
         if connection.awaited_event == event:
             return
         callback = partial(self._service_connection, connection)

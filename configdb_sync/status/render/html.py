@@ -114,9 +114,11 @@ def format_age(time: datetime, now: datetime | None) -> str:
     seconds = int((now - time).total_seconds())
     if seconds < 60:
         return "just now"
-    if seconds < 3600:
-        return f"{seconds // 60} min ago"
-    count, unit = (seconds // 3600, "hour") if seconds < 86400 else (seconds // 86400, "day")
+    minutes = seconds // 60
+    if minutes < 60:
+        return f"{minutes} min ago"
+    hours = minutes // 60
+    count, unit = (hours, "hour") if hours < 24 else (hours // 24, "day")
     return f"{format_count(count, unit)} ago"
 
 
@@ -195,17 +197,19 @@ class CellRenderer:
         self, columns: Sequence[Column], status_rows: Collection[tuple[str | None, ...]], level_separator: str
     ) -> None:
         self._render_cells = _get_macro("cells.html", "cells")
-        self._indexes = [index for index in range(len(columns)) if any(statuses[index] for statuses in status_rows)]
+        self._used_indexes = [
+            index for index in range(len(columns)) if any(statuses[index] for statuses in status_rows)
+        ]
         self._level_separator = level_separator
         self._cache: dict[tuple[object, ...], str] = {}
-        self.columns = [columns[index] for index in self._indexes]
-        self.empty_columns = [column for index, column in enumerate(columns) if index not in self._indexes]
+        self.columns = [columns[index] for index in self._used_indexes]
+        self.empty_columns = [column for index, column in enumerate(columns) if index not in self._used_indexes]
 
     def render(self, statuses: Sequence[str | None], level: str | None) -> Markup:
         """Render the cells of a node. ``level`` is its percent-encoded level path, or None if that is unknown."""
         key = (*statuses, level is None)
         if key not in self._cache:
-            cells = [(url, statuses[index]) for (_, url), index in zip(self.columns, self._indexes, strict=True)]
+            cells = [(url, statuses[index]) for (_, url), index in zip(self.columns, self._used_indexes, strict=True)]
             placeholder = None if level is None else self._LEVEL_PLACEHOLDER
             self._cache[key] = str(self._render_cells(cells, placeholder, self._level_separator))
         return Markup(self._cache[key].replace("\0", level or ""))  # noqa: S704  # the level is percent-encoded

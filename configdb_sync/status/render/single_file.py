@@ -99,6 +99,7 @@ def _build_section(reader: StatusReader, environment_id: int, links: FileLinks) 
 
 
 def _add_documents(reader: StatusReader, section: _EnvironmentSection) -> None:
+    """Add an environment's documents to its section until the size limits are reached, and count the omitted ones."""
     leaf_count = 0
     for owner, level in _select_documents(reader, section.matrix):
         has_room = len(section.documents) < MAX_DOCUMENTS and leaf_count < MAX_LEAVES
@@ -111,6 +112,7 @@ def _add_documents(reader: StatusReader, section: _EnvironmentSection) -> None:
 
 
 def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _FileDocument | None:
+    """Return a data source's keys and override history at a level, or None if ConfigDB has no such document."""
     resource = owner.resource
     path = ResourcePath(owner.tenant, resource.environment, resource.name)
     try:

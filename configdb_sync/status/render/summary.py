@@ -95,7 +95,7 @@ def _describe_rule_changes(reader: StatusReader, environment_id: int, since: dat
         for change in reversed(rule_set.history):
             if change.time < since:
                 continue
-            before, after = (
+            old_values, new_values = (
                 {
                     rule.id: "removed" if rule.remove else format_value(masker.mask(rule.key, rule.value))
                     for rule in rules
@@ -103,9 +103,9 @@ def _describe_rule_changes(reader: StatusReader, environment_id: int, since: dat
                 for rules in (change.removed, change.added)
             )
             origin = _describe_origin(change.time, change.author, change.reason)
-            for rule_id in before | after:
+            for rule_id in old_values | new_values:
                 scope, key, _ = rule_id
-                difference = _describe_change(key, before.get(rule_id), after.get(rule_id))
+                difference = _describe_change(key, old_values.get(rule_id), new_values.get(rule_id))
                 yield f"{difference} for {format_code(str(scope))}, {origin}"
 
 
@@ -118,7 +118,7 @@ def _describe_raw_changes(reader: StatusReader, environment_id: int, since: date
             for document in reader.get_documents().get_client().list_overrides(environment_id)
             if document.time is not None and datetime.fromisoformat(document.time) >= since
         ]
-    # One rule is rendered into many documents, which must not crowd out the others.
+    # List the documents generated from rules last. One rule produces many, which must not crowd out the manual changes.
     documents.sort(key=lambda document: document.comment == RENDER_COMMENT)
     owners = reader.read_owners(environment_id, None)
     for document in documents[:MAX_SECTION_LINES]:
@@ -155,6 +155,7 @@ def _describe_change(key: tuple[str, ...], before: str | None, after: str | None
 
 
 def _describe_origin(time: datetime, author: str | None, reason: str | None) -> str:
+    """Return when, by whom and why a change was made."""
     origin = f"{_format_time(time)} {format_code(author or '?')}"
     return f"{origin}: {format_code(reason)}" if reason else origin
 

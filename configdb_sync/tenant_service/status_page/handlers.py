@@ -21,7 +21,7 @@ from configdb_sync.web.responses import ApiResponse, encode_json_body
 
 
 def open_status_reader(request: Request[Any]) -> StatusReader:
-    """Return the status reader, after checking that the tenant in the URL exists and owns what the URL names."""
+    """Return the status reader, after checking that the URL's tenant exists and owns the resource in the URL."""
     context, path = request.context, request.match.resource
     if context.history is None:
         raise http_error(404, NOT_FOUND_MESSAGE)
@@ -69,7 +69,7 @@ def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
-    """List the open and the recently resolved findings of the watch (U29)."""
+    """List the open and the recently resolved problems that the watch command found (U29)."""
     reader = open_status_reader(request)
     return _respond(request, reader.list_findings(request.match.tenant, request.environment, request.query))
 

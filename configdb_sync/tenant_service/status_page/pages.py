@@ -33,6 +33,7 @@ from configdb_sync.web.requests import Environ, RequestTarget, parse_query, pars
 from configdb_sync.web.responses import ApiResponse
 
 NODES_PER_PAGE = 100
+_SHORT_RUN_ID_LENGTH = len("req-01234567")
 _HOST = re.compile(r"(?P<name>\[[0-9A-Fa-f:.]+\]|[^:\[\]]+)(?::[0-9]+)?")
 
 Breadcrumb = tuple[str, str | None]
@@ -144,7 +145,8 @@ def _build_more_url(request: Request[Any], next_api_url: str | None) -> str | No
     """Return the URL of the next page, given the URL of the next page in the JSON API."""
     if next_api_url is None:
         return None
-    marker = unquote(urlsplit(next_api_url).query.rpartition("marker=")[2])
+    _, _, encoded_marker = urlsplit(next_api_url).query.rpartition("marker=")  # The marker is the last parameter.
+    marker = unquote(encoded_marker)
     return add_query(request.match.build_url(), {**request.query.to_parameters(), "marker": marker})
 
 
@@ -204,7 +206,10 @@ def show_run(request: Request[Query]) -> ApiResponse:
     """Render a run."""
     view = open_status_reader(request).get_run(request.match.tenant, request.environment, request.run)
     fqdns = {node.node: node.fqdn for node in view.nodes}
-    subpages = ("Runs", Links(request.match.tenant).runs(request.environment)), (request.run[:12], None)
+    subpages = (
+        ("Runs", Links(request.match.tenant).runs(request.environment)),
+        (request.run[:_SHORT_RUN_ID_LENGTH], None),
+    )
     return _render_environment_page(request, "run.html", view, *subpages, fqdns=fqdns)
 
 
@@ -216,7 +221,7 @@ def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
-    """Render the findings of the watch."""
+    """Render the problems that the ``watch`` command found."""
     view = open_status_reader(request).list_findings(request.match.tenant, request.environment, request.query)
     more_url = _build_more_url(request, view.findings_next)
     return _render_environment_page(request, "findings.html", view, ("Findings", None), more_url=more_url)

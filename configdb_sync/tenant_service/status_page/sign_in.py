@@ -126,7 +126,7 @@ class SignIn:
     def render_form(self, next_url: str | None, error: HTTPError | None = None) -> ApiResponse:
         """Render the sign-in form, with the error of a failed attempt."""
         fields = self._sessions.fields
-        if fields[-1].name != "token":
+        if not any(field.name == "token" for field in fields):
             hint = ""
         elif self._public:
             hint = "Ask the operator of this service for your tenant's token."
@@ -191,9 +191,9 @@ class SignInFailures:
         """Raise ``HTTPError`` 429 if the address has failed too often recently."""
         now = self._clock.monotonic()
         with self._lock:
-            times = self._list_recent_failures(address, now)
-        if len(times) >= self._max_attempts:
-            retry_after = max(1, round(times[0] + FAILURE_WINDOW_SECONDS - now))
+            failure_times = self._list_recent_failures(address, now)
+        if len(failure_times) >= self._max_attempts:
+            retry_after = max(1, round(failure_times[0] + FAILURE_WINDOW_SECONDS - now))
             raise http_error(
                 429, f"too many failed attempts; try again in {retry_after} seconds", ("Retry-After", str(retry_after))
             )
