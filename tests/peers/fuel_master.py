@@ -66,11 +66,12 @@ def run_server(
     """Run nginx in front of Nailgun and Keystone. ``key_pair`` is its certificate and private key."""
     (directory / "static").mkdir(parents=True)
     http_port, https_port = find_free_port(), find_free_port()
+    certificate, key = key_pair
     config = _NGINX_CONFIG.format(
         http_port=http_port,
         https_port=https_port,
-        certificate=key_pair[0],
-        key=key_pair[1],
+        certificate=certificate,
+        key=key,
         keystone=urlsplit(keystone_url).netloc,
         nailgun=urlsplit(nailgun_url).netloc,
         directory=directory,
@@ -92,6 +93,6 @@ def _wait_until_ready(process: subprocess.Popen[bytes], port: int, log: Path) ->
     while True:
         assert process.poll() is None, log.read_text()
         assert time.monotonic() < deadline, log.read_text()
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), 5):
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=5):
             return
         time.sleep(0.05)

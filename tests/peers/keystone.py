@@ -126,17 +126,19 @@ class Keystone:
 
     def add_user(self, name: str, password: str, role: str) -> None:
         """Create a user with a role on the project ``admin``. The role is created if necessary."""
-        project = self.request("GET", "/projects?name=admin&domain_id=default")["projects"][0]["id"]
-        roles = self.request("GET", f"/roles?name={role}")["roles"]
-        role_id = (roles or [self.request("POST", "/roles", {"role": {"name": role}})["role"]])[0]["id"]
+        project_id = self.request("GET", "/projects?name=admin&domain_id=default")["projects"][0]["id"]
+        if roles := self.request("GET", f"/roles?name={role}")["roles"]:
+            role_id = roles[0]["id"]
+        else:
+            role_id = self.request("POST", "/roles", {"role": {"name": role}})["role"]["id"]
         body = {"user": {"name": name, "password": password, "domain_id": "default"}}
-        user = self.request("POST", "/users", body)["user"]["id"]
-        self.request("PUT", f"/projects/{project}/users/{user}/roles/{role_id}")
+        user_id = self.request("POST", "/users", body)["user"]["id"]
+        self.request("PUT", f"/projects/{project_id}/users/{user_id}/roles/{role_id}")
 
     def create_master_login(self) -> dict[str, str]:
-        """Create the domain, projects and administrator of a Fuel master, once; return the ``OS_*`` variables.
+        """Create the domain, projects and administrator of a Fuel master if needed, and return the ``OS_*`` variables.
 
-        The variables name no domain. The password is not that of the ``admin`` in the default domain.
+        The variables name no domain. This administrator's password differs from that of the default domain's ``admin``.
         """
         if not self.request("GET", "/domains?name=fuel")["domains"]:
             domain_id = self.request("POST", "/domains", {"domain": {"name": "fuel"}})["domain"]["id"]
@@ -144,10 +146,9 @@ class Keystone:
             user = {"name": "admin", "password": MASTER_PASSWORD, "domain_id": domain_id}
             user_id = self.request("POST", "/users", {"user": user})["user"]["id"]
             self.request("POST", "/projects", {"project": {"name": "services", "domain_id": domain_id}})
-            project = self.request("POST", "/projects", {"project": {"name": "admin", "domain_id": domain_id}})[
-                "project"
-            ]
-            self.request("PUT", f"/projects/{project['id']}/users/{user_id}/roles/{role_id}")
+            project = {"name": "admin", "domain_id": domain_id}
+            project_id = self.request("POST", "/projects", {"project": project})["project"]["id"]
+            self.request("PUT", f"/projects/{project_id}/users/{user_id}/roles/{role_id}")
         login = {"OS_USERNAME": "admin", "OS_PASSWORD": MASTER_PASSWORD, "OS_PROJECT_NAME": "admin"}
         return login | {"OS_AUTH_URL": self.url}
 
@@ -233,6 +234,7 @@ def _run_process(
     tls: tuple[Path, Path] | None = None,
     script: str = __file__,
 ) -> Iterator[Keystone]:
+    """Yield a Keystone server whose tokens last ``expiration`` seconds. ``name`` is used for its config and log."""
     config = _write_config(directory, name, expiration=expiration, cache=cache)
     # Imported late, because the project is not importable when Keystone's Python runs this module.
     from tests.support.ports import find_free_port

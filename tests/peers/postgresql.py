@@ -44,8 +44,9 @@ def find_bin_directory() -> Path | None:
     initdb = shutil.which("initdb")
     if initdb:
         return Path(initdb).resolve().parent
-    versions = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: int(path.parts[-3]))
-    return versions[-1].parent if versions else None
+    bin_directories = [path.parent for path in Path("/usr/lib/postgresql").glob("*/bin/initdb")]
+    # The parent directory is named after the major version.
+    return max(bin_directories, key=lambda directory: int(directory.parent.name), default=None)
 
 
 def get_skip_reason() -> str | None:
@@ -104,6 +105,7 @@ def run_cluster(
 
 
 def run(command: Sequence[str | Path], *, as_postgres: bool = False) -> None:
+    """Run a PostgreSQL program. With ``as_postgres``, switch from root to the user ``postgres`` first."""
     arguments = [str(argument) for argument in command]
     if as_postgres and os.geteuid() == 0:
         arguments = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--init-groups", *arguments]

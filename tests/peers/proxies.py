@@ -107,8 +107,8 @@ def _wait_until_ready(process: subprocess.Popen[bytes], ports: tuple[int, int], 
             assert time.monotonic() < deadline, log.read_text()
             with (
                 contextlib.suppress(OSError),
-                socket.create_connection(("127.0.0.1", port), 5) as plain,
-                context.wrap_socket(plain) as connection,
+                socket.create_connection(("127.0.0.1", port), timeout=5) as plain_socket,
+                context.wrap_socket(plain_socket) as connection,
             ):
                 connection.sendall(b"GET /healthz HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
                 if connection.recv(4096).startswith(b"HTTP/1.1 200 "):

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import socket
+import struct
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -28,9 +30,11 @@ class ScriptedServer:
     @property
     def request_lines(self) -> list[str]:
         """The request lines so far, without the protocol."""
-        return [request.split(b"\r\n", 1)[0].decode().rsplit(" ", 1)[0] for request in self.requests]
+        first_lines = [request.partition(b"\r\n")[0].decode() for request in self.requests]
+        return [line.rsplit(" ", maxsplit=1)[0] for line in first_lines]
 
     def take_script(self, request: bytes) -> Script:
+        """Record a request, and return the script that responds to it."""
         with self.lock:
             self.requests.append(request)
             return self.scripts.pop(0) if len(self.scripts) > 1 else self.scripts[0]
@@ -61,7 +65,8 @@ def drip(content: bytes, pause: float, stopped: threading.Event | None = None) -
 
 def reset(connection: socket.socket) -> None:
     """Close the connection with a TCP reset."""
-    connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
+    linger_for_zero_seconds = struct.pack("ii", 1, 0)
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, linger_for_zero_seconds)
     connection.close()
 
 
@@ -109,12 +114,14 @@ def _serve(server: ScriptedServer, connection: socket.socket) -> None:
 
 
 def _read_request(server: ScriptedServer, connection: socket.socket) -> bytes:
+    """Return the next complete request, or empty bytes if the client has disconnected or the server has stopped."""
     content = b""
     while not server.stopped.is_set():
         head, separator, body = content.partition(b"\r\n\r\n")
         if separator:
-            lengths = [line for line in head.lower().split(b"\r\n") if line.startswith(b"content-length:")]
-            if len(body) >= (int(lengths[0].split(b":")[1]) if lengths else 0):
+            length_match = re.search(rb"\r\ncontent-length:\s*(\d+)", head, re.IGNORECASE)
+            content_length = int(length_match[1]) if length_match else 0
+            if len(body) >= content_length:
                 return content
         try:
             chunk = connection.recv(65536)

@@ -57,10 +57,12 @@ def _get_fixture_peers(fixture_names: Iterable[str]) -> set[str]:
 
 def _check_command(command: list[str]) -> None:
     """Fail the running test if a command line starts an undeclared peer."""
-    if peer := _PEER_BY_PROGRAM.get(Path(command[0]).name):
+    program, *arguments = command
+    if peer := _PEER_BY_PROGRAM.get(Path(program).name):
         check_declared(peer)
-    # Other peers use pip to install themselves.
-    if command[1:3] == ["-m", "pip"] and _running_tests and not get_declared_peers(_running_tests[-1]):
+    # A test that declares any peer may run pip, because some peers are installed with it.
+    is_pip = arguments[:2] == ["-m", "pip"]
+    if is_pip and _running_tests and not get_declared_peers(_running_tests[-1]):
         check_declared("package-index")
 
 
@@ -124,6 +126,7 @@ def _check_dynamic_fixtures(request: pytest.FixtureRequest) -> Iterator[None]:
 
 @pytest.fixture(autouse=True, scope="session")
 def _check_subprocesses() -> Iterator[None]:
+    """Patch ``Popen`` so that a test fails if it starts an external program without declaring it."""
     original_init = subprocess.Popen.__init__
 
     def checked_init(self: subprocess.Popen[Any], args: Any, *positional: Any, **options: Any) -> None:

@@ -18,7 +18,7 @@ SERVER_OPTIONS = "-c listen_addresses= -c max_connections=100 -c full_page_write
 
 @dataclass(frozen=True)
 class ReplicatedPair:
-    """``directory`` contains both servers' data and sockets. It is private, so no password is needed."""
+    """A running primary and its standby. ``directory`` has their data and sockets, and is private."""
 
     directory: Path
     bin_directory: Path
@@ -33,9 +33,9 @@ class ReplicatedPair:
         """Kill all processes of the primary at once, like a power failure."""
         pid = int((self.directory / "primary/data/postmaster.pid").read_text().split()[0])
         children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
-        for process in (pid, *map(int, children)):
+        for process_id in (pid, *map(int, children)):
             with contextlib.suppress(ProcessLookupError):
-                os.kill(process, signal.SIGKILL)
+                os.kill(process_id, signal.SIGKILL)
 
     def promote(self) -> None:
         """Promote the standby to a primary without a standby of its own."""

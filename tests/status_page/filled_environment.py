@@ -22,21 +22,21 @@ SOURCES = (
 FIRST_RUN_TIME = 1_790_000_000.0
 
 
-def fill(state: Path, environment: int, count: int, runs: int = 10) -> None:
-    """Call ``fill_database`` on a state directory, creating the directory if needed."""
+def fill(state: Path, environment: int, node_count: int, runs: int = 10) -> None:
+    """Create an environment with ``node_count`` nodes in a state directory, creating the directory if needed."""
     state.mkdir(mode=0o700, exist_ok=True)
-    fill_database(StateDirectory(state).database_url, environment, count, runs)
+    fill_database(StateDirectory(state).database_url, environment, node_count, runs)
 
 
-def fill_database(url: str, environment: int, count: int, runs: int = 10) -> None:
-    """Create an environment with ``count`` nodes and ten data sources. Node 3 fails in the last run."""
+def fill_database(url: str, environment: int, node_count: int, runs: int = 10) -> None:
+    """Create an environment with ``node_count`` nodes and ten data sources. Node 3 fails in the last run."""
     change = ChangeInfo("test", "here", "req-test", 1)
     with closing(Registry(open_registry(url))) as registry:
         registry.ensure_home(change, environment, "admin")
         registry.register(change, "admin", environment, dict.fromkeys(SOURCES))
         registry.set_status(change, environment, dict.fromkeys(SOURCES, (Status.ACTIVE, None)))
         registry.set_status(change, environment, {"globals": (Status.ERROR, "node 3: the file changed")})
-    nodes = [str(number) for number in range(1, count + 1)]
+    nodes = [str(number) for number in range(1, node_count + 1)]
     common_columns = {"source": "generated", "environment": environment}
 
     def insert_rows(connection: sa.Connection) -> None:
@@ -44,15 +44,16 @@ def fill_database(url: str, environment: int, count: int, runs: int = 10) -> Non
             {**common_columns, "node": node, "fqdn": f"node-{node}.cloud.example.com", "run": "r"} for node in nodes
         ]
         connection.execute(sa.insert(NODES), node_rows)
+        # Every seventh node lacks the data source override/node.
         record_rows = [
             {**common_columns, "node": node, "data_source": name, "run": "r", "body": b"x" * 200}
             for node in nodes
             for name in SOURCES
-            if name != "override/node" or int(node) % 7
+            if name != "override/node" or int(node) % 7 != 0
         ]
         connection.execute(sa.insert(RECORDS), record_rows)
         for number in range(runs):
-            failed_nodes = nodes[2:3] if number == runs - 1 else []
+            failed_nodes = ["3"] if number == runs - 1 and "3" in nodes else []
             _insert_run(connection, environment, number, nodes, failed_nodes)
 
     with closing(open_store(url)) as database:
@@ -90,8 +91,8 @@ def _insert_run(
             "outcome": "failed" if node in failed_nodes else "done",
             "uploads": 0,
             "writes": 0,
+            "problems": int(node in failed_nodes),
         }
-        | {"problems": int(node in failed_nodes)}
         for node in nodes
     ]
     connection.execute(sa.insert(RUN_NODES), rows)

@@ -26,11 +26,9 @@ def create_tenant_client(site: StatusSite, tenant: str) -> Api:
 
 def test_environments_are_listed_with_their_last_run(site: StatusSite) -> None:
     (environment,) = site.admin.get("/environments").json["environments"]
-    assert (environment["environment"], environment["status"], environment["last_run"]["outcome"]) == (
-        1,
-        "ACTIVE",
-        "OK",
-    )
+    assert environment["environment"] == 1
+    assert environment["status"] == "ACTIVE"
+    assert environment["last_run"]["outcome"] == "OK"
     assert {share["tenant"] for share in environment["tenants"]} == {"admin", TENANT}
     assert environment["links"] == {"matrix": MATRIX, "runs": RUNS, "overrides": OVERRIDES, "findings": FINDINGS}
     assert site.admin.get("/environments?marker=1").json == {"environments": [], "environments_next": None}
@@ -45,7 +43,8 @@ def test_matrix_has_a_status_for_each_node_and_data_source(site: StatusSite) -> 
         ("1", []),
         ("3", []),
     ]
-    assert (matrix["node_count"], matrix["document_counts"]["ERROR"]) == (3, 0)
+    assert matrix["node_count"] == 3
+    assert matrix["document_counts"]["ERROR"] == 0
     assert matrix["document_counts"]["ACTIVE"] == sum(node["statuses"].count("ACTIVE") for node in matrix["nodes"])
     statuses = dict(zip(names, matrix["nodes"][1]["statuses"], strict=True))
     assert (statuses["astute"], statuses[SOURCE], statuses["override/node"]) == ("ACTIVE", "ACTIVE", None)
@@ -59,10 +58,12 @@ def test_matrix_is_filtered_and_paginated(site: StatusSite) -> None:
         return [node["node"] for node in site.admin.get(f"{MATRIX}?{query}").json["nodes"]]
 
     assert list_node_ids("node=NODE-2.") == ["2"]
-    assert (list_node_ids("status=ACTIVE"), list_node_ids("status=ERROR")) == (["2", "1", "3"], [])
+    assert list_node_ids("status=ACTIVE") == ["2", "1", "3"]
+    assert list_node_ids("status=ERROR") == []
     assert list_node_ids("status=null&node=3") == ["3"]
     first_page = site.admin.get(f"{MATRIX}?limit=2&node=node").json
-    assert (len(first_page["nodes"]), first_page["node_count"]) == (2, 3)
+    assert len(first_page["nodes"]) == 2
+    assert first_page["node_count"] == 3
     assert [node["node"] for node in site.admin.get(first_page["nodes_next"]).json["nodes"]] == ["3"]
 
 
@@ -140,12 +141,8 @@ def test_lookup_shows_which_document_wins(site: StatusSite) -> None:
 def test_watch_findings_are_listed(site: StatusSite) -> None:
     page = site.admin.get(FINDINGS).json
     (finding,) = page["findings"]
-    assert (finding["kind"], finding["node"], finding["data_source"], finding["resolved_at"]) == (
-        "drift",
-        "2",
-        "globals",
-        None,
-    )
+    assert (finding["kind"], finding["node"], finding["data_source"]) == ("drift", "2", "globals")
+    assert finding["resolved_at"] is None
     assert finding["first_seen_at"] == finding["last_seen_at"]
     assert any("+ hostile." in line for line in finding["changes"]), finding["changes"]
     assert "CANARY" not in json.dumps(page)
@@ -158,12 +155,8 @@ def test_watch_findings_are_listed(site: StatusSite) -> None:
 def test_runs_are_paginated_and_link_to_their_details(site: StatusSite) -> None:
     page = site.admin.get(f"{RUNS}?limit=1").json
     (run,) = page["runs"]
-    assert (run["outcome"], run["node_count"], run["failed_node_count"], run["author"]) == (
-        "OK",
-        3,
-        0,
-        getpass.getuser(),
-    )
+    assert (run["outcome"], run["node_count"], run["failed_node_count"]) == ("OK", 3, 0)
+    assert run["author"] == getpass.getuser()
     older_page = site.admin.get(page["runs_next"]).json
     assert older_page["runs_next"] is None
     first_run = older_page["runs"][0]
@@ -182,7 +175,7 @@ def test_layers_are_masked_and_paginated(site: StatusSite) -> None:
     assert leaves_by_key["hostile", "script"]["override"] == HOSTILE_VALUES["script"]
     assert leaves_by_key["hostile", "long"]["effective"] == HOSTILE_VALUES["long"]
     assert "CANARY" not in json.dumps(layers)
-    assert layers["overridden_count"] == len(HOSTILE_VALUES) + 1
+    assert layers["overridden_count"] == len([*HOSTILE_VALUES, "debug"])
     paginated_leaves: list[Any] = []
     url: str | None = f"{GLOBALS}&show=layers&limit=12"
     while url is not None:
@@ -293,8 +286,9 @@ def test_tenant_sees_only_its_own_data(site: StatusSite) -> None:
     assert [source["name"] for source in matrix["data_sources"]] == [SOURCE]
     assert [(node["node"], node["statuses"]) for node in matrix["nodes"]] == [("1", ["ACTIVE"])]
     runs = user.get(f"{base_url}/runs").json["runs"]
-    assert not {"author", "host", "source", "uploads", "transferred_bytes", "digest"} & runs[0].keys()
-    run = user.get(runs[0]["links"]["self"]).json
+    newer_run, older_run = runs
+    assert not {"author", "host", "source", "uploads", "transferred_bytes", "digest"} & newer_run.keys()
+    run = user.get(newer_run["links"]["self"]).json
     assert run["nodes"][0] == {"node": "1", "fqdn": "node-1.cloud.example.com", "outcome": "done"}
     assert "problems" not in run
     for name in ("overrides", "findings"):
@@ -302,9 +296,8 @@ def test_tenant_sees_only_its_own_data(site: StatusSite) -> None:
         assert (page[name], page["count"]) == ([], 0), name
     assert user.get(f"{base_url}/findings").json["last_round"] is None
     assert matrix["nodes"][0]["marks"] == []
-    assert [(entry["node_count"], entry["failed_node_count"], entry["outcome"]) for entry in (*runs, run)] == [
-        (1, 0, "OK")
-    ] * 3
+    for entry in (newer_run, older_run, run):
+        assert (entry["node_count"], entry["failed_node_count"], entry["outcome"]) == (1, 0, "OK")
     assert matrix["last_run"]["node_count"] == 1
     layers = user.get(f"{build_url(ResourcePath(TENANT, 1, SOURCE))}?level=nodes=1&show=layers").json
     assert [leaf["key"] for leaf in layers["leaves"]] == [["a"]]

@@ -20,16 +20,18 @@ from tests.status_page.conftest import StatusSite
 from tests.status_page.filled_environment import fill
 
 GLOBALS = "/status/tenants/admin/environments/1/resources/globals?level=nodes=2"
-PAGES = [
-    "/status",
-    "/status/environments/1",
+ENVIRONMENT_PAGES = [
     "/status/environments/7",
     "/status/environments/7/runs",
     "/status/environments/1/overrides",
     "/status/environments/1/findings",
     "/status/environments/1/lookup?key=hostile&node=2",
     GLOBALS,
-    f"{GLOBALS}&show=history",
+]
+"""One page of each kind that shows an environment."""
+DATA_PAGES = ["/status", "/status/environments/1", *ENVIRONMENT_PAGES, f"{GLOBALS}&show=history"]
+PAGES = [
+    *DATA_PAGES,
     "/status/tenants",
     "/status/tenants?recoverable=true",
     "/status/audit",
@@ -57,7 +59,7 @@ def axe() -> str:
 
 @pytest.fixture(scope="module")
 def base_url(site: StatusSite) -> str:
-    fill(site.state, 7, 8)
+    fill(site.state, environment=7, node_count=8)
     return f"http://127.0.0.1:{site.admin.port}"
 
 
@@ -106,6 +108,7 @@ def test_injected_script_and_style_are_blocked(signed_in: Chrome, base_url: str)
 
 
 def find_violations(driver: Chrome, axe: str) -> list[str]:
+    """Run the axe-core script on the current page, and return the accessibility violations."""
     driver.execute_script(axe)
     failed_rules: list[dict[str, Any]] = driver.execute_async_script(
         "const done = arguments[0];"
@@ -117,7 +120,7 @@ def find_violations(driver: Chrome, axe: str) -> list[str]:
 
 PAGES_WITH_COLOR_SCHEMES = [
     *((page, "light") for page in ("/status/sign-in", *PAGES)),
-    *((page, "dark") for page in ("/status/sign-in", *PAGES[2:8])),
+    *((page, "dark") for page in ("/status/sign-in", *ENVIRONMENT_PAGES)),
 ]
 
 
@@ -129,7 +132,9 @@ def test_pages_have_no_accessibility_violations(
     signed_in.execute_cdp_cmd("Emulation.setEmulatedMedia", feature)
     signed_in.get(base_url + page)
     background = signed_in.execute_script("return getComputedStyle(document.body).backgroundColor")
-    assert (max(map(int, re.findall(r"\d+", background)[:3])) < 60) is (scheme == "dark")
+    red, green, blue, *_ = map(int, re.findall(r"\d+", background))
+    is_dark = max(red, green, blue) < 60
+    assert is_dark is (scheme == "dark")
     assert find_violations(signed_in, axe) == []
 
 
@@ -144,7 +149,7 @@ def test_status_is_not_conveyed_by_color_alone(signed_in: Chrome, base_url: str)
     assert {header.get_attribute("scope") for header in headers} == {"col", "row"}
 
 
-@pytest.mark.parametrize("page", [*PAGES[:9], "/status/environments/1/runs"])
+@pytest.mark.parametrize("page", [*DATA_PAGES, "/status/environments/1/runs"])
 def test_pages_fit_a_narrow_screen(signed_in: Chrome, base_url: str, axe: str, page: str) -> None:
     phone_screen = {"width": 390, "height": 844, "deviceScaleFactor": 1, "mobile": True}
     signed_in.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", phone_screen)
@@ -216,7 +221,7 @@ def test_filter_works_with_and_without_javascript(driver: Chrome, base_url: str,
 
     def list_visible_nodes() -> list[str]:
         row_headers = driver.find_elements(By.CSS_SELECTOR, "#matrix tbody tr:not(.problems) th")
-        return [row.text.split(" ")[0].split("\n")[0] for row in row_headers if row.is_displayed()]
+        return [row.text.split()[0] for row in row_headers if row.is_displayed()]
 
     driver.get(page)
     press(driver, "/")
@@ -245,20 +250,21 @@ def test_cookie_is_hidden_from_scripts(signed_in: Chrome, base_url: str, site: S
 
 @pytest.mark.long
 def test_large_matrix_has_sticky_headers_and_pages(driver: Chrome, base_url: str, site: StatusSite) -> None:
-    fill(site.state, 1000, 1000, runs=2)
+    fill(site.state, environment=1000, node_count=1000, runs=2)
     sign_in(driver, base_url, site)
     driver.get(f"{base_url}/status/environments/1000")
     driver.execute_script("document.querySelector('#matrix tbody tr:last-child').scrollIntoView()")
     header_script = "return document.querySelector('#matrix thead th').getBoundingClientRect()"
     header_box = driver.execute_script(header_script)
-    assert (round(header_box["top"]), 0 <= round(header_box["left"]) <= 24) == (0, True), (
-        "the headers must stay visible"
-    )
+    assert round(header_box["top"]) == 0, "the headers must stay visible"
+    assert 0 <= round(header_box["left"]) <= 24
     rows = driver.find_elements(By.CSS_SELECTOR, "#matrix tbody tr:not(.problems)")
-    assert (len(rows), (rows[0].text or "").split()[0]) == (100, "3"), "the failed node must come first"
+    assert len(rows) == 100
+    assert rows[0].text.split()[0] == "3", "the failed node must come first"
     driver.find_element(By.LINK_TEXT, "More nodes").click()
     rows = driver.find_elements(By.CSS_SELECTOR, "#matrix tbody tr:not(.problems)")
-    assert (len(rows), (rows[0].text or "").split()[0]) == (100, "101")
+    assert len(rows) == 100
+    assert rows[0].text.split()[0] == "101"
 
 
 def test_matrix_is_one_tab_stop_with_arrow_key_navigation(signed_in: Chrome, base_url: str) -> None:
@@ -270,14 +276,15 @@ def test_matrix_is_one_tab_stop_with_arrow_key_navigation(signed_in: Chrome, bas
     signed_in.execute_script("document.querySelector('#matrix tbody a').focus()")
     get_position = (
         "const cell = document.activeElement.closest('td');"
-        "return [cell.parentElement.cells[0].innerText, cell.cellIndex]"
+        "return {node: cell.parentElement.cells[0].innerText, column: cell.cellIndex}"
     )
     first_position = signed_in.execute_script(get_position)
     press(signed_in, Keys.ARROW_RIGHT)
-    assert signed_in.execute_script(get_position) == [first_position[0], 2]
+    assert signed_in.execute_script(get_position) == {"node": first_position["node"], "column": 2}
     press(signed_in, Keys.ARROW_DOWN)
     next_position = signed_in.execute_script(get_position)
-    assert (next_position[0] != first_position[0], next_position[1]) == (True, 2), "the row of problems must be skipped"
+    assert next_position["node"] != first_position["node"]
+    assert next_position["column"] == 2, "the row of problems must be skipped"
     press(signed_in, Keys.ARROW_UP, Keys.ARROW_LEFT)
     assert signed_in.execute_script(get_position) == first_position
     press(signed_in, Keys.ARROW_LEFT)

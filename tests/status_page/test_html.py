@@ -45,6 +45,7 @@ def render_error_page(text: str) -> str:
 
 
 def parse_tags(text: str) -> list[Any]:
+    """Return the start tags with their attributes, and the end tags, in document order."""
     tags: list[Any] = []
 
     class TagParser(HTMLParser):
@@ -166,9 +167,9 @@ def test_cached_cells_link_to_each_nodes_own_level() -> None:
 
 def test_cache_entry_is_reused_until_its_stamp_changes_or_it_is_evicted() -> None:
     cache = StampedCache(max_entries=2)
-    assert cache.get_or_compute("a", 1, lambda: "first") == "first"
-    assert cache.get_or_compute("a", 1, lambda: "unused") == "first"
-    assert cache.get_or_compute("a", 2, lambda: "second") == "second"
+    assert cache.get_or_compute("a", stamp=1, compute=lambda: "first") == "first"
+    assert cache.get_or_compute("a", stamp=1, compute=lambda: "unused") == "first"
+    assert cache.get_or_compute("a", stamp=2, compute=lambda: "second") == "second"
     for key in ("b", "c"):
-        cache.get_or_compute(key, 1, lambda: "other")
-    assert cache.get_or_compute("a", 2, lambda: "third") == "third"
+        cache.get_or_compute(key, stamp=1, compute=lambda: "other")
+    assert cache.get_or_compute("a", stamp=2, compute=lambda: "third") == "third"

@@ -23,7 +23,8 @@ def test_keystone_users_sign_in_and_out(keystone: peer.Keystone, tmp_path: Path)
         admin_login = sign_in(admin, **ADMIN)
         assert (admin_login.status, admin_login.headers["location"]) == (303, "/status")
         page = without_token(admin).get("/status", get_cookie_header(admin_login))
-        assert (page.status, "Sign out (<bdi>admin</bdi>)" in page.body.decode()) == (200, True)
+        assert page.status == 200
+        assert "Sign out (<bdi>admin</bdi>)" in page.body.decode()
         # A user without the admin role can sign in, but sees no more than through the API.
         member_login = sign_in(admin, **MEMBER)
         assert without_token(admin).get("/status", get_cookie_header(member_login)).status == 403
@@ -38,20 +39,20 @@ def test_keystone_users_sign_in_and_out(keystone: peer.Keystone, tmp_path: Path)
             assert peer.PASSWORD not in failed_login.body.decode()
         sign_out = without_token(public).post("/status/sign-out", get_cookie_header(tenant_login))
         assert sign_out.status == 303
+        # Repeat the request so that it reaches every worker.
         assert {
             without_token(public).get(f"/status/tenants/{project_id}", get_cookie_header(tenant_login)).status
             for _ in range(6)
         } == {303}
-        assert not keystone.is_valid(get_cookie_header(tenant_login).partition("=")[2]), (
-            "the token must be revoked in Keystone too"
-        )
-        token = get_cookie_header(admin_login).partition("=")[2]
+        _, _, tenant_token = get_cookie_header(tenant_login).partition("=")
+        assert not keystone.is_valid(tenant_token), "the token must be revoked in Keystone too"
+        _, _, token = get_cookie_header(admin_login).partition("=")
         keystone.revoke(token)
         wait_until(
             lambda: (
                 {without_token(admin).get("/status", get_cookie_header(admin_login)).status for _ in range(6)} == {303}
             ),
-            60,
+            timeout=60,
         )
 
 

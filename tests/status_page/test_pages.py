@@ -102,7 +102,8 @@ def test_page_is_escaped_and_has_security_headers(site: StatusSite, target: str)
     assert reply.headers["referrer-policy"] == "same-origin"
     page = parse_page(reply)
     assert page.unsafe_attributes == []
-    assert (page.tags.count("script"), page.tags.count("style"), page.tags.count("img")) == (1, 1, 0)
+    assert page.tags.count("script") == page.tags.count("style") == 1, "only the embedded assets are allowed"
+    assert "img" not in page.tags
     assert page.tags.count("h1") == 1
     text = reply.body.decode()
     assert "CANARY" not in text
@@ -146,7 +147,8 @@ def test_visitor_is_redirected_to_sign_in_and_back(site: StatusSite, target: str
 def test_cookie_grants_access_to_pages_only(site: StatusSite) -> None:
     reply = sign_in(site.admin, token=site.admin.token)
     assert (reply.status, reply.headers["location"]) == (303, "/status")
-    assert set(reply.headers["set-cookie"].split("; ")[1:]) == {"HttpOnly", "SameSite=Strict", "Path=/status"}
+    _, *cookie_attributes = reply.headers["set-cookie"].split("; ")
+    assert set(cookie_attributes) == {"HttpOnly", "SameSite=Strict", "Path=/status"}
     assert site.admin.token not in reply.headers["set-cookie"]
     api, cookie = without_token(site.admin), get_cookie_header(reply)
     assert api.get("/status", cookie).status == 200
@@ -303,11 +305,9 @@ def test_operator_sees_all_tenants_and_the_audit_trail(site: StatusSite) -> None
     assert site.product("tenant", "create", "gone").code == 0
     assert site.product("tenant", "delete", "gone").code == 0
     recoverable_page = site.admin.get("/status/tenants?recoverable=true").body.decode()
-    assert (
-        "<bdi>gone</bdi>" in recoverable_page,
-        "Recoverable until" in recoverable_page,
-        "tenants/admin" in recoverable_page,
-    ) == (True, True, False)
+    assert "<bdi>gone</bdi>" in recoverable_page
+    assert "Recoverable until" in recoverable_page
+    assert "tenants/admin" not in recoverable_page
     audit_page = site.admin.get("/status/audit?limit=1").body.decode()
     assert "<bdi>gone</bdi>" in audit_page
     next_link = re.search(r'<a href="(/status/audit\?[^"]+)">Older', audit_page)
@@ -354,6 +354,7 @@ def test_failed_sign_ins_are_rate_limited(proxied_api: Api) -> None:
 
 @pytest.fixture(scope="module")
 def no_auth_service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Api, Api]]:
+    """The admin and the public endpoint of a service that runs with ``--auth none``."""
     state = tmp_path_factory.mktemp("no-auth") / "state"
     arguments = ("--public", "127.0.0.1:0", "--auth", "none", "--drivers", "none")
     with run_tenant_service(state, *arguments) as (admin, process):
@@ -361,35 +362,36 @@ def no_auth_service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[
 
 
 def test_public_endpoint_has_no_pages_by_default(no_auth_service: tuple[Api, Api]) -> None:
+    _, public = no_auth_service
     for target in ("/status", "/status/sign-in", "/status/tenants/a"):
-        reply = no_auth_service[1].get(target)
+        reply = public.get(target)
         assert (reply.status, reply.headers["content-type"]) == (404, "application/json")
-    assert no_auth_service[1].get("/v1.0/a/environments/1/matrix").status in {401, 404}
+    assert public.get("/v1.0/a/environments/1/matrix").status in {401, 404}
 
 
 def test_without_authentication_pages_require_a_loopback_host(no_auth_service: tuple[Api, Api]) -> None:
-    api = without_token(no_auth_service[0])
-    page = b"GET /status HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n"
+    admin, _ = no_auth_service
+    api = without_token(admin)
+    request_template = b"GET /status HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n"
     for host in (b"127.0.0.1:8083", b"localhost", b"[::1]:80"):
-        assert api.send_raw(page % host).status == 200
+        assert api.send_raw(request_template % host).status == 200
     for host in (b"evil.example", b"127.0.0.1.evil.example", b"localhost@evil", b"10.0.0.1", b""):
-        assert api.send_raw(page % host).status == 403
-    assert api.send_raw(page.replace(b"/status", b"/status/sign-in") % b"localhost").status == 404
+        assert api.send_raw(request_template % host).status == 403
+    assert api.send_raw(request_template.replace(b"/status", b"/status/sign-in") % b"localhost").status == 404
 
 
 def test_cookie_is_secure_behind_a_tls_proxy(proxied_api: Api) -> None:
     set_cookie = sign_in(proxied_api, token=proxied_api.token).headers["set-cookie"]
     assert set_cookie.startswith("__Host-configdb-sync-admin=")
-    assert set(set_cookie.split("; ")[1:]) == {"HttpOnly", "SameSite=Strict", "Path=/", "Secure"}
+    _, *cookie_attributes = set_cookie.split("; ")
+    assert set(cookie_attributes) == {"HttpOnly", "SameSite=Strict", "Path=/", "Secure"}
 
 
 def test_page_views_are_recorded_in_the_usage_log(tmp_path: Path) -> None:
     """The record names the tenant in the URL (T14)."""
     log = tmp_path / "usage.jsonl"
-    with run_tenant_service(tmp_path / "state", "--drivers", "none", "--workers", "1", "--usage-log", str(log)) as (
-        api,
-        _,
-    ):
+    arguments = ("--drivers", "none", "--workers", "1", "--usage-log", str(log))
+    with run_tenant_service(tmp_path / "state", *arguments) as (api, _):
         api.get("/status/tenants/a%20b")
     assert '"tenant":"a b"' in log.read_text()
     assert '"route":"/status/tenants/{tenantId}"' in log.read_text()

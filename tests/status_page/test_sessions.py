@@ -30,7 +30,7 @@ NOW = 1_800_000_000.0
 def test_cookie_hides_the_token_and_expires() -> None:
     cookie = OPERATOR_SESSIONS.begin({"token": f" {TOKEN}\n"}, NOW)
     assert TOKEN not in cookie
-    assert OPERATOR_SESSIONS.authenticate(cookie, None, NOW + SESSION_SECONDS - 1, "").admin
+    assert OPERATOR_SESSIONS.authenticate(cookie, None, NOW + SESSION_SECONDS - 1, address="").admin
     for now, given_cookie in [
         (NOW + SESSION_SECONDS, cookie),
         (NOW, cookie[:-1]),
@@ -38,7 +38,7 @@ def test_cookie_hides_the_token_and_expires() -> None:
         (NOW, f"YQ{cookie}"),
     ]:
         with pytest.raises(HTTPError) as caught:
-            OPERATOR_SESSIONS.authenticate(given_cookie, None, now, "")
+            OPERATOR_SESSIONS.authenticate(given_cookie, None, now, address="")
         assert caught.value.status == 401
 
 
@@ -50,7 +50,7 @@ def test_expiry_cannot_be_extended() -> None:
     ).decode()
     assert forged_payload != payload
     with pytest.raises(HTTPError):
-        OPERATOR_SESSIONS.authenticate(f"{forged_payload}.{signature}", None, NOW, "")
+        OPERATOR_SESSIONS.authenticate(f"{forged_payload}.{signature}", None, NOW, address="")
 
 
 def test_sessions_started_in_the_same_second_are_distinct() -> None:
@@ -60,16 +60,16 @@ def test_sessions_started_in_the_same_second_are_distinct() -> None:
 
 def test_only_a_valid_cookie_can_be_ended() -> None:
     cookie = OPERATOR_SESSIONS.begin({"token": TOKEN}, NOW)
-    assert OPERATOR_SESSIONS.end(cookie, NOW, "") == NOW + SESSION_SECONDS
+    assert OPERATOR_SESSIONS.end(cookie, NOW, address="") == NOW + SESSION_SECONDS
     for invalid_cookie, now in [(f"{cookie}0", NOW), ("a.b.c.d", NOW), (cookie, NOW + SESSION_SECONDS)]:
         with pytest.raises(HTTPError):
-            OPERATOR_SESSIONS.end(invalid_cookie, now, "")
+            OPERATOR_SESSIONS.end(invalid_cookie, now, address="")
 
 
 def test_changing_the_token_invalidates_all_sessions() -> None:
     cookie = OPERATOR_SESSIONS.begin({"token": TOKEN}, NOW)
     with pytest.raises(HTTPError):
-        TokenSessions(TokenAccess("another"), lambda _: "another").authenticate(cookie, None, NOW, "")
+        TokenSessions(TokenAccess("another"), lambda _: "another").authenticate(cookie, None, NOW, address="")
 
 
 @pytest.mark.parametrize("token", ["", "t", TOKEN[:-1], "é", "\ud800"])
@@ -85,14 +85,14 @@ def test_tenant_session_is_valid_only_for_that_tenant(tenant: str) -> None:
     cookie = TENANT_SESSIONS.begin(form, NOW)
     assert cookie.isascii()
     assert TENANT_SESSIONS.read_tenant(form) == tenant
-    caller = TENANT_SESSIONS.authenticate(cookie, ResourcePath(tenant, 1), NOW, "")
+    caller = TENANT_SESSIONS.authenticate(cookie, ResourcePath(tenant, 1), NOW, address="")
     assert (caller.admin, caller.tenant) == (False, tenant)
     for resource in (None, ResourcePath(tenant + "x")):
         with pytest.raises(HTTPError) as caught:
-            TENANT_SESSIONS.authenticate(cookie, resource, NOW, "")
+            TENANT_SESSIONS.authenticate(cookie, resource, NOW, address="")
         assert caught.value.status == 401
     with pytest.raises(HTTPError):
-        OPERATOR_SESSIONS.authenticate(cookie, None, NOW, "")
+        OPERATOR_SESSIONS.authenticate(cookie, None, NOW, address="")
 
 
 @pytest.mark.parametrize("tenant", ["", "a/b", "x" * 256])
@@ -106,7 +106,7 @@ def test_invalid_tenant_id_is_rejected(tenant: str) -> None:
 def test_arbitrary_cookie_is_rejected(cookie: str) -> None:
     for sessions in (OPERATOR_SESSIONS, TENANT_SESSIONS):
         with pytest.raises(HTTPError) as caught:
-            sessions.authenticate(cookie, ResourcePath("a"), NOW, "")
+            sessions.authenticate(cookie, ResourcePath("a"), NOW, address="")
         assert caught.value.status == 401
 
 
@@ -116,6 +116,8 @@ CLOUD = Cloud("password", {"auth_url": "http://keystone/v3", "password": "servic
 def create_keystone_sessions(
     token: str | Exception, login_environs: list[dict[str, str]] | None = None
 ) -> KeystoneSessions:
+    """Return sessions whose login returns or raises ``token``, and appends its variables to ``login_environs``."""
+
     def log_in(environ: object) -> str:
         if login_environs is not None:
             login_environs.append(dict(environ))  # type: ignore[call-overload]
@@ -170,7 +172,8 @@ def test_signing_out_revokes_the_keystone_token(is_unavailable: bool) -> None:
             raise UnavailableError("connection refused")
 
     sessions = replace(create_keystone_sessions("x"), revoke=revoke)
-    assert sessions.end("gAAAA-token", NOW, "") > NOW + 7 * 86400
+    remembered_until = sessions.end("gAAAA-token", NOW, address="")
+    assert remembered_until > NOW + 7 * 24 * 3600, "the revocation must be remembered for more than a week"
     assert revoked_tokens == ["gAAAA-token"]
 
 

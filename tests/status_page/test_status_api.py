@@ -51,7 +51,7 @@ def create_history(database: Database, levels: tuple[tuple[str, str], ...] = LEV
 
 @pytest.fixture
 def reader(database: Database, database_url: str, registry: Registry) -> StatusReader:
-    fill_database(database_url, ENV, 12)
+    fill_database(database_url, ENV, node_count=12)
     return StatusReader(registry, create_history(database))
 
 
@@ -118,7 +118,7 @@ def test_matrix_is_cached_until_the_data_changes(
 )
 def test_node_levels_fall_back_to_the_settings(levels: tuple[tuple[str, str], ...], expected: object) -> None:
     status_history = create_history(None, levels)  # type: ignore[arg-type]
-    assert status_history.get_addresses(5, None, None).resolve_node("7", "node-7.x") == expected
+    assert status_history.get_addresses(5, get_client=None, stamp=None).resolve_node("7", "node-7.x") == expected
 
 
 def test_findings_are_counted_and_listed_after_they_are_resolved(reader: StatusReader, database: Database) -> None:
@@ -136,7 +136,7 @@ def test_findings_are_counted_and_listed_after_they_are_resolved(reader: StatusR
 
 
 def test_findings_do_not_name_another_tenants_data_source(reader: StatusReader, database: Database) -> None:
-    """T12."""
+    """The cause of a finding is hidden from a tenant that does not own it, and cannot be searched for (T12)."""
     store, kind = FindingStore(database, ManualClock()), FindingKind.OVERRIDE_WITHOUT_EFFECT
     prefix = "the raw override is shadowed by "
     causes = {"a": "globals", "b": "plugins/secret"}

@@ -25,9 +25,9 @@ OTHER_NODES_RUN = "req-00000000-0000-4000-8000-00000000abcd"
 
 @pytest.fixture(scope="module")
 def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
-    """Tenant ``b``, whose data source is on nodes 1 and 2 of five. The newest run processed only node 3, and failed."""
+    """A client of tenant ``b``, whose data source is on nodes 1 and 2 of five. The newest run covers only node 3."""
     state = tmp_path_factory.mktemp("own") / "state"
-    fill(state, 1, 5, runs=4)
+    fill(state, environment=1, node_count=5, runs=4)
     url = StateDirectory(state).database_url
     with closing(Registry(open_registry(url))) as registry:
         change = ChangeInfo("test", "here", "req-test", 1)
@@ -104,6 +104,7 @@ def test_no_response_mentions_other_nodes(user: Api) -> None:
 
 
 def _find_integers(value: object, name: str) -> Iterator[int]:
+    """Yield the integers that are stored under the key ``name`` at any depth of a JSON value."""
     if isinstance(value, dict):
         for key, child in value.items():
             if key == name and isinstance(child, int):

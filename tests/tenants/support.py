@@ -142,6 +142,7 @@ class Api:
         return Reply(int(status_line.split(" ")[1]), headers, body)
 
     def __call__(self, method: str, target: str, *headers: str, body: bytes | None = None, json: Any = ...) -> Reply:
+        """Send a request with exactly this target. Without a proxy, also validate the response against OpenAPI."""
         lines = [f"{method} {target} HTTP/1.1", "Host: test", "Connection: close", *headers]
         if not any(line.lower().startswith("x-auth-token:") for line in headers):
             lines.append(f"X-Auth-Token: {self.token}")

@@ -71,6 +71,7 @@ class SyncedState:
         return sorted(definition.id for component in components for definition in component.definitions)
 
     def read_recorded_home(self) -> object:
+        """Return the ID of the environment's home tenant as ConfigDB records it."""
         return self.client.get_values(ENVIRONMENT_ID, (), self.records_id)["tenant"]
 
     def assert_readable_by(self, owner: str) -> None:
@@ -80,7 +81,7 @@ class SyncedState:
             assert self.client.get_values(ENVIRONMENT_ID, NODE_LEVEL, definition_id) == {"name": name}
 
     def assert_owned_by(self, owner: str) -> None:
-        """Assert that ConfigDB agrees too, and that no definition was lost, duplicated or detached."""
+        """Assert that the tenant owns all data sources in both the registry and ConfigDB, with no definition lost."""
         self.assert_readable_by(owner)
         assert self.list_tenant_component(owner) == sorted(DATA_SOURCES)
         assert self.list_definition_ids() == sorted([*self.definition_ids.values(), self.records_id])

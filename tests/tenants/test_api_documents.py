@@ -178,6 +178,7 @@ _ATTRIBUTE_PATTERNS = {
 
 
 def find_wadl_violations(element: ET.Element) -> list[str]:
+    """Return the ways in which an element and its descendants violate the WADL specification."""
     name = element.tag.removeprefix(WADL)
     groups, attributes = _CONTENT_MODELS[name]
     violations = [
@@ -225,6 +226,7 @@ def test_wadl_is_valid(document: Any) -> None:
     ],
 )
 def test_wadl_check_detects_violations(content: str, is_valid: bool) -> None:
+    namespace = WADL.strip("{}")
     resources = f'<resources base="/"><resource path="x">{content}</resource></resources>'
-    root = ET.fromstring(f'<application xmlns="{WADL[1:-1]}">{resources}</application>')
+    root = ET.fromstring(f'<application xmlns="{namespace}">{resources}</application>')
     assert (not find_wadl_violations(root)) is is_valid

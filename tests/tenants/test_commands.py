@@ -56,13 +56,14 @@ def test_create_does_not_modify_an_existing_tenant(state: SyncedState) -> None:
 def test_set_changes_only_the_named_keys(state: SyncedState) -> None:
     state.run("set", "a", "--metadata", "tier=gold", "--metadata", "contact=ann", "--metadata", "site=x=y")
     output = state.run("set", "a", "--metadata", "tier=tin", "--unset", "contact").out
-    assert output.splitlines()[1:] == ["  contact: 'ann' -> (unset)", "  tier: 'gold' -> 'tin'"]
+    _heading, *change_lines = output.splitlines()
+    assert change_lines == ["  contact: 'ann' -> (unset)", "  tier: 'gold' -> 'tin'"]
     assert state.registry.get_tenant("a").metadata == {"site": "x=y", "tier": "tin"}
     assert "unchanged" in state.run("set", "a", "--metadata", "tier=tin", "--unset", "contact").out
 
 
 def test_invalid_arguments_change_nothing(state: SyncedState) -> None:
-    audit_trail = state.registry.list_audit_entries(None, None, 100)
+    audit_trail = state.registry.list_audit_entries(tenant=None, marker=None, limit=100)
     for arguments in (
         ("set", "a"),
         ("set", "missing", "--metadata", "a=b"),
@@ -79,7 +80,7 @@ def test_invalid_arguments_change_nothing(state: SyncedState) -> None:
         ("recover", "a"),
     ):
         state.run(*arguments, exit_code=ExitCode.USAGE)
-    assert state.registry.list_audit_entries(None, None, 100) == audit_trail
+    assert state.registry.list_audit_entries(tenant=None, marker=None, limit=100) == audit_trail
     state.assert_owned_by("a")
 
 
@@ -101,7 +102,9 @@ def test_delete_and_recover_name_the_environments(state: SyncedState) -> None:
     assert "Environment 7: 3 data sources will stop syncing" in output
     assert "Environment 8: 1 data source will stop syncing" in output
     assert "configdb-sync tenant recover a" in output
-    assert state.run("list", "--recoverable").out.splitlines()[1].split()[:2] == ["a", "4"]
+    _header, row = state.run("list", "--recoverable").out.splitlines()
+    tenant_id, data_source_count, *_ = row.split()
+    assert (tenant_id, data_source_count) == ("a", "4")
     output = state.run("recover", "a").out
     assert "Environment 7: 3 data sources will sync again" in output
     assert "Environment 8: 1 data source will sync again" in output
@@ -119,10 +122,8 @@ def test_move_of_an_environment_reaches_configdb(state: SyncedState) -> None:
 def test_move_takes_several_data_sources(state: SyncedState) -> None:
     output = state.run("move", "a", "b", "--env", ENVIRONMENT_ID, "-r", "astute", "-r", "globals", "-r", "astute").out
     assert "environment 7: astute, globals\n" in output
-    assert (state.list_tenant_component("a"), state.list_tenant_component("b")) == (
-        ["plugins/x"],
-        ["astute", "globals"],
-    )
+    assert state.list_tenant_component("a") == ["plugins/x"]
+    assert state.list_tenant_component("b") == ["astute", "globals"]
 
 
 def test_running_sync_blocks_the_whole_move(state: SyncedState) -> None:
@@ -160,7 +161,8 @@ def test_adopt_takes_named_or_all_unowned_data_sources(state: SyncedState) -> No
     nova_id = state.add_unowned_component("nova", "cinder", "swift").definitions[0].id
     state.client.put_values(ENVIRONMENT_ID, NODE_LEVEL, nova_id, {"workers": 1})
     assert "cinder, nova" in state.run("adopt", "c", "--env", ENVIRONMENT_ID, "-r", "nova", "-r", "cinder").out
-    assert (state.list_tenant_component("c"), state.list_component("legacy")) == (["cinder", "nova"], ["swift"])
+    assert state.list_tenant_component("c") == ["cinder", "nova"]
+    assert state.list_component("legacy") == ["swift"]
     assert state.client.get_values(ENVIRONMENT_ID, NODE_LEVEL, nova_id) == {"workers": 1}
     state.run("adopt", "c", "-r", "nova", exit_code=ExitCode.USAGE)
     assert "swift" in state.run("adopt", "c").out

@@ -25,6 +25,8 @@ from tests.tenants.support import create_change
 
 TENANT_IDS = ("a", "b", "c")
 DATA_SOURCES = [f"s{number}" for number in range(10)]
+FAR_FUTURE = 10**17
+"""A time in microseconds after every retention period has ended."""
 
 
 def run_concurrently(*calls: Callable[[], object]) -> list[type[ConfigDBSyncError] | None]:
@@ -69,7 +71,8 @@ def test_only_one_put_creates_the_tenant(registry: Registry, distinct_values: in
     creations: list[bool] = []
 
     def put(number: int) -> None:
-        creations.append(registry.put(create_change(), "new", {"n": str(number % distinct_values)})[1])
+        _, is_new = registry.put(create_change(), "new", {"n": str(number % distinct_values)})
+        creations.append(is_new)
 
     assert run_concurrently(*(partial(put, number) for number in range(20))) == [None] * 20
     assert sorted(creations) == [False] * 19 + [True]
@@ -112,7 +115,7 @@ def test_only_one_conditional_move_wins(registry: Registry) -> None:
 def test_move_races_with_delete(registry: Registry, deleted_id: str) -> None:
     move_error, delete_error = run_concurrently(
         lambda: registry.move(create_change(), [ResourcePath("a")], "b"),
-        lambda: registry.mark_deleted(create_change(), deleted_id, 10**6),
+        lambda: registry.mark_deleted(create_change(), deleted_id, retention=10**6),
     )
     assert delete_error is None
     assert move_error in (None, TenantDeletedError)
@@ -125,13 +128,13 @@ def test_purge_races_with_recover(registry: Registry) -> None:
     purge_results: dict[str, bool] = {}
 
     def purge(tenant_id: str) -> None:
-        purge_results[tenant_id] = registry.purge(replace(create_change(), time=10**17), tenant_id)
+        purge_results[tenant_id] = registry.purge(replace(create_change(), time=FAR_FUTURE), tenant_id)
 
     for number in range(5):
         tenant_id = f"t{number}"
         registry.create(create_change(), tenant_id)
         registry.register(create_change(), tenant_id, 10 + number, {"x": 1})
-        registry.mark_deleted(create_change(), tenant_id, 0)
+        registry.mark_deleted(create_change(), tenant_id, retention=0)
         outcomes = run_concurrently(partial(purge, tenant_id), partial(registry.recover, create_change(), tenant_id))
         if purge_results[tenant_id]:
             assert outcomes == [None, TenantNotFoundError]

@@ -40,6 +40,8 @@ from tests.tenants.support import (
 NUMBERS = itertools.count(1)
 ACTIONS = "{http://service.openstack.com/actions}"
 REJECTED_BY_PROXY = {("nginx", "a%00b"), ("nginx", "%zz"), ("haproxy", "a#b")}
+FAR_FUTURE_CHANGE = ChangeInfo("test", "here", "req", 10**17)
+"""A change that is made after every retention period has ended."""
 
 
 @dataclass(frozen=True)
@@ -109,6 +111,7 @@ def registry(registry_url: str, api: Api) -> Iterator[Registry]:
 
 @pytest.fixture
 def env() -> int:
+    """An environment ID that no other test uses."""
     return next(NUMBERS)
 
 
@@ -134,7 +137,7 @@ def list_audit_actions(api: Api, tenant: str) -> list[str]:
 
 
 class TestIds:
-    """T1."""
+    """Which tenant IDs are valid, and how they appear in URLs (T1)."""
 
     @pytest.mark.parametrize("tenant", VALID_TENANT_IDS, ids=lambda tenant: ascii(tenant)[:20])
     def test_valid_id_works_end_to_end(self, api: Api, registry: Registry, tenant: str) -> None:
@@ -144,7 +147,9 @@ class TestIds:
         assert registry.get_tenant(tenant).id == tenant
         assert api("HEAD", url).headers["x-tenant-id"] == percent_encode(tenant)
         assert api.delete(url).status == 204
-        assert [api.get(url).status, api.post(f"{url}/action/recover").status, api.get(url).status] == [410, 204, 200]
+        assert api.get(url).status == 410
+        assert api.post(f"{url}/action/recover").status == 204
+        assert api.get(url).status == 200
 
     @pytest.mark.parametrize("raw_id", ["..", ".", "%2E%2e", "a+b", "a;b", "resel\\sub\\acct", "Bob's%20Tenant"])
     def test_raw_target_determines_the_id(self, api: Api, raw_id: str) -> None:
@@ -190,7 +195,7 @@ class TestIds:
 
 
 class TestShow:
-    """T2, T3."""
+    """GET and HEAD of tenants, environments and data sources (T2, T3)."""
 
     def test_get_and_head_have_the_same_metadata(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
         registry.register(create_change(), tenant_a, env, {"astute": None, "plugins/x": None})
@@ -215,13 +220,14 @@ class TestShow:
     def test_tenant_lists_its_environments_in_pages(
         self, api: Api, registry: Registry, tenant_a: str, env: int
     ) -> None:
-        for number in (env * 1000 + 1, env * 1000 + 2, env * 1000 + 3):
-            registry.register(create_change(), tenant_a, number, {"astute": None})
+        environment_ids = [env * 1000 + offset for offset in (1, 2, 3)]
+        for environment_id in environment_ids:
+            registry.register(create_change(), tenant_a, environment_id, {"astute": None})
         first_page = api.get(f"{url_for(tenant_a)}?limit=2").json
         assert {"id", "metadata", "status", "status_details", "created_at", "updated_at"} <= set(first_page)
-        assert [resource["environment"] for resource in first_page["resources"]] == [env * 1000 + 1, env * 1000 + 2]
+        assert [resource["environment"] for resource in first_page["resources"]] == environment_ids[:2]
         last_page = api.get(first_page["resources_next"]).json
-        assert [resource["environment"] for resource in last_page["resources"]] == [env * 1000 + 3]
+        assert [resource["environment"] for resource in last_page["resources"]] == environment_ids[2:]
         assert last_page["resources_next"] is None
 
     def test_etag_changes_with_the_representation(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
@@ -249,7 +255,7 @@ class TestShow:
 
 
 class TestPut:
-    """T4, T5, S4."""
+    """Creating and modifying tenants (T4, T5, S4)."""
 
     def test_put_creates_then_modifies_and_is_idempotent(self, api: Api) -> None:
         tenant = f"put {next(NUMBERS)}"
@@ -364,7 +370,7 @@ class TestPut:
 
 
 class TestDeleteAndRecover:
-    """T5, T6."""
+    """Marking tenants for deletion, recovering them and purging them (T5, T6)."""
 
     def test_recovery_restores_everything(
         self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
@@ -396,7 +402,7 @@ class TestDeleteAndRecover:
         deleted_tenants = api.get("/v1.0?recoverable=true&limit=1000").json["tenants"]
         assert [tenant["id"] for tenant in deleted_tenants if tenant["id"] == tenant_a] == [tenant_a]
         assert all(tenant["recoverable_until"] for tenant in deleted_tenants)
-        assert registry.purge(ChangeInfo("test", "here", "req", 10**17), tenant_a)
+        assert registry.purge(FAR_FUTURE_CHANGE, tenant_a)
         assert api.get(url_for(tenant_a)).status == 404
         assert api.post(f"{url_for(tenant_a)}/action/recover").status == 404
         assert list_audit_actions(api, tenant_a)[0] == "purge"
@@ -410,7 +416,7 @@ class TestDeleteAndRecover:
 
 
 class TestMove:
-    """T7, T8, T9."""
+    """Moving resources between tenants, and the redirects that follow (T7, T8, T9)."""
 
     def test_data_source_moves_away_and_back(
         self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
@@ -420,15 +426,14 @@ class TestMove:
         move_response = api.post(build_move_url(old_path, tenant_b), "Content-Type: application/xml")
         assert (move_response.status, move_response.headers["location"]) == (303, build_url(new_path))
         repeat_response = api.post(build_move_url(old_path, tenant_b))
-        assert (repeat_response.status, repeat_response.headers["location"]) == (
-            301,
-            build_move_url(new_path, tenant_b),
-        )
+        assert repeat_response.status == 301
+        assert repeat_response.headers["location"] == build_move_url(new_path, tenant_b)
         get_response = api.get(build_url(old_path))
         assert (get_response.status, get_response.headers["location"]) == (301, build_url(new_path))
         assert api.get(build_url(new_path)).status == 200
         assert api.post(build_move_url(new_path, tenant_a)).status == 303
-        assert [api.get(build_url(old_path)).status, api.get(build_url(new_path)).status] == [200, 301]
+        assert api.get(build_url(old_path)).status == 200
+        assert api.get(build_url(new_path)).status == 301
         assert list_audit_actions(api, tenant_a)[:2] == ["arrive", "move"]
 
     def test_environment_and_whole_tenant_move(
@@ -467,7 +472,7 @@ class TestMove:
         assert api.get(url_for(tenant_a)).json["resource_count"] == 2
         assert api.post(build_move_url(ResourcePath(tenant_a, env, "r"), tenant_b)).status == 303
 
-    def test_missing_party_is_404_and_deleted_party_410(
+    def test_missing_source_or_destination_is_404_and_deleted_one_410(
         self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
     ) -> None:
         registry.register(create_change(), tenant_a, env, {"q": None})
@@ -530,7 +535,8 @@ class TestRaces:
         with ThreadPoolExecutor(2) as pool:
             move = pool.submit(lambda: api.post(build_move_url(path, tenant_b)).status)
             deletion = pool.submit(lambda: api.delete(url_for(tenant_a)).status)
-            assert (move.result() in {303, 410}, deletion.result()) == (True, 204)
+            assert move.result() in {303, 410}
+            assert deletion.result() == 204
         assert api.post(f"{url_for(tenant_a)}/action/recover").status == 204
         owner = tenant_b if move.result() == 303 else tenant_a
         owned_names = [resource["name"] for resource in api.get(f"{url_for(owner, env)}/resources").json["resources"]]
@@ -542,26 +548,28 @@ class TestRaces:
         registry.register(create_change(), tenant_a, env, {"q": 1})
         assert api.delete(url_for(tenant_a)).status == 204
         with ThreadPoolExecutor(2) as pool:
-            purge = pool.submit(lambda: registry.purge(ChangeInfo("test", "here", "req", 10**17), tenant_a))
+            purge = pool.submit(lambda: registry.purge(FAR_FUTURE_CHANGE, tenant_a))
             recovery = pool.submit(lambda: api.post(f"{url_for(tenant_a)}/action/recover").status)
-            assert (purge.result(), recovery.result()) in {(True, 404), (False, 204)}
-        assert api.get(url_for(tenant_a, env, "q")).status == (404 if purge.result() else 200)
+            was_purged = purge.result()
+            assert recovery.result() == (404 if was_purged else 204)
+        assert api.get(url_for(tenant_a, env, "q")).status == (404 if was_purged else 200)
 
     def test_recover_races_with_deletes_and_puts(self, api: Api, registry: Registry, tenant_a: str) -> None:
-        def send_request(number: int) -> int:
-            match number % 3:
-                case 0:
-                    return api.delete(url_for(tenant_a)).status
-                case 1:
-                    return api.post(f"{url_for(tenant_a)}/action/recover").status
+        def send_request(number: int, kind: str) -> int:
+            if kind == "delete":
+                return api.delete(url_for(tenant_a)).status
+            if kind == "recover":
+                return api.post(f"{url_for(tenant_a)}/action/recover").status
             return api.put(url_for(tenant_a), json={"metadata": {"n": str(number)}}).status
 
+        kinds = ["delete", "recover", "put"] * 12
         with ThreadPoolExecutor(12) as pool:
-            statuses = list(pool.map(send_request, range(36)))
+            statuses = list(pool.map(send_request, itertools.count(), kinds))
         assert set(statuses) <= {202, 204, 409, 410}
+        successful_kinds = [kind for kind, status in zip(kinds, statuses, strict=True) if status == 204]
         actions = list_audit_actions(api, tenant_a)
-        assert actions.count("delete") == statuses[0::3].count(204)
-        assert actions.count("recover") == statuses[1::3].count(204)
+        assert actions.count("delete") == successful_kinds.count("delete")
+        assert actions.count("recover") == successful_kinds.count("recover")
         assert abs(actions.count("delete") - actions.count("recover")) <= 1
         assert api.get(url_for(tenant_a)).status == (
             200 if actions.count("delete") == actions.count("recover") else 410
@@ -569,7 +577,7 @@ class TestRaces:
 
 
 class TestMoveAction:
-    """T10, T11."""
+    """The preview of a move, and moves that are conditional on its ETag (T10, T11)."""
 
     def test_json_and_xml_have_the_same_content(
         self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
@@ -585,7 +593,8 @@ class TestMoveAction:
         )
         assert b"private details" not in json_response.body + xml_response.body
         move = json_response.json["move"]
-        assert (move["dest"], [item["id"] for item in move["tenants"]]) == (tenant_b, [tenant_a, tenant_b])
+        assert move["dest"] == tenant_b
+        assert [tenant["id"] for tenant in move["tenants"]] == [tenant_a, tenant_b]
         root = ET.fromstring(xml_response.body)
         assert (root.tag, root.get("dest")) == (f"{ACTIONS}move", tenant_b)
         assert [item.get("id") for item in root.findall(f"{ACTIONS}tenants/{ACTIONS}tenant")] == [tenant_a, tenant_b]
@@ -593,7 +602,8 @@ class TestMoveAction:
             (item.get("id"), item.get("status")) for item in root.findall(f"{ACTIONS}resources/{ACTIONS}resource")
         ]
         assert xml_resources == [(item["id"], item["status"]) for item in move["resources"]]
-        assert xml_resources[1:] == [
+        _environment, *xml_data_sources = xml_resources
+        assert xml_data_sources == [
             (f"environments/{env}/resources/plugins/x", None),
             (f"environments/{env}/resources/q", "ERROR"),
         ]
@@ -642,11 +652,12 @@ class TestMoveAction:
     )
     def test_accept_chooses_the_format(self, api: Api, tenant_a: str, tenant_b: str, accept: str, kind: str) -> None:
         response = api.get(build_move_url(ResourcePath(tenant_a), tenant_b), f"Accept: {accept}")
-        assert (response.status, response.headers["content-type"].startswith(f"application/{kind}")) == (200, True)
+        assert response.status == 200
+        assert response.headers["content-type"].startswith(f"application/{kind}")
         assert response.headers["vary"] == "Accept"
 
     def test_wildcard_conditions(self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int) -> None:
-        """T11, and RFC 9110 section 13.1."""
+        """A ``*`` matches if the source and the destination of the move exist (T11, RFC 9110 section 13.1)."""
         registry.register(create_change(), tenant_a, env, {"q": None})
         path = ResourcePath(tenant_a, env, "q")
         assert api.post(build_move_url(path, "nobody"), "If-Match: *").status == 404
@@ -772,7 +783,7 @@ class TestAccessAndLists:
     def test_only_effective_changes_are_audited(
         self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
     ) -> None:
-        """T15."""
+        """Requests that fail or change nothing leave no entry in the audit trail (T15)."""
         registry.ensure_home(create_change(), env, tenant_a)
         registry.register(create_change(), tenant_a, env, {"q": None, "r": None})
         url = url_for(tenant_a)
@@ -799,13 +810,14 @@ class TestAccessAndLists:
             ("delete", ""),
             ("recover", ""),
         ]
-        assert audit_entries[3]["details"] == {"before": {}, "after": {"k": "v"}}
-        assert audit_entries[4]["details"] == {"from": tenant_a, "to": tenant_b, "data_sources": 1}
+        details_by_action_and_path = {(entry["action"], entry["path"]): entry["details"] for entry in audit_entries}
+        assert details_by_action_and_path["modify", ""] == {"before": {}, "after": {"k": "v"}}
+        move_details = details_by_action_and_path["move", f"environments/{env}/resources/q"]
+        assert move_details == {"from": tenant_a, "to": tenant_b, "data_sources": 1}
         api_actions = {"create", "modify", "move", "arrive", "delete", "recover"}
-        assert {(entry["actor"], entry["origin"]) for entry in audit_entries if entry["action"] in api_actions} == {
-            ("token", "127.0.0.1")
-        }
-        assert len({entry["request_id"] for entry in audit_entries if entry["action"] in api_actions}) == 7
+        api_entries = [entry for entry in audit_entries if entry["action"] in api_actions]
+        assert {(entry["actor"], entry["origin"]) for entry in api_entries} == {("token", "127.0.0.1")}
+        assert len({entry["request_id"] for entry in api_entries}) == len(api_entries)
 
     def test_audit_entry_names_actor_origin_and_request(self, api: Api, tenant_a: str) -> None:
         entry = api.get(f"{url_for(tenant_a)}/audit?limit=1").json["entries"][0]
@@ -830,7 +842,7 @@ def test_server_without_raw_targets_gets_500() -> None:
 def test_non_operator_is_redirected_only_by_a_repeated_move(
     tmp_path: Path, method: str, action: str, status: str
 ) -> None:
-    """T7, T12."""
+    """A GET must not reveal the new owner, but a user who may move resources may learn of it (T7, T12)."""
     policy_file = tmp_path / "policy.yaml"
     policy_file.write_text('"admin:move": "role:mover"\n"admin:get": "role:mover"\n')
     policy_file.chmod(0o600)

@@ -54,6 +54,7 @@ class DriverControl:
         (self.directory / "status").write_text(status)
 
     def pop_polls(self) -> list[str]:
+        """Return the driver's calls since the last time, each as "<resource> <status that it received>"."""
         path = self.directory / "polls"
         polls = path.read_text().splitlines() if path.exists() else []
         path.write_text("")
@@ -90,14 +91,15 @@ def path(service: Service, driver: DriverControl) -> ResourcePath:
 def test_get_polls_the_driver_and_stores_its_status(
     service: Service, driver: DriverControl, path: ResourcePath
 ) -> None:
-    """S3, S6, S7."""
+    """Details that are too long are truncated, and an unchanged status is not written again (S3, S6, S7)."""
     api, url = service.admin, build_url(path)
     assert api.get(url).json["status"] is None
     assert driver.pop_polls() == ["astute None"]
     for status in ("BUILD", "ERROR", "ACTIVE"):
         driver.report_status(status)
         response = api.get(url)
-        assert (response.status, response.json["status"], len(response.json["status_details"])) == (200, status, 4096)
+        assert (response.status, response.json["status"]) == (200, status)
+        assert len(response.json["status_details"]) == 4096
         assert response.json["status_details"].endswith("(truncated)")
         assert response.headers["x-resource-status"] == status
     assert api.get(url).etag == api.get(url).etag, "an unchanged status must not be written again"
@@ -109,7 +111,7 @@ def test_get_polls_the_driver_and_stores_its_status(
 
 
 def test_parents_show_the_aggregate_status(service: Service, path: ResourcePath) -> None:
-    """S1."""
+    """A tenant and an environment show the most urgent status among their data sources (S1)."""
     assert path.environment is not None
     for name, status in (("plugins/x", Status.BUILD), ("astute", Status.ERROR)):
         service.registry.set_status(create_change(), path.environment, {name: (status, None)})
@@ -119,7 +121,7 @@ def test_parents_show_the_aggregate_status(service: Service, path: ResourcePath)
 
 
 def test_only_requests_for_the_status_poll(service: Service, driver: DriverControl, path: ResourcePath) -> None:
-    """S6, T10."""
+    """Lists, move previews and requests whose ``fields`` omit the status do not call the driver (S6, T10)."""
     api, tenant_url = service.admin, url_for(path.tenant)
     for resource in (ResourcePath(path.tenant), ResourcePath(path.tenant, path.environment), path):
         for query in ("?fields=id", "?fields=metadata,created_at", "?fields="):
@@ -137,7 +139,7 @@ def test_only_requests_for_the_status_poll(service: Service, driver: DriverContr
 
 
 def test_moves_use_the_stored_status(service: Service, driver: DriverControl, path: ResourcePath) -> None:
-    """T10, T11."""
+    """A driver's new status affects a move only after a GET has stored it (T10, T11)."""
     api, move_url = service.admin, build_move_url(path, "destination")
     etag = api.get(move_url).etag
     driver.report_status("BUILD")

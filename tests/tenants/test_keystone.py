@@ -65,7 +65,7 @@ def test_roles_and_projects_decide_access(keystone: peer.Keystone, tmp_path: Pat
                 assert set(response.json["error"]) == {"code", "title", "message", "request_id"}
         assert Api(endpoint.port, public.token).get("/v1.0", *FORGED_HEADERS).status == 403
         keystone.revoke(public.token)
-        wait_until(lambda: [public.get("/v1.0/mine").status for _ in range(6)] == [401] * 6, 60)
+        wait_until(lambda: [public.get("/v1.0/mine").status for _ in range(6)] == [401] * 6, timeout=60)
         assert admin.get("/v1.0/mine").status == 200
 
 
@@ -105,9 +105,12 @@ def create_user(keystone: peer.Keystone, name: str, project_id: str, role: str) 
 @pytest.mark.long
 def test_other_projects_custom_policy_and_expiring_tokens(keystone: peer.Keystone, tmp_path: Path) -> None:
     """T12: the admin role counts on any project, a tenant is only readable by its project, and tokens expire."""
-    blue, red = create_entity(keystone, "project", "tenants-blue"), create_entity(keystone, "project", "tenants-red")
-    reader = create_user(keystone, "tenants-reader", blue, "reader")
-    operator = create_user(keystone, "tenants-operator", red, "admin")
+    blue_project, red_project = (
+        create_entity(keystone, "project", "tenants-blue"),
+        create_entity(keystone, "project", "tenants-red"),
+    )
+    reader_id = create_user(keystone, "tenants-reader", blue_project, "reader")
+    operator_id = create_user(keystone, "tenants-operator", red_project, "admin")
     arguments = (*peer.AUTH_OPTIONS, "--public", "127.0.0.1:0", "--drivers", "none")
     policy_file = tmp_path / "policy.yaml"
     policy_file.write_text('"admin:audit": "rule:operator or role:reader"\n"public:get_values": "!"\n')
@@ -120,33 +123,34 @@ def test_other_projects_custom_policy_and_expiring_tokens(keystone: peer.Keyston
         ),
     ):
         port = read_public_port(process)
-        admin = Api(endpoint.port, issue_project_token(keystone, operator, red))
-        assert admin.put(f"/v1.0/{blue}").status == 201
-        assert admin.put("/v1.0/team", json={"metadata": {"project_id": blue}}).status == 201
-        assert admin.put(f"/v1.0/{red}").status == 201
-        assert admin.get(f"/v1.0/{red}/audit").json["entries"][0]["actor"] == "tenants-operator"
+        admin = Api(endpoint.port, issue_project_token(keystone, operator_id, red_project))
+        assert admin.put(f"/v1.0/{blue_project}").status == 201
+        assert admin.put("/v1.0/team", json={"metadata": {"project_id": blue_project}}).status == 201
+        assert admin.put(f"/v1.0/{red_project}").status == 201
+        assert admin.get(f"/v1.0/{red_project}/audit").json["entries"][0]["actor"] == "tenants-operator"
         # The public endpoint only checks the project, even for an operator.
-        user = Api(port, issue_project_token(keystone, reader, blue))
-        assert [user.get(f"/v1.0/{name}").status for name in (blue, "team", red)] == [200, 200, 403]
-        assert [Api(port, admin.token).get(f"/v1.0/{name}").status for name in (blue, red)] == [403, 200]
+        user = Api(port, issue_project_token(keystone, reader_id, blue_project))
+        assert [user.get(f"/v1.0/{name}").status for name in (blue_project, "team", red_project)] == [200, 200, 403]
+        assert [Api(port, admin.token).get(f"/v1.0/{name}").status for name in (blue_project, red_project)] == [
+            403,
+            200,
+        ]
         # The policy file opens one admin route to readers, and closes one public route.
         reader_on_admin = Api(endpoint.port, user.token)
-        assert [reader_on_admin.get(target).status for target in ("/audit", "/v1.0", f"/v1.0/{blue}")] == [
-            200,
-            403,
-            403,
-        ]
-        assert user.get(f"/v1.0/{blue}/environments/1/resources/astute?level=nodes=1").status == 403
+        assert reader_on_admin.get("/audit").status == 200
+        assert reader_on_admin.get("/v1.0").status == 403
+        assert reader_on_admin.get(f"/v1.0/{blue_project}").status == 403
+        assert user.get(f"/v1.0/{blue_project}/environments/1/resources/astute?level=nodes=1").status == 403
         # A project loses access at once when the tenant is reassigned, although its token is cached.
-        assert admin.put("/v1.0/team", json={"metadata": {"project_id": red}}).status == 202
+        assert admin.put("/v1.0/team", json={"metadata": {"project_id": red_project}}).status == 202
         assert user.get("/v1.0/team").status == 403
-        expiring_user = Api(port, issue_project_token(short_lived_keystone, reader, blue))
-        assert expiring_user.get(f"/v1.0/{blue}").status == 200
-        wait_until(lambda: not short_lived_keystone.is_valid(expiring_user.token), 60)
-        assert [expiring_user.get(f"/v1.0/{blue}").status for _ in range(6)] == [401] * 6, (
+        expiring_user = Api(port, issue_project_token(short_lived_keystone, reader_id, blue_project))
+        assert expiring_user.get(f"/v1.0/{blue_project}").status == 200
+        wait_until(lambda: not short_lived_keystone.is_valid(expiring_user.token), timeout=60)
+        assert [expiring_user.get(f"/v1.0/{blue_project}").status for _ in range(6)] == [401] * 6, (
             "the cache must not outlive the token"
         )
-        assert user.get(f"/v1.0/{blue}").status == 200
+        assert user.get(f"/v1.0/{blue_project}").status == 200
 
 
 def test_bad_tokens_are_rate_limited_but_good_ones_are_not(keystone: peer.Keystone, tmp_path: Path) -> None:
@@ -158,10 +162,8 @@ def test_bad_tokens_are_rate_limited_but_good_ones_are_not(keystone: peer.Keysto
         responses = [endpoint.get("/v1.0", f"X-Auth-Token: gAAAA{number}") for number in range(10)]
         assert {response.status for response in responses} == {401, 429}
         throttled_response = next(response for response in responses if response.status == 429)
-        assert (throttled_response.json["error"]["code"], int(throttled_response.headers["retry-after"]) >= 1) == (
-            429,
-            True,
-        )
+        assert throttled_response.json["error"]["code"] == 429
+        assert int(throttled_response.headers["retry-after"]) >= 1
         assert admin.get("/v1.0").status == 200
 
 
@@ -182,5 +184,5 @@ def test_each_endpoint_logs_in_as_its_own_user(keystone: peer.Keystone, tmp_path
         assert Api(port, keystone.issue_token()).get(f"/v1.0/{project_id}").status == 200
         headers, body = {"X-Auth-Token": keystone.issue_token()}, {"user": {"enabled": False}}
         requests.patch(f"{keystone.url}/users/{user_id}", json=body, headers=headers, timeout=30).raise_for_status()
-        wait_until(lambda: Api(port, keystone.issue_token()).get(f"/v1.0/{project_id}").status == 503, 60)
+        wait_until(lambda: Api(port, keystone.issue_token()).get(f"/v1.0/{project_id}").status == 503, timeout=60)
         assert Api(endpoint.port, keystone.issue_token()).get(f"/v1.0/{project_id}").status == 200

@@ -52,7 +52,11 @@ class RegistryClient:
         self.registry = registry
 
     def put(self, change: ChangeInfo, tenant_id: str, metadata: dict[str, str] | None) -> int:
-        return self._call(lambda: 201 if self.registry.put(change, tenant_id, metadata)[1] else 202)
+        def put_tenant() -> int:
+            _, is_new = self.registry.put(change, tenant_id, metadata)
+            return 201 if is_new else 202
+
+        return self._call(put_tenant)
 
     def delete(self, change: ChangeInfo, tenant_id: str, retention: int) -> int:
         return self._call(lambda: self.registry.mark_deleted(change, tenant_id, retention), 204)
@@ -80,7 +84,7 @@ class RegistryClient:
         return 200, None
 
     def _call(self, operation: Callable[[], Any], success_status: int | None = None) -> int:
-        """Run an operation. Without ``success_status``, it returns the status itself."""
+        """Run an operation and return an HTTP status. Without ``success_status``, the operation must return one."""
         try:
             result = operation()
         except ResourceMovedError:
@@ -125,6 +129,7 @@ class HttpClient(RegistryClient):
 
 
 def predict_tenant_error(tenant: ModelTenant | None) -> int | None:
+    """Return the HTTP error status that the model expects for a tenant, or None if the tenant is usable."""
     if tenant is None:
         return 404
     return 410 if tenant.is_deleted else None
@@ -160,7 +165,7 @@ class TenantLifecycle(RuleBasedStateMachine):
         return environment in tenant.homes or bool(self.list_owned(tenant, environment))
 
     def find_owner(self, tenant: ModelTenant, environment: int, name: str | None) -> ModelTenant | None:
-        """Return the tenant that a path leads to, or None if it leads nowhere."""
+        """Return the current owner of an environment or data source that ``tenant`` owns or has owned, else None."""
         if name is not None:
             data_source = self.data_sources.get((environment, name))
             if data_source is None or tenant not in {data_source.owner, *data_source.former_owners}:
@@ -283,12 +288,14 @@ class TenantLifecycle(RuleBasedStateMachine):
         return 409 if is_busy else 303
 
     def list_affected(self, tenant: ModelTenant, path: ResourcePath) -> list[ModelDataSource]:
+        """Return the data sources that a move of ``path`` would transfer."""
         if path.data_source is not None and path.environment is not None:
             return [self.data_sources[path.environment, path.data_source]]
         environments = ENVIRONMENTS if path.environment is None else (path.environment,)
         return [data_source for environment in environments for data_source in self.list_owned(tenant, environment)]
 
     def apply_move(self, path: ResourcePath, source: ModelTenant, destination: ModelTenant) -> None:
+        """Update the model's owners and redirects after a successful move."""
         candidates = ENVIRONMENTS if path.environment is None else (path.environment,)
         environments = [environment for environment in candidates if self.has_environment(source, environment)]
         for data_source in self.list_affected(source, path):
@@ -308,6 +315,7 @@ class TenantLifecycle(RuleBasedStateMachine):
 
     @invariant()
     def check_paths(self) -> None:
+        """Check that a GET of every possible path gives the status and redirect that the model predicts."""
         for tenant_id in TENANT_IDS:
             error = predict_tenant_error(self.tenants.get(tenant_id))
             assert self.client.get(ResourcePath(tenant_id)) == (error or 200, None)
@@ -326,6 +334,7 @@ class TenantLifecycle(RuleBasedStateMachine):
 
     @invariant()
     def check_counters(self) -> None:
+        """Check that the stored counters and statuses equal those computed from the model."""
         for tenant in self.tenants.values():
             if tenant.is_deleted:
                 continue
@@ -366,4 +375,4 @@ def test_registry_matches_the_model(registry: Registry, examples: int) -> None:
 def test_service_matches_the_model(registry: Registry, database_url: str, tmp_path: Path) -> None:
     arguments = ("--drivers", "none", "--listed", "3", "--database", database_url)
     with run_tenant_service(tmp_path / "state", *arguments) as (api, _):
-        run_machine(HttpClient(registry, api), 8)
+        run_machine(HttpClient(registry, api), examples=8)

@@ -63,7 +63,7 @@ def count_requests_by_tenant(service: Service) -> Counter[str]:
 
 
 def test_usage_is_summed_over_workers_with_bounded_labels(service: Service) -> None:
-    """T14."""
+    """Tenants beyond the limit of labels are counted together (T14)."""
     unlabeled_tenants = ["d", "e"]
     for tenant in unlabeled_tenants:
         assert service.admin.put(url_for(tenant)).status == 201
@@ -88,7 +88,7 @@ def test_request_and_outbox_metrics(service: Service) -> None:
 
 
 def test_metrics_token_can_only_read_metrics(service: Service) -> None:
-    """T12."""
+    """The token is accepted in either header, but only for /metrics on the admin endpoint (T12)."""
     api = service.admin
     for url in ("/v1.0", "/audit", "/v1.0/a", "/v1.0/a/audit", "/v1.0/a/action/move?dest=b"):
         assert api.get(url, f"X-Auth-Token: {METRICS_TOKEN}").status in (401, 403)
@@ -131,7 +131,7 @@ def test_bad_tokens_are_rate_limited_on_both_endpoints(tmp_path: Path) -> None:
 
 
 def test_json_log_names_request_and_tenant_but_no_secret(tmp_path: Path) -> None:
-    """T14."""
+    """Every line is JSON, including those from gunicorn (T14)."""
     arguments = ("--log-format", "json", "--configdb", "http://127.0.0.1:1", "--max-age", "0", "--workers", "1")
     with run_tenant_service(tmp_path / "state", *arguments) as (api, process):
         assert api.put("/v1.0/%E2%88%91").status == 201

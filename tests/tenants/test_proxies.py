@@ -36,22 +36,23 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
 
 
 @pytest.fixture(scope="module", params=proxies.KINDS)
-def proxy(
-    request: pytest.FixtureRequest, service: Service, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[tuple[str, proxies.Proxy]]:
+def proxy_kind(request: pytest.FixtureRequest) -> str:
     kind = str(request.param)
-    reason = proxies.get_skip_reason(kind)
-    if reason:
+    if reason := proxies.get_skip_reason(kind):
         pytest.skip(reason)
-    with proxies.run_proxy(
-        kind, tmp_path_factory.mktemp(kind), service.admin.port, service.public_port
-    ) as running_proxy:
-        yield kind, running_proxy
+    return kind
+
+
+@pytest.fixture(scope="module")
+def proxy(proxy_kind: str, service: Service, tmp_path_factory: pytest.TempPathFactory) -> Iterator[proxies.Proxy]:
+    directory = tmp_path_factory.mktemp(proxy_kind)
+    with proxies.run_proxy(proxy_kind, directory, service.admin.port, service.public_port) as running_proxy:
+        yield running_proxy
 
 
 @pytest.fixture
-def api(service: Service, proxy: tuple[str, proxies.Proxy]) -> Api:
-    return Api(proxy[1].admin_port, service.admin.token, tls=True, proxy=proxy[0])
+def api(service: Service, proxy_kind: str, proxy: proxies.Proxy) -> Api:
+    return Api(proxy.admin_port, service.admin.token, tls=True, proxy=proxy_kind)
 
 
 @pytest.fixture
@@ -59,8 +60,8 @@ def registry(service: Service) -> Registry:
     return service.registry
 
 
-def test_check_accepts_the_documented_settings(proxy: tuple[str, proxies.Proxy]) -> None:
-    for port in (proxy[1].admin_port, proxy[1].public_port):
+def test_check_accepts_the_documented_settings(proxy: proxies.Proxy) -> None:
+    for port in (proxy.admin_port, proxy.public_port):
         result = run_cli_command("tenant", "check", f"https://127.0.0.1:{port}")
         assert (result.code, result.err) == (0, "")
 
@@ -155,15 +156,17 @@ def test_two_long_ids_fit_in_one_request(api: Api, registry: Registry) -> None:
     env = next(NUMBERS)
     for tenant in LONG_IDS:
         assert api.put(url_for(tenant)).status in (201, 409)
-    registry.register(create_change(), LONG_IDS[0], env, {"plugins/x": None})
-    path = ResourcePath(LONG_IDS[0], env, "plugins/x")
-    assert len(build_move_url(path, LONG_IDS[1])) > 6100
-    preview_response = api.get(build_move_url(path, LONG_IDS[1]))
+    source, destination = LONG_IDS
+    registry.register(create_change(), source, env, {"plugins/x": None})
+    path = ResourcePath(source, env, "plugins/x")
+    move_url, new_url = build_move_url(path, destination), build_url(path.with_tenant(destination))
+    assert len(move_url) > 6100
+    preview_response = api.get(move_url)
     assert (preview_response.status, preview_response.headers["cache-control"]) == (200, "no-store, no-transform")
-    move_response = api.post(build_move_url(path, LONG_IDS[1]), f"If-Match: {preview_response.etag}")
-    assert (move_response.status, move_response.headers["location"]) == (303, build_url(path.with_tenant(LONG_IDS[1])))
+    move_response = api.post(move_url, f"If-Match: {preview_response.etag}")
+    assert (move_response.status, move_response.headers["location"]) == (303, new_url)
     get_response = api.get(build_url(path))
-    assert (get_response.status, get_response.headers["location"]) == (301, build_url(path.with_tenant(LONG_IDS[1])))
+    assert (get_response.status, get_response.headers["location"]) == (301, new_url)
 
 
 def test_oversized_request_line_and_headers_are_rejected(api: Api) -> None:
@@ -240,18 +243,18 @@ def test_slow_clients_do_not_block_others(api: Api) -> None:
 
 
 def test_endpoints_stay_separate_and_client_address_cannot_be_forged(
-    service: Service, api: Api, proxy: tuple[str, proxies.Proxy]
+    service: Service, api: Api, proxy: proxies.Proxy
 ) -> None:
-    """T12, T15."""
+    """The audit trail ignores a client's X-Forwarded-For, and each port accepts only its own tokens (T12, T15)."""
     tenant = f"known {next(NUMBERS)}"
     assert api.put(url_for(tenant), "X-Forwarded-For: 6.6.6.6", "X-Forwarded-Port: 1").status == 201
     entry = api.get(f"{url_for(tenant)}/audit").json["entries"][0]
     assert entry["origin"] == "127.0.0.1"
-    user = Api(proxy[1].public_port, service.connect_as_user(tenant).token, tls=True)
+    user = Api(proxy.public_port, service.connect_as_user(tenant).token, tls=True)
     assert user.get(url_for(tenant)).status == 200
     assert user.get("/audit").status in (401, 404)
     assert user.put(url_for(tenant), json={}).status == 405
-    assert Api(proxy[1].public_port, api.token, tls=True).get(url_for(tenant)).status == 401
+    assert Api(proxy.public_port, api.token, tls=True).get(url_for(tenant)).status == 401
 
 
 def test_forged_identity_headers_are_ignored(api: Api) -> None:

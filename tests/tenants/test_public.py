@@ -48,7 +48,8 @@ def test_other_tenants_are_not_revealed(service: Service, user: Api) -> None:
     assert {**existing_error, "request_id": ""} == {**missing_error, "request_id": ""}
 
     response = user.get(url_for("a", 1, "moved"))
-    assert (response.status, "location" in response.headers) == (404, False)
+    assert response.status == 404
+    assert "location" not in response.headers
     assert "'b'" not in response.json["error"]["message"]
     assert service.admin.get(url_for("a", 1, "moved")).status == 301
 
@@ -89,12 +90,12 @@ def test_each_endpoint_accepts_only_its_own_tokens(service: Service, user: Api) 
 
 def test_deleted_tenant_is_gone_for_its_user(service: Service) -> None:
     service.registry.create(create_change(), "deleted")
-    service.registry.mark_deleted(create_change(), "deleted", 10**16)
+    service.registry.mark_deleted(create_change(), "deleted", retention=10**16)
     assert service.connect_as_user("deleted").get("/v1.0/deleted").status == 410
 
 
 def test_usage_log_names_the_tenant_of_rejected_requests_too(service: Service) -> None:
-    """T14."""
+    """A request is charged to the tenant in its URL, whatever the response (T14)."""
     api, log_path = service.admin, service.state.parent / "usage.log"
     api.put("/v1.0/%2E%2E")
     api.get("/v1.0/a%20b")

@@ -30,7 +30,7 @@ def create_tenants(registry: Registry, *tenant_ids: str) -> None:
 
 
 def test_status_is_a_nullable_enum(registry: Registry) -> None:
-    """S5."""
+    """Tenants, environments and data sources all store their status in the same kind of column (S5)."""
     with registry.database.connect() as connection:
         for table in ("tenants", "tenant_holdings", "tenant_resources"):
             columns = {column["name"]: column for column in sa.inspect(connection).get_columns(table)}
@@ -56,7 +56,7 @@ def test_tenant_is_read_with_a_page_of_its_holdings(registry: Registry) -> None:
         registry.get_tenant_with_holdings("b", 10)
 
 
-def test_id_of_a_deleted_tenant_cannot_be_reused_or_adopt(registry: Registry) -> None:
+def test_deleted_tenant_cannot_be_created_again_or_adopt_data_sources(registry: Registry) -> None:
     create_tenants(registry, "a")
     registry.mark_deleted(CHANGE_INFO, "a", MONTH)
     with pytest.raises(TenantExistsError):
@@ -72,14 +72,15 @@ def test_move_of_several_paths_is_atomic(registry: Registry) -> None:
     paths = [ResourcePath("a", 7, "idle"), ResourcePath("a", 7, "busy")]
     with pytest.raises(ResourceBusyError):
         registry.move(CHANGE_INFO, paths, "b")
-    assert (registry.get_tenant("a").counts.size, registry.count_outbox_entries()) == (2, 0)
+    assert registry.get_tenant("a").counts.size == 2
+    assert registry.count_outbox_entries() == 0
 
     registry.set_status(CHANGE_INFO, 7, {"busy": (Status.ACTIVE, None)})
     assert registry.move(CHANGE_INFO, paths, "b") == 2
     assert [registry.get_tenant(tenant_id).counts.size for tenant_id in "ab"] == [0, 2]
 
 
-def test_purge_deletes_former_homes(registry: Registry) -> None:
+def test_purge_deletes_the_records_of_former_owners(registry: Registry) -> None:
     """T5: the table has no foreign keys that would cascade."""
     create_tenants(registry, "a", "b", "c")
     registry.register(CHANGE_INFO, "a", 7, {"first": None, "second": None})
@@ -87,15 +88,15 @@ def test_purge_deletes_former_homes(registry: Registry) -> None:
     registry.move(CHANGE_INFO, [ResourcePath("b", 7, "first")], "c")
     registry.move(CHANGE_INFO, [ResourcePath("a", 7, "second")], "b")
 
-    def count_former_homes() -> int:
+    def count_former_owners() -> int:
         statement = sa.select(sa.func.count()).select_from(FORMER_HOMES)
         return registry.read(lambda connection: connection.execute(statement).scalar_one())
 
-    assert count_former_homes() == 3
+    assert count_former_owners() == 3
     for tenant_id, expected_count in (("c", 1), ("a", 0)):
-        registry.mark_deleted(CHANGE_INFO, tenant_id, 0)
+        registry.mark_deleted(CHANGE_INFO, tenant_id, retention=0)
         assert registry.purge(CHANGE_INFO, tenant_id)
-        assert count_former_homes() == expected_count
+        assert count_former_owners() == expected_count
 
 
 def test_all_former_owners_point_to_the_current_one(registry: Registry) -> None:
@@ -113,7 +114,7 @@ def test_all_former_owners_point_to_the_current_one(registry: Registry) -> None:
 
 
 def test_slow_clock_does_not_shorten_retention(registry: Registry) -> None:
-    """T5."""
+    """The retention period counts from the newest audit entry if the deleting process's clock is behind (T5)."""
     now = 1_800_000_000_000_000
     registry.create(ChangeInfo("ann", "test", "req-1", now), "a")
     registry.mark_deleted(ChangeInfo("ann", "test", "req-2", 1_000_000), "a", MONTH)

@@ -32,9 +32,9 @@ def test_each_route_is_declared_once_and_is_reachable() -> None:
 
 
 def test_public_endpoint_can_only_read() -> None:
-    """T12."""
-    changes = {route.path for route in ROUTES if route.is_public and route.method != "GET"}
-    assert changes == {"/status/sign-in", "/status/sign-out"}
+    """Only the routes for signing in and out accept another method than GET (T12)."""
+    writable_paths = {route.path for route in ROUTES if route.is_public and route.method != "GET"}
+    assert writable_paths == {"/status/sign-in", "/status/sign-out"}
 
 
 @pytest.mark.parametrize("tenant", VALID_TENANT_IDS, ids=lambda tenant: ascii(tenant)[:20])

@@ -66,15 +66,15 @@ def raise_unavailable(*_: object) -> NoReturn:
 
 
 def test_aggregate_status_prefers_error_then_build() -> None:
-    """S1."""
-    assert StatusCounts(3, active=1, build=1, error=1).status is Status.ERROR
-    assert StatusCounts(3, active=2, build=1).status is Status.BUILD
-    assert StatusCounts(3, active=1).status is Status.ACTIVE
-    assert StatusCounts(3).status is None
+    """Any ERROR outweighs BUILD, which outweighs ACTIVE (S1)."""
+    assert StatusCounts(size=3, active=1, build=1, error=1).status is Status.ERROR
+    assert StatusCounts(size=3, active=2, build=1).status is Status.BUILD
+    assert StatusCounts(size=3, active=1).status is Status.ACTIVE
+    assert StatusCounts(size=3).status is None
 
 
 def test_every_status_transition_is_allowed(registry: Registry) -> None:
-    """S2."""
+    """A data source can change from any status to any other, and its tenant follows (S2)."""
     for transition in itertools.product([None, *Status], repeat=2):
         for status in transition:
             registry.set_status(create_change(), 1, {"astute": (status, None)})
@@ -82,7 +82,7 @@ def test_every_status_transition_is_allowed(registry: Registry) -> None:
 
 
 def test_long_details_are_truncated(registry: Registry) -> None:
-    """S3."""
+    """Details are limited to 4096 characters, and cannot contain NUL (S3)."""
     registry.set_status(create_change(), 1, {"astute": (Status.ERROR, "\U0001f600" * 5000)})
     details = str(registry.get_data_source(PATH).details)
     assert len(details) == 4096
@@ -92,19 +92,19 @@ def test_long_details_are_truncated(registry: Registry) -> None:
 
 
 def test_each_driver_receives_the_previous_result(registry: Registry) -> None:
-    """S6."""
+    """The first driver receives the stored status, and the last one's result is stored (S6)."""
     registry.set_status(create_change(), 1, {"astute": (Status.BUILD, "x")}, "req-1")
     first_driver = RecordingDriver(lambda context: context.with_status(Status.ACTIVE, "first"))
     second_driver = RecordingDriver(lambda context: context.with_status(context.status, f"{context.details}, second"))
     assert create_chain(registry, first_driver, second_driver).refresh(PATH)
-    assert first_driver.contexts == [StatusContext(PATH, Status.BUILD, "x", 1, "req-1")]
-    assert second_driver.contexts == [StatusContext(PATH, Status.ACTIVE, "first", 1, "req-1")]
+    assert first_driver.contexts == [StatusContext(PATH, Status.BUILD, "x", definition=1, run="req-1")]
+    assert second_driver.contexts == [StatusContext(PATH, Status.ACTIVE, "first", definition=1, run="req-1")]
     assert read_status(registry) == (Status.ACTIVE, "first, second")
     assert registry.get_tenant("a").status is Status.ACTIVE
 
 
 def test_unchanged_status_is_not_written(registry: Registry) -> None:
-    """S7."""
+    """A poll that confirms the stored status leaves the rows and their versions as they are (S7)."""
     registry.set_status(create_change(), 1, {"astute": (Status.ACTIVE, "x")})
     rows = (registry.get_data_source(PATH), registry.get_tenant("a"))
     assert create_chain(registry, RecordingDriver()).refresh(PATH)
@@ -112,7 +112,7 @@ def test_unchanged_status_is_not_written(registry: Registry) -> None:
 
 
 def test_processes_together_poll_once_per_max_age(registry: Registry) -> None:
-    """S6: each chain stands for one process."""
+    """Several processes share one poll interval through the database (S6). Each chain represents one process."""
     clock, driver = ManualClock(100_000), RecordingDriver()
     chains = [create_chain(registry, driver, clock=clock, max_age=60) for _ in range(3)]
 
@@ -137,7 +137,7 @@ def test_processes_together_poll_once_per_max_age(registry: Registry) -> None:
 
 
 def test_all_processes_report_a_failed_poll(registry: Registry) -> None:
-    """T2: each of them responds with 203."""
+    """After a failed poll, every process reports the status as possibly stale until the next poll (T2)."""
     clock, failing_driver = ManualClock(100_000), RecordingDriver(raise_unavailable, local=False)
     failing_chain = create_chain(registry, failing_driver, clock=clock, max_age=60)
     working_chain = create_chain(registry, RecordingDriver(local=False), clock=clock, max_age=60)
@@ -179,7 +179,7 @@ def test_failing_and_hanging_drivers_are_counted_and_suspended(registry: Registr
     hanging_driver.deadline = 0.05
     failures: list[str] = []
     drivers = {"failing": RecordingDriver(raise_unavailable), "hanging": hanging_driver}
-    chain = DriverChain(registry, drivers, SystemClock(), 0.0, failures.append)
+    chain = DriverChain(registry, drivers, SystemClock(), max_age=0.0, on_failure=failures.append)
     assert [chain.refresh(PATH) for _ in range(3)] == [False] * 3
     release.set()
     assert read_status(registry) == (Status.ACTIVE, "x")
@@ -196,7 +196,7 @@ def test_status_reported_during_a_poll_is_not_overwritten(registry: Registry) ->
 
 
 def test_driver_thread_logs_for_the_current_request(registry: Registry) -> None:
-    """T14."""
+    """A driver's thread inherits the request context, so its log lines name the request and the tenant (T14)."""
     request = LoggedRequest("req-1", "a")
     driver = RecordingDriver(lambda context: context.with_status(None, repr(CURRENT_REQUEST.get())))
     token = CURRENT_REQUEST.set(request)

@@ -88,7 +88,7 @@ def test_documented_example_works(tmp_path: Path) -> None:
     (entry_points,) = (block for block in read_code_blocks("toml") if "status_drivers" in block)
     packages, marker_directory = tmp_path / "packages", tmp_path / "cabling"
     marker_directory.mkdir()
-    entry_point = entry_points.splitlines()[1].replace('"', "")
+    _table_header, entry_point, *_ = entry_points.replace('"', "").splitlines()
     install_drivers(packages, "cabling", code.replace("/var/lib/cabling", str(marker_directory)), entry_point)
     arguments = ("--drivers", "sync,cabling", "--max-age", "0", "--workers", "1")
     with run_service(tmp_path / "state", *arguments, PYTHONPATH=str(packages)) as service:
@@ -140,7 +140,7 @@ class FunctionDriver:
 def create_chain(registry: Registry, clock: ManualClock | None = None, **drivers: Any) -> tuple[DriverChain, list[str]]:
     """Return a chain, and the list to which it appends the names of failed drivers."""
     failures: list[str] = []
-    return DriverChain(registry, drivers, clock or SystemClock(), 0.0, failures.append), failures
+    return DriverChain(registry, drivers, clock or SystemClock(), max_age=0.0, on_failure=failures.append), failures
 
 
 class UnprintableError(Exception):
@@ -205,7 +205,8 @@ def test_results_before_a_failure_are_kept(registry: Registry) -> None:
 
     chain, failures = create_chain(registry, partial=FunctionDriver(get_status))
     assert chain.refresh(ResourcePath("a", 1))
-    assert (registry.get_data_source(PATH).status, failures) == (Status.BUILD, ["partial"])
+    assert registry.get_data_source(PATH).status is Status.BUILD
+    assert failures == ["partial"]
 
 
 @pytest.mark.parametrize(

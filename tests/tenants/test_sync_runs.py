@@ -12,6 +12,7 @@ import pytest
 
 from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.common.clock import SystemClock
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_component_name
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
@@ -39,15 +40,18 @@ def registry(product: Product) -> Iterator[Registry]:
 
 
 def read_status(registry: Registry, tenant: str, name: str) -> tuple[Status | None, str | None]:
+    """Return the status of a data source and its details."""
     resource = registry.get_data_source(ResourcePath(tenant, ENVIRONMENT_ID, name))
     return resource.status, resource.details
 
 
 def sync(product: Product, cloud: Path, *options: object) -> int:
+    """Run a sync, and return its exit code."""
     return product("sync", "--env", ENVIRONMENT_ID, "--from", cloud, *options).code
 
 
 def set_override(product: Product, data_source: str, assignment: str) -> int:
+    """Set an override for node 2, and return the exit code."""
     return product(
         "override", "set", "--new-key", "--env", ENVIRONMENT_ID, "-r", data_source, "--node", 2, assignment
     ).code
@@ -79,10 +83,10 @@ def test_data_sources_of_a_deleted_tenant_are_skipped_as_failed(
     registry.create(create_change(), "b")
     registry.move(create_change(), [ResourcePath("admin", ENVIRONMENT_ID, "globals")], "b")
     assert set_override(product, "globals", "globals_new=1") == 0
-    registry.mark_deleted(create_change(), "b", 10**16)
+    registry.mark_deleted(create_change(), "b", retention=10**16)
     assert set_override(product, "astute", "new=1") == 0
     result = product("sync", "--env", ENVIRONMENT_ID, "--from", cloud)
-    assert result.code == 3
+    assert result.code == ExitCode.PARTIAL
     assert "tenant 'b', is marked for deletion" in result.out
     assert "new:" in (cloud / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
     assert not any("new:" in path.read_text() for path in cloud.glob("node-2/**/globals.yaml"))
@@ -91,13 +95,13 @@ def test_data_sources_of_a_deleted_tenant_are_skipped_as_failed(
 
 
 def test_sync_recreates_purged_data_sources(product: Product, cloud: Path, registry: Registry) -> None:
-    """T5: the purged overrides leave the nodes' files, and the tenant setting applies again."""
+    """After a purge, the next sync removes the tenant's overrides from the nodes and uses ``--tenant`` again (T5)."""
     assert sync(product, cloud, "--tenant", "a") == 0
     assert set_override(product, "astute", "debug=true") == 0
     assert sync(product, cloud) == 0
     file = cloud / "node-2/etc/fuel/cluster/1/astute.yaml"
     assert "\ndebug: true" in file.read_text()
-    registry.mark_deleted(build_change_info(SystemClock(), "test", "here"), "a", 0)
+    registry.mark_deleted(build_change_info(SystemClock(), "test", "here"), "a", retention=0)
     assert product("tenant", "purge").code == 0
     assert sync(product, cloud, "--tenant", "second") == 0
     home = registry.find_home(ENVIRONMENT_ID)
@@ -114,7 +118,7 @@ def test_sync_recreates_purged_data_sources(product: Product, cloud: Path, regis
 
 
 def test_killed_run_turns_from_build_to_error(product: Product, cloud: Path, registry: Registry) -> None:
-    """S8."""
+    """The service notices that the run has died, and the next sync clears the error (S8)."""
     assert sync(product, cloud) == 0
     file = cloud / "node-2/etc/fuel/cluster/1/astute.yaml"
     file.write_text(file.read_text() + "fresh: 1\n")
@@ -122,7 +126,8 @@ def test_killed_run_turns_from_build_to_error(product: Product, cloud: Path, reg
         product.state, "sync", "--env", ENVIRONMENT_ID, "--from", cloud, CONFIGDB_SYNC_FAILPOINT="before-upload"
     )
     assert process.returncode == -signal.SIGKILL
-    assert read_status(registry, "admin", "astute")[0] is Status.BUILD
+    status, _ = read_status(registry, "admin", "astute")
+    assert status is Status.BUILD
     with run_tenant_service(product.state, "--max-age", "0", "--workers", "1") as (api, _):
         data_source = api.get(url_for("admin", ENVIRONMENT_ID, "astute")).json
         assert data_source["status"] == "ERROR"

@@ -37,9 +37,9 @@ def log_path(tmp_path: Path) -> Path:
 
 def test_requests_are_summed_by_tenant(log_path: Path) -> None:
     assert summarize_usage([log_path]).tenants == [
-        TenantUsage("a", 3, changes=1, rejected=0, bytes=20, seconds=0.75),
-        TenantUsage("\u2211", 1, changes=1, rejected=1, bytes=10, seconds=0.25),
-        TenantUsage(None, 1, changes=0, rejected=1, bytes=10, seconds=0.25),
+        TenantUsage("a", requests=3, changes=1, rejected=0, bytes=20, seconds=0.75),
+        TenantUsage("\u2211", requests=1, changes=1, rejected=1, bytes=10, seconds=0.25),
+        TenantUsage(None, requests=1, changes=0, rejected=1, bytes=10, seconds=0.25),
     ]
 
 
@@ -73,7 +73,8 @@ def test_period_includes_start_and_excludes_end(
 def test_invalid_line_is_counted_and_skipped(log_path: Path, line: bytes) -> None:
     log_path.write_bytes(line.rstrip() + b"\n" + LOG_CONTENT)
     report = summarize_usage([log_path])
-    assert (report.invalid_lines, report.tenants[0].requests) == (1, 3)
+    assert report.invalid_lines == 1
+    assert report.tenants[0].requests == 3
 
 
 def test_command_sums_several_files(log_path: Path) -> None:
@@ -88,7 +89,8 @@ def test_command_sums_several_files(log_path: Path) -> None:
 def test_command_reports_bad_input(log_path: Path) -> None:
     assert run_cli_command("tenant", "usage", log_path, "--since", "yesterday").code == ExitCode.USAGE
     assert run_cli_command("tenant", "usage", log_path.with_name("missing")).code == ExitCode.USAGE
-    log_path.write_bytes(LOG_CONTENT[:-5])
+    truncated_content = LOG_CONTENT[:-5]
+    log_path.write_bytes(truncated_content)
     result = run_cli_command("tenant", "usage", log_path)
     assert result.code == ExitCode.PARTIAL
     assert "1 invalid line" in result.err

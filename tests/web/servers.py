@@ -134,7 +134,8 @@ def run_service(kind: str, directory: Path, certificate: tuple[Path, Path] | Non
     state, log = directory / "state", directory / "log"
     command = [sys.executable, "-c", _START_SCRIPT, *_ARGUMENTS[kind], *arguments]
     if certificate is not None:
-        command += ["--tls-cert", str(certificate[0]), "--tls-key", str(certificate[1])]
+        certificate_file, key_file = certificate
+        command += ["--tls-cert", str(certificate_file), "--tls-key", str(key_file)]
     with log.open("w") as file:
         process = subprocess.Popen(command, env=build_environ(state), stdout=subprocess.PIPE, stderr=file, text=True)
         try:

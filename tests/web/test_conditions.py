@@ -17,6 +17,7 @@ def build_environ(name: str, value: str) -> dict[str, str]:
 
 
 def is_rejected(name: str, value: str, etag: str = "T", *, exists: bool = True) -> bool:
+    """Return whether a conditional header fails for a resource with this ETag."""
     return not read_preconditions(build_environ(name, value)).are_met(etag, exists=exists)
 
 
@@ -84,7 +85,8 @@ def test_missing_headers_impose_no_condition() -> None:
 
 
 def test_existence_defaults_to_having_an_etag() -> None:
-    for value, expected in (("*", (True, False)), ('"T"', (True, False)), ('"a"', (False, False))):
+    for value, matches_existing_resource in (("*", True), ('"T"', True), ('"a"', False)):
         conditions = read_preconditions(build_environ("If-Match", value))
-        assert (conditions.passes_if_match("T", "U"), conditions.passes_if_match()) == expected
+        assert conditions.passes_if_match("T", "U") is matches_existing_resource
+        assert not conditions.passes_if_match(), "a resource without ETags does not exist"
     assert read_preconditions(build_environ("If-None-Match", "*")).passes_if_none_match()

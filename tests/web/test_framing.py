@@ -21,7 +21,7 @@ def test_chunked_body_end_is_found_however_it_is_split(
 ) -> None:
     encoded_body = b"".join(b"%x%s\r\n%s\r\n" % (len(chunk), extension, chunk) for chunk in chunks)
     encoded_body += b"0\r\n" + trailer + b"\r\n"
-    body = ChunkedBody(10_000)
+    body = ChunkedBody(limit=10_000)
     for cut in sorted(cuts):
         if cut < len(encoded_body):
             assert body.scan(bytearray(encoded_body[:cut])) is BodyState.INCOMPLETE
@@ -33,23 +33,23 @@ def test_chunked_body_end_is_found_however_it_is_split(
     "content", [b"zz\r\n", b"\r\n", b"-1\r\n", b"+1\r\n1\r\n", b"0x1\r\n", b"1\r\n12\r\n", b"1" * 9000, b"1 1\r\n"]
 )
 def test_malformed_chunks_are_detected(content: bytes) -> None:
-    assert ChunkedBody(10_000).scan(content) is BodyState.MALFORMED
+    assert ChunkedBody(limit=10_000).scan(content) is BodyState.MALFORMED
 
 
 def test_oversized_body_is_detected_before_it_arrives() -> None:
-    assert FixedLengthBody(11, 10).scan(b"") is BodyState.TOO_LARGE
-    assert ChunkedBody(10).scan(b"b\r\n") is BodyState.TOO_LARGE
-    assert ChunkedBody(10).scan(b"5\r\n12345\r\n6\r\n") is BodyState.TOO_LARGE
-    assert ChunkedBody(10**9).scan(b"1\r\n1\r\n" * 100_001) is BodyState.TOO_LARGE
+    assert FixedLengthBody(length=11, limit=10).scan(b"") is BodyState.TOO_LARGE
+    assert ChunkedBody(limit=10).scan(b"b\r\n") is BodyState.TOO_LARGE
+    assert ChunkedBody(limit=10).scan(b"5\r\n12345\r\n6\r\n") is BodyState.TOO_LARGE
+    assert ChunkedBody(limit=10**9).scan(b"1\r\n1\r\n" * 100_001) is BodyState.TOO_LARGE
 
 
 @pytest.mark.parametrize("start", [b"", b"\r\n", b"GET", b"\r\nGET / HTTP/1.1\r\n", b"GET / HTTP/1.1\r\nX: \xff"])
 def test_incomplete_head_may_still_be_valid(start: bytes) -> None:
-    assert not is_invalid_head(start, 1000)
+    assert not is_invalid_head(start, limit=1000)
 
 
 @pytest.mark.parametrize(
     "start", [b"\n", b"GET / HTTP/1.1\n", b"\x16\x03", b"G\xff", b"GET / HTTP/1.1\r\n" + b"x" * 999]
 )
 def test_invalid_head_is_detected_early(start: bytes) -> None:
-    assert is_invalid_head(start, 1000)
+    assert is_invalid_head(start, limit=1000)

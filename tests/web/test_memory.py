@@ -19,8 +19,8 @@ def worker() -> Any:
     """A worker without an event loop, with a memory limit of 64 MiB."""
     instance = object.__new__(Worker)
     instance._connections, instance.nr_conns = set(), 0
-    instance.lines = []
-    instance._rejections = RejectionLog(instance.lines.append)
+    instance.log_lines = []
+    instance._rejections = RejectionLog(instance.log_lines.append)
     instance.app, instance.cfg = SimpleNamespace(body_limit=MIB), SimpleNamespace(threads=4)
     return instance
 
@@ -29,7 +29,14 @@ def add_connection(worker: Any, size: int, phase: Phase) -> Connection:
     server_socket, client_socket = socket.socketpair()
     client_socket.close()
     new_connection = Connection(
-        server_socket, ("10.0.0.9", 1), None, MIB, ClientTimeouts(), phase, 0.0, bytearray(size)
+        server_socket,
+        client=("10.0.0.9", 1),
+        server=None,
+        body_limit=MIB,
+        timeouts=ClientTimeouts(),
+        phase=phase,
+        deadline=0.0,
+        received=bytearray(size),
     )
     worker._connections.add(new_connection)
     worker.nr_conns += 1
@@ -43,8 +50,9 @@ def test_largest_waiting_connection_is_closed_above_the_limit(worker: Any) -> No
     busy = add_connection(worker, 41 * MIB, Phase.BUSY)
     worker._enforce_memory_limit()
     assert worker._connections == {small, busy}
-    assert (large.phase, large.buffered_bytes, worker.nr_conns) == (Phase.CLOSED, 0, 2)
-    (line,) = worker.lines
+    assert (large.phase, large.buffered_bytes) == (Phase.CLOSED, 0)
+    assert worker.nr_conns == 2
+    (line,) = worker.log_lines
     assert "memory" in line
     assert "10.0.0.9" in line
     for connection in (small, busy):

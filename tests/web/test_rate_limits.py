@@ -49,14 +49,14 @@ def test_error_has_a_retry_after_header(rate: float, retry_after: str) -> None:
 
 
 def test_check_takes_no_token() -> None:
-    buckets = TokenBuckets(ManualClock(), 1, burst=1)
+    buckets = TokenBuckets(ManualClock(), rate=1, burst=1)
     for _ in range(5):
         buckets.check("a")
     buckets.take("a")
 
 
 def test_number_of_buckets_is_bounded() -> None:
-    buckets = TokenBuckets(ManualClock(), 1, burst=1, max_buckets=5)
+    buckets = TokenBuckets(ManualClock(), rate=1, burst=1, max_buckets=5)
     for number in range(1000):
         buckets.take(f"client {number}")
     assert len(buckets._buckets) == 5
@@ -82,7 +82,7 @@ def test_accepted_requests_never_exceed_burst_plus_rate(steps: list[float], rate
 
 
 def test_buckets_are_thread_safe() -> None:
-    buckets = TokenBuckets(ManualClock(), 1, burst=50)
+    buckets = TokenBuckets(ManualClock(), rate=1, burst=50)
     with ThreadPoolExecutor(8) as pool:
         outcomes = list(pool.map(lambda _: try_take(buckets, "a"), range(400)))
     assert sum(outcomes) == 50
@@ -94,6 +94,7 @@ def create_limited_access(burst: float = 3) -> tuple[RateLimitedAccess, ManualCl
 
 
 def get_status(access: RateLimitedAccess, token: str | None, address: str = "10.0.0.1") -> int:
+    """Try to authenticate, and return the HTTP status that the client would get."""
     environ = {"REMOTE_ADDR": address, **({} if token is None else {"HTTP_X_AUTH_TOKEN": token})}
     try:
         access.authenticate(environ, None)

@@ -66,13 +66,15 @@ def test_clients_that_do_not_read_hold_no_thread(tls_configdb_server: Server) ->
 def send_json(server: Server, method: str, path: str, value: object) -> int:
     body = json.dumps(value).encode()
     headers = ("Connection: close", "Content-Type: application/json", f"Content-Length: {len(body)}")
-    return parse_responses(server.exchange(server.build_head(method, path, *headers) + body))[0].status
+    (response,) = parse_responses(server.exchange(server.build_head(method, path, *headers) + body))
+    return response.status
 
 
 def test_trickling_body_times_out(plain_tenant_server: Server) -> None:
     """An occasional byte does not keep a connection open, because a minimum rate applies."""
     with plain_tenant_server.connect() as connection:
-        connection.sendall(build_incomplete_requests(plain_tenant_server)[1][0])
+        head = f"POST {plain_tenant_server.path} HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n"
+        connection.sendall(head.encode() + b"{")
         connection.settimeout(0.2)
         data = b""
         for _ in range(90):

@@ -21,15 +21,18 @@ def test_busier_worker_waits_while_another_has_idle_threads(
     monkeypatch: pytest.MonkeyPatch, own_load: int, other_load: int | None, should_wait: bool
 ) -> None:
     loads = WorkerLoads()
-    loads.record(1000, other_load or 0)
-    if other_load is None:
-        loads.forget(1000)
+    other_worker_age = 1000
+    loads.record(other_worker_age, other_load or 0)
+    if other_load is None:  # The other worker has exited.
+        loads.forget(other_worker_age)
     worker: Any = object.__new__(Worker)
     worker.app, worker.cfg = SimpleNamespace(loads=loads), SimpleNamespace(threads=4)
-    worker.age, worker.nr_conns, worker._last_heartbeat, worker.tmp = 1, own_load, 0.0, Mock()
+    worker.age, worker.nr_conns = 1, own_load
+    worker._last_heartbeat, worker.tmp = 0.0, Mock()
     worker.notify()
     assert loads.get_minimum() == (own_load if other_load is None else min(own_load, other_load))
     sleep, listener = Mock(), Mock(accept=Mock(side_effect=BlockingIOError))
     monkeypatch.setattr("configdb_sync.web.worker.time", SimpleNamespace(sleep=sleep, monotonic=time.monotonic))
     worker.accept(listener)
-    assert (sleep.called, listener.accept.called) == (should_wait, True)
+    assert sleep.called is should_wait
+    assert listener.accept.called
