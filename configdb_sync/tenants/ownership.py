@@ -147,6 +147,7 @@ def set_status(
     while not (owner_numbers := set(transaction.connection.scalars(select_owners))) <= set(tenants):
         tenants = transaction.lock_by_number(owner_numbers | set(tenants))
     deltas: dict[int, StatusCounts] = defaultdict(StatusCounts)
+    changed_holdings: set[int] = set()
     status_changes: list[dict[str, object]] = []
     run_changes: list[dict[str, object]] = []
     for row in transaction.connection.execute(sa.select(RESOURCES).where(is_updated)).all():
@@ -163,12 +164,20 @@ def set_status(
         status_changes.append(
             {"resource_number": resource.number, **values, "tag_increment": int(status != resource.status)}
         )
+        changed_holdings.add(resource.holding)
         if status != resource.status:
             deltas[resource.holding] += -count_status(resource.status) + count_status(status)
     for statement, rows in ((_UPDATE_STATUS, status_changes), (_UPDATE_RUN, run_changes)):
         if rows:
             transaction.connection.execute(statement, rows)
     _update_parent_counts(transaction, deltas, tenants)
+    if holdings_with_new_details := changed_holdings - deltas.keys():
+        # An environment's representation includes the details of its data sources, so its ETag must change too.
+        transaction.connection.execute(
+            sa.update(HOLDINGS)
+            .where(HOLDINGS.c.number.in_(holdings_with_new_details))
+            .values(version=HOLDINGS.c.version + 1)
+        )
     return len(status_changes)
 
 

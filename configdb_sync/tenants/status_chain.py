@@ -161,7 +161,17 @@ class DriverChain:
                     tag=table.c.tag + int(result.status != row.status),
                 )
             )
-            self._registry.database.write(lambda connection: connection.execute(statement))
+
+            def store(connection: Connection) -> None:
+                if isinstance(row, Holding):
+                    # A tenant's representation includes the status of its environments, so its ETag must change too.
+                    # The tenant comes first, because all other writers lock it before its holdings.
+                    connection.execute(
+                        sa.update(TENANTS).where(TENANTS.c.number == row.tenant).values(version=TENANTS.c.version + 1)
+                    )
+                connection.execute(statement)
+
+            self._registry.database.write(store)
         return is_fresh
 
     def _poll_drivers(self, contexts: Sequence[StatusContext], kind: str) -> tuple[Sequence[StatusContext], bool]:

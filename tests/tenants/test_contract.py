@@ -241,6 +241,17 @@ class TestShow:
         assert len(set(etags)) == 4
         assert api.get(f"{url_for(tenant_a)}?fields=id,status").json == {"id": tenant_a, "status": "BUILD"}
 
+    def test_environment_etag_changes_with_the_details_of_a_data_source(
+        self, api: Api, registry: Registry, tenant_a: str, env: int
+    ) -> None:
+        registry.register(create_change(), tenant_a, env, {"astute": None})
+        registry.set_status(create_change(), env, {"astute": (Status.ERROR, "old details")})
+        etag = api.get(url_for(tenant_a, env)).etag
+        registry.set_status(create_change(), env, {"astute": (Status.ERROR, "new details")})
+        response = api.get(url_for(tenant_a, env), f"If-None-Match: {etag}")
+        assert response.status == 200
+        assert response.json["resources"][0]["status_details"] == "new details"
+
     def test_unknown_tenant_is_404_and_deleted_tenant_410(self, api: Api, tenant_a: str) -> None:
         assert [api(method, "/v1.0/nobody").status for method in ("GET", "HEAD", "DELETE")] == [404] * 3
         api.delete(url_for(tenant_a))

@@ -111,6 +111,16 @@ def test_unchanged_status_is_not_written(registry: Registry) -> None:
     assert (registry.get_data_source(PATH), registry.get_tenant("a")) == rows
 
 
+def test_new_environment_status_increases_the_tenants_version(registry: Registry) -> None:
+    """A tenant's ETag is computed from its version, and its representation lists its environments (T2)."""
+    driver = RecordingDriver()
+    driver.get_environment_status = lambda context: context.with_status(Status.ERROR)  # type: ignore[method-assign]
+    old_version = registry.get_tenant("a").version
+    assert create_chain(registry, driver).refresh(ResourcePath("a", 1))
+    assert registry.locate(ResourcePath("a", 1)).holding.status is Status.ERROR
+    assert registry.get_tenant("a").version > old_version
+
+
 def test_processes_together_poll_once_per_max_age(registry: Registry) -> None:
     """Several processes share one poll interval through the database (S6). Each chain represents one process."""
     clock, driver = ManualClock(100_000), RecordingDriver()
