@@ -34,7 +34,7 @@ PART_NAMES = (STATE_DATABASE_NAME, CONFIGDB_DATABASE_NAME, *SECRET_NAMES)
 _CHUNK_BYTES = 1 << 20
 _END_OF_ARCHIVE = bytes(tarfile.BLOCKSIZE)
 _BAD_BACKUP_HINT = "use another backup"
-_NEWER_VERSION_HINT = "restore it with the version that created it, or a newer one"
+_NEWER_VERSION_HINT = "restore the backup with the version of configdb-sync that created it, or a newer one"
 
 
 class BackupFile(msgspec.Struct, frozen=True):
@@ -198,8 +198,9 @@ def _read_exactly(stream: gzip.GzipFile, size: int) -> bytes:
     return content
 
 
-def _extract(target: Path, chunks: Iterator[bytes], part: BackupFile) -> None:
-    digest, remaining_bytes = hashlib.sha256(), part.size
+def _extract(target: Path, chunks: Iterator[bytes], expected: BackupFile) -> None:
+    """Write a file from the archive. Raises ``StateError`` unless it has the size and digest in the manifest."""
+    digest, remaining_bytes = hashlib.sha256(), expected.size
     with create_private_file(target) as file:
         for chunk in chunks:
             remaining_bytes -= len(chunk)
@@ -207,7 +208,7 @@ def _extract(target: Path, chunks: Iterator[bytes], part: BackupFile) -> None:
                 break
             digest.update(chunk)
             file.write(chunk)
-    if remaining_bytes or digest.hexdigest() != part.sha256:
+    if remaining_bytes or digest.hexdigest() != expected.sha256:
         raise StateError(
             f"{target.name} in the backup does not match the manifest: the archive is damaged or was modified",
             hint=_BAD_BACKUP_HINT,

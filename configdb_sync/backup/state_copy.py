@@ -102,7 +102,7 @@ def restore_backup(
     if not replace and (existing_parts := list(_iter_existing_parts(files))):
         raise StateError(
             f"the state directory already contains {', '.join(existing_parts)}; nothing was changed",
-            hint="back it up first, then pass `replace=True` to overwrite it",
+            hint="back up the current state, then pass `replace=True` to overwrite it",
         )
     with tempfile.TemporaryDirectory(prefix=".restore-", dir=directory) as temporary:
         staging = Path(temporary)
@@ -111,7 +111,7 @@ def restore_backup(
             if name in manifest.parts:
                 _prepare_database(staging / name, name, files)
         if {STATE_DATABASE_NAME, CONFIGDB_DATABASE_NAME} <= manifest.parts.keys():
-            # If an external ConfigDB is newer than the backup, its digests reveal what was written since (U18).
+            # Only if ConfigDB is restored too: an external ConfigDB may have been written to since the backup (U18).
             with closing(
                 open_store(with_key_file(f"sqlite:///{staging / STATE_DATABASE_NAME}", files.key_file))
             ) as database:
@@ -131,10 +131,11 @@ def _iter_existing_parts(files: StateFiles) -> Iterator[str]:
 
 
 def _prepare_database(path: Path, name: str, files: StateFiles) -> None:
+    """Check a database from the backup, upgrade its schema, and encrypt it if a key file is set."""
     if name not in files.databases:
         raise StateError(
             f"the backup contains {name}, but the settings place that database at {files.external_databases[name]}",
-            hint="restore without that setting, or copy the data with the database's own tools",
+            hint="restore without the setting for that database's URL, or copy the data with the database's own tools",
         )
     check_integrity(path, name)
     url = with_key_file(f"sqlite:///{path}", files.key_file)

@@ -58,7 +58,7 @@ _SIGNALS = {"KILL": signal.SIGKILL, "STOP": signal.SIGSTOP}
 
 
 class Failpoint:
-    """Sends a signal when a step is reached for the configured time."""
+    """Sends a signal to this process when a step has been reached a given number of times."""
 
     def __init__(self, spec: str) -> None:
         name, _, options = spec.partition(":")

@@ -204,6 +204,7 @@ def compress_json(value: Document) -> bytes:
 
 
 def _iter_chunks(value: Json, depth: int) -> Iterator[str]:
+    """Yield a value's JSON text in pieces. Mappings are split down to ``depth`` levels, and lists into their items."""
     if isinstance(value, msgspec.Struct):
         value = msgspec.structs.asdict(value) if depth else msgspec.to_builtins(value)
     if not depth or not value or not isinstance(value, (dict, list)):
@@ -245,7 +246,7 @@ def is_json_equal(first: Json, second: Json) -> bool:
 
 
 def _has_same_types(first: Json, second: Json) -> bool:
-    """Compare two containers that ``==`` considers equal."""
+    """Return whether two containers that ``==`` considers equal also have the same types throughout."""
     # Comparing serializations is ten times faster than a walk in Python. Version 2 ignores object identity.
     with suppress(ValueError):
         if marshal.dumps(first, 2) == marshal.dumps(second, 2):

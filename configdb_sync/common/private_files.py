@@ -14,7 +14,7 @@ from configdb_sync.errors import SettingsError
 
 _MAX_SYMLINKS = 40
 _MAX_TEXT_BYTES = 64 << 20  # The largest request body that the embedded server accepts.
-_OWNER_HINT = "use chown to give it to this user or to root"
+_OWNER_HINT = "use chown to give the file to this user or to root"
 
 
 def has_trusted_owner(file_stat: os.stat_result) -> bool:
@@ -84,7 +84,7 @@ def read_text_file(
     try:
         return content.decode("utf-8-sig")
     except UnicodeDecodeError:
-        raise SettingsError(f"{description} {path} is not UTF-8 text", hint="save it as UTF-8") from None
+        raise SettingsError(f"{description} {path} is not UTF-8 text", hint="save the file as UTF-8") from None
 
 
 def write_file_atomically(path: Path, text: str, mode: int = 0o600) -> None:
@@ -148,8 +148,9 @@ def find_path_risk(path: Path) -> str | None:
         if link_count > _MAX_SYMLINKS:
             return f"too many levels of symlinks at {entry}"
         target = entry.readlink()
-        directory = Path("/") if target.is_absolute() else directory
-        remaining_parts = [*target.parts[target.is_absolute() :], *remaining_parts]
+        if target.is_absolute():
+            directory, target = Path("/"), target.relative_to(target.anchor)
+        remaining_parts = [*target.parts, *remaining_parts]
     return None
 
 

@@ -10,6 +10,7 @@ _NOT_YET_VALID, _EXPIRED = 9, 10
 _NAME_MISMATCH_CODES = frozenset({62, 64})
 # Violations of RFC 5280, such as a CA without keyUsage. Python checks them from 3.13 on.
 _MALFORMED_CODES = range(78, 95)
+_MAX_CAUSE_DEPTH = 8
 
 # OpenSSL's reasons for a failed handshake, grouped by their fix.
 _OLD_PROTOCOL_REASONS = frozenset(
@@ -61,7 +62,7 @@ def explain(error: BaseException, ca_setting: str) -> tuple[str, str]:
         return message, "connect with a host name that the certificate lists"
     if ssl_error.verify_code in _MALFORMED_CODES:
         return message, "reissue the certificate or its CA with the extensions that RFC 5280 requires"
-    return message, f"specify the CA that signed it with {ca_setting}"
+    return message, f"specify the CA that signed the certificate with {ca_setting}"
 
 
 def _explain_handshake_failure(cause: str, reason: str | None) -> tuple[str, str]:
@@ -83,7 +84,7 @@ def _iter_causes(error: BaseException) -> Iterator[BaseException]:
     """Yield an error and its causes, including those that requests and urllib3 wrap."""
     current = error
     yield current
-    for _ in range(8):
+    for _ in range(_MAX_CAUSE_DEPTH):
         cause = getattr(current, "reason", None) or (current.args[0] if current.args else None)
         if not isinstance(cause, BaseException):
             cause = current.__cause__ or current.__context__

@@ -78,12 +78,12 @@ def format_distinct_values(masked_values: Sequence[JsonOrAbsent], max_length: in
         prefix_lengths[second] = _find_first_difference(first, second)
         prefix_lengths[first] = max(prefix_lengths[first], prefix_lengths[second])
 
-    def shorten(text: str) -> str:
+    def excerpt(text: str) -> str:
         if len(text) > max_length and prefix_lengths[text] > max_length // 2:
             text = _ELLIPSIS + text[prefix_lengths[text] - max_length // 4 :]
         return _shorten(text, max_length)
 
-    return [shorten(text) for text in texts]
+    return [excerpt(text) for text in texts]
 
 
 def _dump(value: JsonOrAbsent, *, sort_keys: bool = False) -> str:

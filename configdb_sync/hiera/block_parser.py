@@ -55,7 +55,8 @@ class BlockCache(Generic[T]):
     def get(self, key: Hashable) -> T | None:
         """Return the cached value, or None."""
         with self._lock:
-            return self._cache[key][0] if key in self._cache else None
+            value, _cost = self._cache.get(key, (None, 0))
+            return value
 
     def put(self, key: Hashable, value: T, cost: int) -> None:
         """Cache ``value``, unless its cost alone exceeds the limit."""
@@ -175,6 +176,7 @@ class BlockParser:
         return Block(entries, duplicates, parsed.anchors, parsed.external_anchors)
 
     def _parse_split(self, text: str, max_depth: int) -> tuple[_Part, ...]:
+        """Parse a key whose value is a large mapping or list, child by child. Raises ``_CannotSplitError``."""
         body = split_body(text) if max_depth else None
         if body is None or len(body.chunks) < 2:
             raise _CannotSplitError
@@ -199,16 +201,18 @@ class BlockParser:
         return (_Part(key, value, text, text if canonical == text else canonical),)
 
     def _get_parts(self, text: str, max_depth: int, *, is_mapping: bool) -> tuple[_Part, ...]:
+        """Return the entries or items of a chunk, from the cache if possible. Raises ``_CannotSplitError``."""
         parts = self.part_cache.get(text)
         if parts is None:
             parts = self._parse_parts(text, max_depth)
             cost = len(text) + sum(len(part.text) + len(part.canonical) for part in parts)
             self.part_cache.put(text, parts, cost)
-        if any((part.key is not None) is not is_mapping for part in parts):
+        if any((part.key is not None) != is_mapping for part in parts):
             raise _CannotSplitError
         return parts
 
     def _parse_parts(self, text: str, max_depth: int) -> tuple[_Part, ...]:
+        """Parse a chunk into entries or items. Raises ``_CannotSplitError`` if it needs the surrounding text."""
         if len(text) >= _MIN_SPLIT_CHARS:
             try:
                 return self._parse_split(text, max_depth)
@@ -241,20 +245,20 @@ def hash_anchor(anchor: Anchor) -> str:
 
 def _build_entries(values: Mapping[str, Value], *, has_ruby_types: bool) -> tuple[KeyEntry, ...]:
     entries: dict[str, KeyEntry] = {}
-    length = 0
+    json_length = 0
     for key, value in values.items():
         name, json_value, marks = key, value, None
         if has_ruby_types:
-            name, kind = key_to_json(key)
+            name, key_kind = key_to_json(key)
             if name in entries:
                 raise KeyCollisionError(name)
             json_value, value_marks = to_json(value)
             marks = {
-                part_name: mark for part_name, mark in (("key", kind), ("value", value_marks)) if mark is not None
+                part_name: mark for part_name, mark in (("key", key_kind), ("value", value_marks)) if mark is not None
             } or None
         part = _build_part(name, json_value)
-        length += len(part.text)
-        if length > MAX_JSON_BYTES:
+        json_length += len(part.text)
+        if json_length > MAX_JSON_BYTES:
             raise build_document_error(f"the document is larger than {MAX_JSON_BYTES} bytes as JSON")
         entries[name] = part.to_entry(marks)
     return tuple(entries.values())

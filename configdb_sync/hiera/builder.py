@@ -129,7 +129,7 @@ class _ValueBuilder:
         is_empty = (
             isinstance(first_event, SCALAR)
             and first_event.implicit[0]
-            and first_event.tag is None
+            and first_event.implicit[0]  # The scalar is unquoted.
             and not first_event.value
         )
         return ParsedYaml(
@@ -149,7 +149,7 @@ class _ValueBuilder:
             kind = type(event)
             if kind is SCALAR:
                 value: Value = _UNKNOWN
-                if event.implicit[1]:
+                if event.implicit[1]:  # The scalar is quoted and has no tag.
                     text = event.value
                     if text != "<<" and "\0" not in text:
                         value = text
@@ -171,12 +171,16 @@ class _ValueBuilder:
             event = next_event()
 
     def _get_current_path(self) -> list[object]:
+        """Return the keys and list indexes that lead to the value being parsed."""
+        if not self.stack:
+            return []
         path: list[object] = []
-        levels = [level[0] for level in self.stack[1:]] + [self.children] if self.stack else []
-        for (_, start, _, _), children in zip(self.stack, levels, strict=True):
-            if type(start) is SEQUENCE:
+        # Each stack entry holds its parent's children, so a container's children are in the next entry.
+        children_by_depth = [*(parent_children for parent_children, *_ in self.stack[1:]), self.children]
+        for (_, start_event, _, _), children in zip(self.stack, children_by_depth, strict=True):
+            if type(start_event) is SEQUENCE:
                 path.append(len(children))
-            elif len(children) % 2:
+            elif len(children) % 2:  # Keys and values alternate, so the last child is a key.
                 path.append(children[-1])
         return path
 
@@ -213,17 +217,17 @@ class _ValueBuilder:
             self.max_depth = depth
 
     def _end_container(self, event: Any) -> None:
-        start = self.stack[-1][1]
-        value = self._build_mapping(start) if type(start) is MAPPING else self._build_sequence()
-        parent, _, expansion, outer_max_depth = self.stack.pop()
-        name = start.anchor
-        if name is not None:
-            size = event.end_mark.index - start.start_mark.index + self.expansion - expansion
-            if self.anchors[name] is start:
-                self.anchors[name] = Anchor(value, size, self.max_depth - len(self.stack), self.has_ruby_types)
+        _, start_event, _, _ = self.stack[-1]
+        value = self._build_mapping(start_event) if type(start_event) is MAPPING else self._build_sequence()
+        parent_children, _, earlier_expansion, outer_max_depth = self.stack.pop()
+        anchor_name = start_event.anchor
+        if anchor_name is not None:
+            size = event.end_mark.index - start_event.start_mark.index + self.expansion - earlier_expansion
+            if self.anchors[anchor_name] is start_event:
+                self.anchors[anchor_name] = Anchor(value, size, self.max_depth - len(self.stack), self.has_ruby_types)
             self.max_depth = max(outer_max_depth, self.max_depth)
-        self.children = parent
-        parent.append(value)
+        self.children = parent_children
+        parent_children.append(value)
 
     def _define_scalar_anchor(self, event: Any, value: Value) -> None:
         size = event.end_mark.index - event.start_mark.index
@@ -253,19 +257,22 @@ class _ValueBuilder:
         self.children.append(value)
 
     def _is_merge_value(self) -> bool:
-        within_mapping = bool(self.stack) and type(self.stack[-1][1]) is MAPPING
-        return within_mapping and len(self.children) % 2 == 1 and self.children[-1] is MERGE
+        """Return whether the next value belongs to the merge key ``<<``."""
+        if not self.stack:
+            return False
+        _, start_event, _, _ = self.stack[-1]
+        return type(start_event) is MAPPING and len(self.children) % 2 == 1 and self.children[-1] is MERGE
 
     def _build_sequence(self) -> list[Value]:
         if self.has_ruby_types and MERGE in self.children:
             return [MERGE.text if child is MERGE else child for child in self.children]
         return self.children
 
-    def _build_mapping(self, start: Any) -> dict[Any, Value]:
+    def _build_mapping(self, start_event: Any) -> dict[Any, Value]:
         keys = self.children[::2]
         values = self.children[1::2]
         if not _STR_ONLY.issuperset(map(type, keys)):
-            keys = self._convert_keys(keys, start)
+            keys = self._convert_keys(keys, start_event)
         if self.has_ruby_types:
             values = [MERGE.text if value is MERGE else value for value in values]
             if MERGE in keys:
@@ -275,7 +282,7 @@ class _ValueBuilder:
             self.has_duplicates = True
         return mapping
 
-    def _convert_keys(self, keys: list[Value], start: Any) -> list[Value]:
+    def _convert_keys(self, keys: list[Value], start_event: Any) -> list[Value]:
         self.has_ruby_types = True
         try:
             return [convert_key(key) for key in keys]
@@ -284,17 +291,17 @@ class _ValueBuilder:
             path = self._get_current_path()
             line = next((key.line for key in iter_keys(self.text, self.scalar_cache) if key.is_unsupported), None)
             raise build_document_error(
-                f"the mapping {error}", line=line or start.start_mark.line + 1, path=path
+                f"the mapping {error}", line=line or start_event.start_mark.line + 1, path=path
             ) from None
 
     def _apply_merge_keys(self, keys: list[Value], values: list[Value]) -> dict[Any, Value]:
         # In Ruby, later entries win, whether merged or plain. A value that cannot be merged stays under the key "<<".
         mapping: dict[Any, Value] = {}
-        seen: set[Value] = set()
+        seen_keys: set[Value] = set()
         for key, value in zip(keys, values, strict=True):
             if key is not MERGE:
-                self.has_duplicates = self.has_duplicates or key in seen
-                seen.add(key)
+                self.has_duplicates = self.has_duplicates or key in seen_keys
+                seen_keys.add(key)
                 mapping[key] = value
             elif isinstance(value, dict):
                 mapping.update(value)

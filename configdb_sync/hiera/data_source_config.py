@@ -14,6 +14,8 @@ from configdb_sync.hiera.layouts import Layout
 
 
 def _build_defaults(*base_names: str) -> tuple[DataSource, ...]:
+    """Return the data sources that all layouts share, followed by a layout's base files."""
+    # An entry is a (name, path) pair, or a name that is also the path.
     entries: tuple[str | tuple[str, str], ...] = (
         "plugins/*",
         ("override/node", "override/node/%{fqdn}"),
@@ -110,6 +112,7 @@ def check_entries(entries: Sequence[Json]) -> None:
 
 
 def _parse_removal(entry: Json) -> str | None:
+    """Return the name in a ``-name`` entry, or None for any other entry."""
     text = entry.strip() if isinstance(entry, str) else ""
     return text[1:].strip() if text.startswith("-") else None
 
@@ -135,6 +138,7 @@ def _parse_entry(entry: Json) -> DataSource:
 
 
 def _split_entry(entry: Json) -> tuple[str, str]:
+    """Return an entry's name and path."""
     if isinstance(entry, str):
         name, equals, path = (part.strip() for part in entry.partition("="))
         return (name, path) if equals else (name, name)

@@ -21,9 +21,8 @@ class DataSource:
     """A data source, or a family of data sources.
 
     ``path`` is relative to ``/etc/hiera``, omits ``.yaml`` and may have placeholders (``override/node/%{fqdn}``). A
-    family
-    such as ``plugins/*`` has the same name and path. Each file directly in its directory is a data source that is named
-    after its path.
+    family such as ``plugins/*`` has the same name and path. Each file directly in its directory is a data source that
+    is named after its path.
     """
 
     name: str
@@ -152,8 +151,7 @@ def map_node(sources: Sequence[DataSource], facts: Mapping[str, Json], files: Co
     """Map data sources to the files of a node.
 
     If two declared data sources expand to the same path, the more specific one gets the file: fewer placeholders win,
-    then
-    more literal text, then the earlier declaration. A declared data source always wins over a family.
+    then more literal text, then the earlier declaration. A declared data source always wins over a family.
     """
     names_by_path: dict[str, str] = {}
     notes: dict[str, str] = {}
@@ -205,6 +203,7 @@ def _is_family_member(path: str, families: frozenset[str]) -> bool:
 
 
 def _find_member_problem(name: str, declared_names: frozenset[str]) -> str | None:
+    """Return the reason why a file in a family's directory cannot become the data source ``name``, or None."""
     if name in declared_names:
         return "already belongs to a data source with a different file"
     return find_name_problem(name)

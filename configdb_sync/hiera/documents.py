@@ -50,12 +50,12 @@ class HieraDocument:
 
     @property
     def key_digests(self) -> Mapping[str, str]:
-        """The ``jsonvalues.value_digest`` of each top-level key's value."""
+        """The ``jsonvalues.hash_value`` of each top-level key's value."""
         return {key: entry.digest for key, entry in self._entries.items()}
 
     @property
     def digest(self) -> str:
-        """The ``jsonvalues.document_digest`` of the values."""
+        """The ``jsonvalues.hash_document`` of the values."""
         if self._digest is None:
             self._digest = combine_digests((key, entry.digest) for key, entry in self._entries.items())
         return self._digest
@@ -86,6 +86,7 @@ class HieraReader:
             return HieraDocument(raw, *self._parse(decode(raw)), self)
 
     def _parse(self, text: str) -> _EntriesAndWarnings:
+        # The caches must hold all parts of the largest document, as YAML and as JSON, or they would never be hit.
         self._block_cache.grow(4 * len(text))
         self._parser.part_cache.grow(6 * len(text))
         chunks = split_document(text)

@@ -120,9 +120,9 @@ def _dump_ruby_scalar(value: RubyScalar) -> str:
 
 def _dump_float(value: float) -> str:
     text = repr(value)
-    mantissa, exponent, power = text.partition("e")
+    mantissa, separator, power_of_ten = text.partition("e")
     # Ruby reads 1e+16 as a string; a float needs a decimal point.
-    return text if not exponent or "." in mantissa else f"{mantissa}.0e{power}"
+    return text if not separator or "." in mantissa else f"{mantissa}.0e{power_of_ten}"
 
 
 def _quote(text: str) -> str:

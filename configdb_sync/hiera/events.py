@@ -80,7 +80,7 @@ def resolve_scalar_event(event: ScalarEvent, scalar_cache: ScalarCache) -> Scala
     tag: str | None = event.tag
     if tag in _STRING_TAGS:
         return _reject_nul(text)
-    if event.implicit[1]:
+    if event.implicit[1]:  # The scalar is quoted and has no tag.
         # A quoted "<<" is still a merge key, unless it is tagged as a string.
         return MERGE if text == MERGE.text else _reject_nul(text)
     if tag is None or tag in _IGNORED_TAGS:
@@ -171,6 +171,7 @@ def find_duplicate_keys(text: str, scalar_cache: ScalarCache) -> Iterator[Duplic
 
 
 def _walk_keys(text: str, scalar_cache: ScalarCache) -> Iterator[tuple[_OpenContainer, KeyPosition]]:
+    """Yield each mapping key except merge keys, with the mapping that contains it."""
     anchors: dict[str, Any] = {}
     containers = [_OpenContainer(is_mapping=False, path=())]
     for event in iter_events(text):
@@ -197,6 +198,7 @@ def _walk_keys(text: str, scalar_cache: ScalarCache) -> Iterator[tuple[_OpenCont
 
 
 def _resolve_event(event: Any, scalar_cache: ScalarCache, anchors: dict[str, Any]) -> Any:
+    """Return the value of a scalar or alias, or ``_COMPLEX`` for a collection or invalid scalar. Records anchors."""
     if isinstance(event, ALIAS):
         return anchors.get(event.anchor, _COMPLEX)
     value: Any = _COMPLEX
@@ -211,6 +213,7 @@ def _resolve_event(event: Any, scalar_cache: ScalarCache, anchors: dict[str, Any
 
 
 def _locate_key(container: _OpenContainer, value: Any, line: int) -> KeyPosition | None:
+    """Return the position of the key ``value`` in a mapping, or None for a merge key."""
     if value is MERGE:
         return None
     try:

@@ -35,10 +35,8 @@ class KeyText:
     """The section of a file that belongs to one top-level key.
 
     ``key`` is the key's JSON form, or None for a merge key. ``text`` runs from the start of the key's line to the end
-    of
-    its value's last line. ``gap`` runs from that newline to the next key. ``dependencies`` has the indexes of the
-    sections
-    whose anchors this one uses.
+    of its value's last line. ``gap`` runs from that newline to the next key. ``dependencies`` has the indexes of the
+    sections whose anchors this one uses.
     """
 
     key: str | None
@@ -82,13 +80,15 @@ class FileText:
 
     def remove_section(self, index: int) -> FileText:
         """Return a copy without a section, keeping the comments after it. This exactly reverts ``append_section``."""
-        end = self.sections[index - 1].gap if index else self.head
+        preceding_gap = self.sections[index - 1].gap if index else self.head
         gap = self.sections[index].gap
         if gap:
-            end += gap.partition("\n")[2]
-        elif end.endswith("\n"):
-            end = end[:-1].removesuffix("\r")
-        return _replace_ending(replace(self, sections=self.sections[:index]), end, *self.sections[index + 1 :])
+            _, _, following_lines = gap.partition("\n")
+            preceding_gap += following_lines
+        elif preceding_gap.endswith("\n"):
+            preceding_gap = preceding_gap.removesuffix("\n").removesuffix("\r")
+        preceding_part = replace(self, sections=self.sections[:index])
+        return _replace_ending(preceding_part, preceding_gap, *self.sections[index + 1 :])
 
 
 def _replace_ending(file: FileText, end: str, *following: KeyText) -> FileText:
@@ -114,14 +114,14 @@ class FileTextParser:
         """Split a file that contains a mapping or is empty.
 
         Returns None unless each key has separate lines. This excludes a flow-style root, ``? `` keys, several keys on
-        one
-        line, and YAML's unusual line breaks. Such a file can only be rewritten entirely.
+        one line, and YAML's unusual line breaks. Such a file can only be rewritten entirely.
         """
         text = raw.decode("utf-8")
         head = BOM if text.startswith(BOM) else ""
         text = text.removeprefix(BOM)
         if "\r" in text.replace("\r\n", ""):
             return None
+        # Try the top-level chunks, which may be cached, and then the entire text as one chunk.
         candidates = [["", text]]
         if chunks := split_document(text):
             candidates.insert(0, [text[: len(text) - sum(map(len, chunks))], *chunks])
@@ -195,8 +195,7 @@ def _find_span_end(text: str, span: _KeySpan, stop: int) -> int:
     """Return the offset of the end of a key's last line, after any comment and before the newline.
 
     Blank lines at the end of a block scalar go to the following gap, even if they are part of the value. The end of a
-    key
-    must not depend on the text around it, or its saved original text would no longer match.
+    key must not depend on the text around it, or its saved original text would no longer match.
     """
     end = span.end
     if end > span.start and text[end - 1] == "\n":
@@ -247,20 +246,23 @@ class _Scanner:
             self.stack.append((bool(event.flow_style), self._measure_indentation(event)))
         elif kind is MAPPING_END or kind is SEQUENCE_END:
             # The end mark of a block collection is at the next token, which is too late.
-            if self.stack.pop()[0] and self.spans:
+            is_flow_style, _ = self.stack.pop()
+            if is_flow_style and self.spans:
                 self.spans[-1].end = event.end_mark.index
         elif kind is DOCUMENT_END and event.explicit:
             self.tail = event.start_mark.index
 
     def _handle_node(self, event: Any) -> None:
+        """Start a span at each top-level key, and record the anchors that the current span defines and uses."""
         if len(self.stack) == 1:
-            if self.root_node_count % 2 == 0:
+            if self.root_node_count % 2 == 0:  # Keys and values alternate.
                 self._start_span(event)
             self.root_node_count += 1
-        elif not self.stack and (
-            event.flow_style if type(event) is MAPPING else type(event) is not SCALAR or event.value
-        ):
-            raise _UnsupportedLayoutError
+        elif not self.stack:
+            is_block_mapping = type(event) is MAPPING and not event.flow_style
+            is_empty = type(event) is SCALAR and not event.value
+            if not (is_block_mapping or is_empty):
+                raise _UnsupportedLayoutError
         if event.anchor is None or not self.spans:
             return
         span = self.spans[-1]
@@ -274,7 +276,7 @@ class _Scanner:
         if event.flow_style or event.anchor is not None or event.tag is not None:
             return None  # The start mark is at the anchor or tag, not at the content.
         column: int = event.start_mark.column
-        parent_column = self.stack[-1][1] if self.stack else None
+        _, parent_column = self.stack[-1] if self.stack else (False, None)
         if type(event) is MAPPING:
             if parent_column is not None and self.indent is None and column > parent_column:
                 self.indent = column - parent_column

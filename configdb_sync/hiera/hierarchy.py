@@ -25,8 +25,7 @@ class Hierarchy:
     """A Hiera hierarchy.
 
     ``levels`` are path templates relative to ``/etc/hiera`` without ``.yaml``, highest priority first. ``notes``
-    describe
-    the parts of ``hiera.yaml`` that lookups ignore.
+    describe the parts of ``hiera.yaml`` that lookups ignore.
     """
 
     levels: tuple[str, ...]
@@ -85,14 +84,14 @@ def _parse_version3(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy
     notes = [f"the backend {name} is ignored" for name in backends if name not in _BACKENDS]
     if not _BACKENDS.intersection(name for name in backends if isinstance(name, str)):
         raise DocumentError("the hierarchy reads no files because yaml is not one of its backends")
-    settings = config.get("yaml")
-    directory = settings.get(":datadir", settings.get("datadir")) if isinstance(settings, dict) else None
+    yaml_settings = config.get("yaml")
+    directory = yaml_settings.get(":datadir", yaml_settings.get("datadir")) if isinstance(yaml_settings, dict) else None
     if isinstance(directory, str) and "yaml" in backends and directory.rstrip("/") != HIERA_DATADIR:
         raise DocumentError(f"the hierarchy reads files in {directory} instead of {HIERA_DATADIR}")
-    texts = [level for level in levels if isinstance(level, str)]
-    if len(texts) < len(levels):
+    string_levels = [level for level in levels if isinstance(level, str)]
+    if len(string_levels) < len(levels):
         notes.append("levels that are not strings are ignored")
-    return Hierarchy(tuple(texts), tuple(notes))
+    return Hierarchy(tuple(string_levels), tuple(notes))
 
 
 def _parse_version5(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
@@ -120,6 +119,7 @@ def _parse_version5(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy
 
 
 def _list_locations(level: Mapping[str, Json]) -> list[str] | None:
+    """Return the paths or URIs of a Hiera 5 hierarchy entry, or None if it has none or they are not strings."""
     for key in _LOCATION_KEYS:
         if key in level:
             value = level[key]

@@ -17,6 +17,7 @@ def split_key(text: str) -> list[tuple[str, bool]]:
     """Split a dotted key into ``(segment, is_quoted)`` pairs. Raises ``ValueError`` if the key is malformed."""
     if not re.search(r"""['".]""", text):
         return [(text, False)]
+    # Segments are at the odd indexes. Only single dots may be between them, and nothing before or after them.
     parts = _SEGMENT.split(text)
     segments = [segment.strip() for segment in parts[1::2]]
     if not segments or parts[0] or parts[-1] or any(separator != "." for separator in parts[2:-1:2]):

@@ -31,8 +31,7 @@ def detect_layout(paths: Collection[str]) -> Layout:
     """Return the layout of a node from the paths of its files, readable or not. Raises ``NodeError``.
 
     If both sets of base files exist, ``astute.yaml`` wins: Fuel 10 never creates ``/etc/hiera/astute.yaml``, but a Fuel
-    9
-    plugin may write a ``node.yaml``.
+    9 plugin may write a ``node.yaml``.
     """
     for layout in Layout:
         if all(path in paths for path in layout.base_files):
@@ -71,8 +70,7 @@ def extract_facts(layout: Layout, documents: Mapping[str, Document]) -> NodeFact
 
     ``deployment_id`` and ``uid`` are required, and may be integers or strings. ``fqdn`` and ``hostname`` are optional.
     As in Facter, ``hostname`` defaults to the first label of ``fqdn``. Raises ``NodeError`` if a base document is
-    missing,
-    or if one of these facts is missing or invalid.
+    missing, or if one of these facts is missing or invalid.
     """
     scope: dict[str, Json] = {}
     for path in reversed(layout.base_files):

@@ -21,7 +21,7 @@ LookupKey: TypeAlias = "tuple[str | int, ...]"
 
 _INDEX = re.compile(r"[+-]?[0-9]{1,9}", re.ASCII)
 _EXPRESSION = re.compile(r"%\{([^}]*)\}")
-_METHOD = re.compile(r"""(\w+)\((?:"([^"]+)"|'([^']+)')\)""", re.ASCII)
+_METHOD = re.compile(r"""(?P<name>\w+)\((?:"(?P<double_quoted>[^"]+)"|'(?P<single_quoted>[^']+)')\)""", re.ASCII)
 _EMPTY_EXPRESSIONS = frozenset({"", "::", '""', "''", '"::"', "'::'"})
 _MAX_INTERPOLATION_DEPTH = 50
 
@@ -52,8 +52,7 @@ class HieraResult:
     """The result of a lookup.
 
     ``layers`` has the indexes of all layers that contain the root key, even with ``MergeStrategy.FIRST``, where only
-    the
-    first supplies the value. ``unknown_variables`` were not in the scope, and were interpolated as empty strings.
+    the first supplies the value. ``unknown_variables`` were not in the scope, and were interpolated as empty strings.
     """
 
     exists: bool
@@ -139,16 +138,18 @@ class _LookupContext:
             self._depth -= 1
 
     def _substitute(self, text: str) -> Json:
+        """Replace each ``%{...}`` in a text. The result is a string, unless the text is a single ``alias()``."""
         parts, end = [], 0
         for match in _EXPRESSION.finditer(text):
             expression = match[1].strip()
             value: Json = ""
             if expression not in _EMPTY_EXPRESSIONS:
                 method = _METHOD.fullmatch(expression)
-                if method and method[1] == "alias":
+                if method and method["name"] == "alias":
+                    key = method["double_quoted"] or method["single_quoted"]
                     if match[0] != text:
-                        raise HieraLookupError(f"alias({method[2] or method[3]}) must be the entire value")
-                    return self._look_up_reference(method[2] or method[3])
+                        raise HieraLookupError(f"alias({key}) must be the entire value")
+                    return self._look_up_reference(key)
                 value = self._evaluate(expression, method)
             parts += [text[end : match.start()], _to_string(value)]
             end = match.end()
@@ -157,14 +158,14 @@ class _LookupContext:
     def _evaluate(self, expression: str, method: re.Match[str] | None) -> Json:
         if method is None:
             return self.interpolate(self._get_variable(expression))
-        argument = method[2] or method[3]
-        if method[1] == "literal":
+        name, argument = method["name"], method["double_quoted"] or method["single_quoted"]
+        if name == "literal":
             return argument
-        if method[1] == "scope":
+        if name == "scope":
             return self.interpolate(self._get_variable(argument))
-        if method[1] in {"hiera", "lookup"}:
+        if name in {"hiera", "lookup"}:
             return self._look_up_reference(argument)
-        raise HieraLookupError(f"{method[1]}() is not a Hiera interpolation function")
+        raise HieraLookupError(f"{name}() is not a Hiera interpolation function")
 
     def _look_up_reference(self, key: str) -> Json:
         return self.look_up(parse_key(key), MergeStrategy.FIRST).value
@@ -204,10 +205,11 @@ def _to_string(value: Json) -> str:
 
 
 def _merge_values(root: str, values: Sequence[tuple[str, Json]], merge: MergeStrategy, *, single_layer: bool) -> Json:
-    if merge is MergeStrategy.FIRST:
-        return values[0][1]
-    merge_function = _MERGE_FUNCTIONS[merge]
+    """Merge the ``(layer name, value)`` pairs of the key ``root``, which are ordered highest priority first."""
     name, first_value = values[0]
+    if merge is MergeStrategy.FIRST:
+        return first_value
+    merge_function = _MERGE_FUNCTIONS[merge]
     if merge is MergeStrategy.UNIQUE:
         # Puppet deduplicates an unmerged list only if the hierarchy has a single file.
         merged_value: Json = _flatten(

@@ -21,8 +21,7 @@ class RubyScalar:
     """A Ruby value that JSON lacks: a Symbol, a date, a time, or an integer used as a mapping key.
 
     ``text`` is the JSON form: ``:name``, ``7``, ``2016-01-31`` or ``2016-01-31T10:00:00.5Z``. A time without ``Z`` or
-    an
-    offset is in the node's time zone. Two instances are equal if Ruby treats them as the same key.
+    an offset is in the node's time zone. Two instances are equal if Ruby treats them as the same key.
     """
 
     kind: RubyKind
@@ -181,6 +180,7 @@ def _parse_finite_float(text: str) -> float:
 
 
 def _parse_base60(text: str, number_type: Callable[[str | int], Number], prefix_pattern: re.Pattern[str]) -> Number:
+    """Parse a number such as ``1:30``. As in Ruby, the first part always counts as hours, so that is 5400."""
     total = number_type(0)
     for index, part in enumerate(text.split(":")):
         match = prefix_pattern.match(part)
@@ -199,7 +199,7 @@ _TIME_FIELDS = re.compile(
     r"(?:\.(?P<fraction>[0-9]*))?[ \t]*(?P<zone>.*)"
 )
 _ZONE = re.compile(r"([-+][0-9]{1,2}):?([0-9]{1,2})?")
-_GREGORIAN_GAP = (1582, 10, 5), (1582, 10, 15)
+_JULIAN_END, _GREGORIAN_START = (1582, 10, 5), (1582, 10, 15)
 _DAYS_IN_MONTH = (31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31)
 _TIME_PARTS = ("year", "month", "day", "hour", "minute", "second")
 _DAY_SECONDS = 86400
@@ -213,9 +213,9 @@ def parse_date(text: str) -> RubyScalar | None:
     year, month, day = (int(part) for part in text.split("-"))
     if not 1 <= month <= len(_DAYS_IN_MONTH) or day < 1:
         return None
-    if _GREGORIAN_GAP[0] <= (year, month, day) < _GREGORIAN_GAP[1]:
+    if _JULIAN_END <= (year, month, day) < _GREGORIAN_START:
         return None
-    is_julian = (year, month, day) < _GREGORIAN_GAP[0]
+    is_julian = (year, month, day) < _JULIAN_END
     is_leap_year = year % 4 == 0 and (is_julian or year % 100 != 0 or year % 400 == 0)
     if day > _DAYS_IN_MONTH[month - 1] + (is_leap_year and month == 2):
         return None
@@ -236,7 +236,9 @@ def parse_time(text: str) -> RubyScalar | None:
     timestamp = _build_datetime(*parts)
     if offset is None or timestamp is None:
         return None
-    if offset not in {"", "Z"} and parts[2] > monthrange(parts[0], parts[1])[1]:
+    year, month, day = parts[:3]
+    _, days_in_month = monthrange(year, month)
+    if offset not in {"", "Z"} and day > days_in_month:
         # Ruby's result for such a day with an offset is wrong by weeks.
         raise ScalarError("is a day that does not exist in its month")
     fraction = (match["fraction"] or "").rstrip("0")
@@ -244,6 +246,7 @@ def parse_time(text: str) -> RubyScalar | None:
 
 
 def _normalize_offset(zone: str) -> str | None:
+    """Return a time zone as ``+HH:MM``, ``Z`` or an empty string, or None if it is invalid."""
     if zone in {"", "Z"}:
         return zone
     match = _ZONE.fullmatch(zone)
@@ -259,6 +262,7 @@ def _normalize_offset(zone: str) -> str | None:
 
 
 def _build_datetime(*parts: int) -> datetime | None:
+    """Return a naive datetime, rolling over as Ruby does. Returns None if a part is out of range."""
     year, month, day, hour, minute, second = parts
     if not (1 <= month <= 12 and 1 <= day <= 31 and hour <= 24 and minute <= 59 and second <= 60):
         return None

@@ -76,8 +76,7 @@ def split_document(text: str) -> list[str] | None:
     """Split a document into top-level chunks, omitting its header (comments and one bare ``---``).
 
     Returns None if the text does not start with a plain key, or has unusual line breaks, document markers, directives
-    or
-    ``?`` keys.
+    or ``?`` keys.
     """
     if any(character in text for character in _UNSUPPORTED_ASCII):
         return None
@@ -133,7 +132,7 @@ def _split_at_boundaries(text: str, start: int, content_start: int, boundary: re
     """Split ``text[start:]`` at each boundary after ``content_start``. Returns None if one is unsupported."""
     offsets = [start]
     for match in boundary.finditer(text, content_start):
-        if match.lastgroup:
+        if match.lastgroup == "unsupported":
             return None
         offsets.append(match.start() + 1)
     offsets.append(len(text))

@@ -85,6 +85,7 @@ def _get_key_kind(key_kinds: object, key: str) -> object:
 
 
 def _restore_scalar(text: str, kind: str) -> str | RubyScalar:
+    """Convert a string to the Ruby type ``kind``, if it is that type's canonical text."""
     if kind == "symbol" and text.startswith(":"):
         return RubyScalar("symbol", text)
     if kind == "integer" and _INTEGER.fullmatch(text):
@@ -121,9 +122,9 @@ def _mapping_to_json(value: dict[Any, Value]) -> tuple[Json, Marks]:
     return mapping, mapping_marks or None
 
 
-def _combine_item_marks(items: list[Marks]) -> Marks:
-    if not any(marks is not None for marks in items):
+def _combine_item_marks(item_marks: list[Marks]) -> Marks:
+    if not any(marks is not None for marks in item_marks):
         return None
-    if all(marks == items[0] for marks in items):
-        return {"each": items[0]}
-    return {"items": {str(index): marks for index, marks in enumerate(items) if marks is not None}}
+    if all(marks == item_marks[0] for marks in item_marks):
+        return {"each": item_marks[0]}
+    return {"items": {str(index): marks for index, marks in enumerate(item_marks) if marks is not None}}

@@ -94,7 +94,7 @@ def rewrite_document(
     reader = current.reader
     check_serializable({key: value for key, value in target.items() if current.values.get(key, ABSENT) is not value})
     original = _restore_original(reader, current, original_texts or {})
-    if _has_values(original, target):
+    if _has_same_values(original, target):
         return Rewrite(original.raw, {})
     renderer = _KeyRenderer(reader, target, original, (current.get_type_marks(), marks or {}))
     file = reader.parse_file_text(original.raw)
@@ -183,10 +183,11 @@ class _KeyRenderer:
         )
 
     def matches_target(self, document: HieraDocument, old_marks: Mapping[str, Json], written_keys: set[str]) -> bool:
-        """Return whether a document equals the target, with the intended types for written keys and old types
-        otherwise.
+        """Return whether a document has the target's values and the right types.
+
+        The ``written_keys`` must have the intended types, and all other keys those of ``old_marks``.
         """
-        if not _has_values(document, self.target):
+        if not _has_same_values(document, self.target):
             return False
         marks = document.get_type_marks()
         return all(
@@ -196,14 +197,15 @@ class _KeyRenderer:
         )
 
     def _compute_expected_marks(self, key: str) -> Json:
+        """Return the type marks that a top-level key should have when it is read back after rendering."""
         marks = self.get_marks(key)
-        name = restore_key_type(key, marks.get("key"))
-        value_marks = to_json(restore_types(self.target[key], marks.get("value")))[1]
-        key_marks = {} if isinstance(name, str) else {"key": name.kind}
+        typed_key = restore_key_type(key, marks.get("key"))
+        _, value_marks = to_json(restore_types(self.target[key], marks.get("value")))
+        key_marks = {} if isinstance(typed_key, str) else {"key": typed_key.kind}
         return key_marks if value_marks is None else {**key_marks, "value": value_marks}
 
 
-def _has_values(document: HieraDocument, target: Mapping[str, Json]) -> bool:
+def _has_same_values(document: HieraDocument, target: Mapping[str, Json]) -> bool:
     return is_json_equal(dict(document.values), dict(target))
 
 

@@ -113,6 +113,7 @@ class Adoption:
         return rule
 
     def _is_obsolete(self, entry: Entry, plan: BlockPlan, overrides: Iterable[RawOverride]) -> bool:
+        """Return whether a legacy entry can be deleted, because no override that stays raw still needs it."""
         if isinstance(entry, StandingOverride):
             is_needed = any(raw.address in plan.skipped and entry.matches(raw) for raw in overrides)
             return not is_needed and plan.standing_obstacle is None
@@ -126,17 +127,17 @@ class Adoption:
 
         def check(change: Change) -> None:
             # Other tools and other masters do not take our lock.
-            if change.revision != rule_set.revision + 1 or _get_adopted(change) != _digest_overrides(adopted):
+            if change.revision != rule_set.revision + 1 or _get_adopted_digests(change) != _digest_overrides(adopted):
                 raise PlanChangedError(_CHANGED_MESSAGE, hint=_RETRY_HINT)
             for source in {raw.address.data_source for raw in adopted}:
                 self.manager.check_writable(source)
 
         addresses = frozenset(raw.address for raw in adopted)
         # Remove environment-level overrides before rendering, or they would block the nodes' new rules.
-        remove = partial(self._remove, [raw for raw in adopted if not raw.address.levels])
+        remove = partial(self._remove_raw_overrides, [raw for raw in adopted if not raw.address.levels])
         return ChangeRequest(_ACTION, lambda _: rules, self.reason, check, addresses, before_render=remove)
 
-    def _remove(self, overrides: Iterable[RawOverride]) -> None:
+    def _remove_raw_overrides(self, overrides: Iterable[RawOverride]) -> None:
         storage = self.manager.storage
         for raw in overrides:
             address = changes.resolve_address(
@@ -145,6 +146,7 @@ class Adoption:
             changes.rewrite(storage.client, address, partial(_remove_block, raw), kind=OVERRIDES, reason=_ACTION)
 
     def _apply(self, request: ChangeRequest, obsolete: Sequence[Entry]) -> ChangeResult:
+        """Store the rules, check that the raw overrides are gone, and delete the obsolete legacy entries."""
         result = self.manager.change(request)
         if result.errors:
             return result
@@ -175,12 +177,17 @@ def _find_undone_plan(planner: BlockPlanner, history: Sequence[Change]) -> Block
     for change in reversed(history):
         rules = [rule for rule in change.added if rule.key[0] == planner.key]
         if change.action == _ACTION and rules and undone_rules.issuperset(rules):
-            blocks = {address: digest for address, digest in _get_adopted(change).items() if address.key == planner.key}
+            blocks = {
+                address: digest
+                for address, digest in _get_adopted_digests(change).items()
+                if address.key == planner.key
+            }
             return BlockPlan(rules) if blocks == _digest_overrides(planner.overrides) else None
     return None
 
 
-def _get_adopted(change: Change) -> Mapping[RawAddress, str]:
+def _get_adopted_digests(change: Change) -> Mapping[RawAddress, str]:
+    """Return the digests that the raw overrides had before a change adopted them."""
     return {RawAddress(block.data_source, block.levels, block.key): block.before for block in change.blocks}
 
 
@@ -189,6 +196,7 @@ def _digest_overrides(overrides: Iterable[RawOverride]) -> Mapping[RawAddress, s
 
 
 def _digest_adoption(preview: ChangeResult, adopted: Iterable[RawOverride]) -> str:
+    """Return a digest of everything that the user confirms: the new rules, their effect and the raw overrides."""
     rules = [rule.digest for rule in preview.change.added] if preview.change else []
     effects = [
         [change.data_source, change.key, compute_digest(change.before), compute_digest(change.after), change.node_ids]
@@ -198,6 +206,7 @@ def _digest_adoption(preview: ChangeResult, adopted: Iterable[RawOverride]) -> s
 
 
 def _remove_block(raw: RawOverride, document: Document) -> dict[str, Json]:
+    """Return a document without a raw override, unless someone has changed that override in the meantime."""
     return {
         key: block for key, block in document.items() if key != raw.address.key or not is_json_equal(block, raw.value)
     }

@@ -18,7 +18,7 @@ from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix, i
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.legacy import Entry, Note, StandingOverride
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.overrides.rendering import Blocks, apply_rules, find_base_block, get_blocks, render
+from configdb_sync.overrides.rendering import Blocks, apply_rules, find_base_block, get_block_value, get_blocks, render
 from configdb_sync.overrides.rules import ALL_NODES, Rule, Scope, select_rules
 
 
@@ -83,6 +83,7 @@ class BlockPlanner:
         return [entry for entry in self.legacy if isinstance(entry, StandingOverride)]
 
     def _plan_environment(self) -> BlockPlan:
+        """Plan rules for all nodes, then for single nodes. Raises ``SettingsError`` if the former are impossible."""
         plan, rules = BlockPlan(), []
         for entry in self._standing_overrides:
             blocks = [get_value(data.values, (entry.data_source, self.key)) for data in self.nodes]
@@ -94,21 +95,26 @@ class BlockPlanner:
                 )
         for override in self.overrides:
             if not override.address.levels:
-                views = [(data, raw) for data in self.nodes for raw in data.raw if raw.address == override.address]
-                if not views:
+                readers = [(data, raw) for data in self.nodes for raw in data.raw if raw.address == override.address]
+                if not readers:
                     raise _NotAdoptableError(f"no known node reads {override.address.data_source}")
-                keys = {key for data, raw in views for key in _find_differences(data, raw)}
-                stale_keys = {key for data, raw in views for key in _find_held_back(data, raw)}
+                keys = {key for data, raw in readers for key in _find_differences(data, raw)}
+                stale_keys = {key for data, raw in readers for key in _find_held_back(data, raw)}
                 rules += self._create_rules(ALL_NODES, override, keys, stale_keys)
         plan.rules += self._reconcile(rules)
         self._plan_nodes(plan, rules)
         for data in self.nodes:
-            in_force = [raw.address for raw in data.raw if raw.address.key == self.key and raw.hidden_by is None]
-            if any(address in plan.skipped for address in in_force) and not all(address.levels for address in in_force):
+            active_addresses = [
+                raw.address for raw in data.raw if raw.address.key == self.key and raw.hidden_by is None
+            ]
+            if any(address in plan.skipped for address in active_addresses) and not all(
+                address.levels for address in active_addresses
+            ):
                 raise _NotAdoptableError(f"another raw override on node {data.node.id} would block its rules")
         return plan
 
     def _plan_nodes(self, plan: BlockPlan, shared_rules: Sequence[Rule]) -> BlockPlan:
+        """Add each node's rules to ``plan`` and return it. ``shared_rules`` are the new rules for all nodes."""
         known_levels = {(), *(data.node.levels for data in self.nodes)}
         for override in self.overrides:
             if override.address.levels not in known_levels:
@@ -127,6 +133,7 @@ class BlockPlanner:
         return plan
 
     def _check_dependencies(self, data: NodeData, plan: BlockPlan) -> None:
+        """Raise ``SettingsError`` if a node's rules depend on an override that the plan leaves unadopted."""
         for raw in data.raw:
             if raw.address in plan.skipped and not raw.is_hidden_by_values:
                 raise _NotAdoptableError(f"the raw override {raw.address.location} would block its rules")
@@ -140,6 +147,7 @@ class BlockPlanner:
         shared_rules: Sequence[Rule],
         other_rules: Sequence[Rule],
     ) -> list[Rule]:
+        """Return the rules that replace one node's raw overrides. Raises ``SettingsError`` if there can be none."""
         permanent_rules = [rule for rule in select_rules(other_rules, data.node, self.now) if not rule.expires_at]
         blocks, _ = apply_rules(data, self.key, permanent_rules)
         scope = Scope("node", data.node.id)
@@ -147,9 +155,9 @@ class BlockPlanner:
         ranks = {source: rank for rank, source in enumerate(data.hierarchy)}
         for override in sorted(overrides, key=lambda raw: ranks.get(raw.address.data_source, -1), reverse=True):
             # Repeating Fuel's value also needs a rule if it overrules an all-nodes rule or a lower data source.
-            keys = {*_find_differences(data, override), *_find_shared_keys(override, shared_rules)}
-            keys = {key for key in keys if not _has_value(data, blocks, override, key)}
-            keys |= _find_shared_keys(override, rules)
+            keys = {*_find_differences(data, override), *_find_keys_set_by_both(override, shared_rules)}
+            keys = {key for key in keys if not _is_value_redundant(data, blocks, override, key)}
+            keys |= _find_keys_set_by_both(override, rules)
             rules += self._create_rules(scope, override, keys, set(_find_held_back(data, override)))
         rules = self._reconcile(rules)
         blocked = render(replace(data, raw=(), keys={self.key}), [*other_rules, *rules], self.now).blocked
@@ -172,9 +180,9 @@ class BlockPlanner:
             # The earlier version copied the rest of the block, which differs only because Fuel has changed since.
             named_keys = [entry.key for entry in entries if isinstance(entry, Note) or entry in matching_entries]
             keys = {key for key in keys if any(is_overlapping(key, named_key) for named_key in named_keys)}
-            keys |= {key for key in notes if not isinstance(get_value(override.value, key[1:]), dict)}
+            keys |= {key for key in notes if not isinstance(get_block_value(override.value, key), dict)}
         for key in sorted(keys):
-            rule = self.create_rule(scope, override.address.data_source, key, get_value(override.value, key[1:]))
+            rule = self.create_rule(scope, override.address.data_source, key, get_block_value(override.value, key))
             if covering_notes := [
                 notes[noted_key] for noted_key in sorted(notes, key=len) if is_prefix(noted_key, key)
             ]:
@@ -208,34 +216,38 @@ def _find_differences(data: NodeData, override: RawOverride) -> Iterator[KeyPath
     blocks = get_blocks(data.values, top_key)
     base = find_base_block(data, blocks, source)
     for key in find_changed_paths(base, override.value, (top_key,)):
-        value = get_value(override.value, key[1:])
+        value = get_block_value(override.value, key)
         if value is ABSENT:
             # Omitting a key removes it only if the block really replaces the node's own.
             if source in blocks and override.hidden_by is None:
                 yield key
-        elif get_value(base, key[1:]) is ABSENT:
+        elif get_block_value(base, key) is ABSENT:
             yield from (leaf for leaf, _ in iter_leaves(value, key))
         else:
             yield key
 
 
 def _find_held_back(data: NodeData, override: RawOverride) -> Iterator[KeyPath]:
+    """Yield the keys at which a raw override only repeats a value that Fuel has changed since."""
     for source, key, digest in data.ledger.held_back:
         is_in_block = (source, key[0]) == (override.address.data_source, override.address.key)
-        if is_in_block and digest == compute_digest(get_value(override.value, key[1:])):
+        if is_in_block and digest == compute_digest(get_block_value(override.value, key)):
             yield key
 
 
-def _find_shared_keys(override: RawOverride, rules: Iterable[Rule]) -> set[KeyPath]:
-    return {rule.key for rule in rules if get_value(override.value, rule.key[1:]) is not ABSENT}
+def _find_keys_set_by_both(override: RawOverride, rules: Iterable[Rule]) -> set[KeyPath]:
+    """Return the keys of those ``rules`` for which the raw override also has a value."""
+    return {rule.key for rule in rules if get_block_value(override.value, rule.key) is not ABSENT}
 
 
-def _has_value(data: NodeData, blocks: Blocks, override: RawOverride, key: KeyPath) -> bool:
+def _is_value_redundant(data: NodeData, blocks: Blocks, override: RawOverride, key: KeyPath) -> bool:
+    """Return whether ``blocks`` already give ``key`` the value that it has in the raw override."""
     block = find_base_block(data, blocks, override.address.data_source)
-    return is_json_equal(get_value(block, key[1:]), get_value(override.value, key[1:]))
+    return is_json_equal(get_block_value(block, key), get_block_value(override.value, key))
 
 
 def _is_equivalent(existing: Rule, rule: Rule) -> bool:
+    """Return whether an existing rule already has the effect of ``rule``."""
     return (
         (existing.id, existing.expires_at) == (rule.id, rule.expires_at)
         and existing.data_source in {None, rule.data_source}

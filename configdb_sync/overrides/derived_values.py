@@ -66,10 +66,10 @@ def find_copies(
         is_derived = any(fnmatchcase(name, pattern) for pattern in patterns)
         if name != key[0] and not is_derived:
             continue
-        paths = {path for path, leaf in iter_leaves(block, (name,)) if is_derived and _contains(leaf, value)}
-        mirror = (name, *key[1:])
-        if isinstance(get_value(after, mirror[:-1]), Mapping) and is_json_equal(get_value(after, mirror), value):
-            paths.add(mirror)
+        paths = {path for path, leaf in iter_leaves(block, (name,)) if is_derived and _contains_substring(leaf, value)}
+        same_path = (name, *key[1:])
+        if isinstance(get_value(after, same_path[:-1]), Mapping) and is_json_equal(get_value(after, same_path), value):
+            paths.add(same_path)
         # A scalar input leaves no recognizable copy, as with the log levels that follow from `debug`.
         if is_derived and len(key) == 1 and name in before:
             paths.add((name,))
@@ -82,12 +82,12 @@ def find_copies(
                 yield CopiedValue(path, compute_digest(copy), source, key, compute_digest(value))
 
 
-def _contains(leaf: Json, value: JsonOrAbsent) -> bool:
+def _contains_substring(leaf: Json, value: JsonOrAbsent) -> bool:
     return isinstance(leaf, str) and isinstance(value, str) and len(value) >= _MIN_SUBSTRING and value in leaf
 
 
 def is_present(copy: CopiedValue, values: Documents) -> bool:
-    """Return whether a node's own values still contain a copy."""
+    """Return whether a node's ``globals`` still has the value that the task copied from an override."""
     return compute_digest(get_value(values, (GLOBALS, *copy.key))) == copy.digest
 
 

@@ -41,7 +41,7 @@ def move_rules(current: RuleSet, old_scope: Scope, new_scope: Scope) -> list[Rul
         if not has_same_terms or not is_json_equal(existing_rule.target, rule.target):
             raise RuleConflictError(
                 f"{existing_rule} differs from the rule for {old_scope}",
-                hint="remove one, for example with `configdb-sync override unset KEY --node NODE`",
+                hint="remove one of the two rules, for example with `configdb-sync override unset KEY --node NODE`",
             )
     return list(rules.values())
 

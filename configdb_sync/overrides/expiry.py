@@ -19,7 +19,8 @@ def parse_duration(text: str, name: str) -> timedelta:
         raise SettingsError(
             f"{name} {text!r} is not a valid duration", hint="use minutes, hours, days or weeks: 30m, 8h, 7d or 2w"
         )
-    return timedelta(**{_UNITS[match[2]]: int(match[1])})
+    count, unit = match.groups()
+    return timedelta(**{_UNITS[unit]: int(count)})
 
 
 def parse_expiry(value: str | date) -> datetime:

@@ -77,6 +77,7 @@ def _name_variable(rule: Rule) -> str:
 
 
 def _encode_key(key: KeyPath) -> str | KeyPath:
+    """Return a key in dotted syntax, or as a list of segments if that syntax cannot express it."""
     with suppress(SettingsError):
         if parse_key(text := format_key(key)) == key:
             return text

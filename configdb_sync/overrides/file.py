@@ -194,7 +194,7 @@ def _reject_old_format(document: Mapping[str, Json]) -> None:
     if document.get("version") == 1:
         raise InvalidFileError(
             "the overrides file has the old format, version 1",
-            hint="turn the overrides that it set into rules with `configdb-sync override adopt`,"
+            hint="turn the file's overrides into rules with `configdb-sync override adopt`,"
             " then write a new file with `configdb-sync override export`",
         )
 
@@ -207,6 +207,7 @@ def _convert_dates(entries: Json) -> None:
 
 
 def _iter_spellings(text: str) -> Iterator[tuple[int, Json]]:
+    """Yield each entry's index and its value with the scalars as written. References are skipped."""
     for index, entry in enumerate(typed.load_yaml_as_strings(text)["overrides"]):
         if not _is_reference(value := entry.get("value")):
             yield index, decode_value(value)

@@ -96,7 +96,7 @@ class Ledger:
         return self.rendered | self.pending
 
     def release(self, data_source: str, keys: Collection[str]) -> Ledger:
-        """Return the ledger without these blocks, which then count as raw overrides whatever they hold."""
+        """Return the ledger without these blocks, so that they count as raw overrides regardless of their values."""
         released = {entry for entry in self.blocks if entry.data_source == data_source and entry.key in keys}
         return replace(self, rendered=self.rendered - released, pending=self.pending - released)
 

@@ -102,7 +102,10 @@ class LegacyStore:
         return [entry for document in documents for name in _FIELDS for entry, _ in _parse(document, name)]
 
     def find_warnings(self, records: Document | None = None) -> tuple[OverrideWarning, ...]:
-        """Return a warning if there are entries that used to be enforced. See ``read`` for ``records``."""
+        """Return a warning if there are expiry times or standing overrides, which are no longer enforced.
+
+        See ``read`` for ``records``.
+        """
         keys = [entry.key for entry in self.read(records) if isinstance(entry, StandingOverride) or entry.until]
         message = (
             "expiry dates and all-nodes overrides from an earlier version are not enforced"
@@ -144,6 +147,7 @@ class LegacyStore:
 
 
 def _parse(document: Document, name: str) -> Iterator[tuple[Entry, Json]]:
+    """Yield each valid entry in the list ``document[name]``, with its stored JSON."""
     items = document.get(name)
     for item in items if isinstance(items, list) else ():
         with suppress(msgspec.ValidationError):

@@ -77,7 +77,7 @@ class OverrideManager:
 
     def read_rules(self) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if they are unreadable or have been lost."""
-        return self._verify(self.storage.read_rules())
+        return self._check_not_lost(self.storage.read_rules())
 
     def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
         """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
@@ -90,7 +90,7 @@ class OverrideManager:
         rule_set = self.storage.read_rules()
         masker = rule_set.extend_masker(self.masker)
         states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
-        raw: dict[RawAddress, RawOverride] = {}
+        raw_overrides: dict[RawAddress, RawOverride] = {}
         for data in self.read_nodes(self.inventory.nodes if nodes is None else nodes):
             check_rules_exist(rule_set, data.ledger)
             rendering = render(data, rule_set.rules, self.now)
@@ -98,18 +98,20 @@ class OverrideManager:
                 if sources is None or any(source in sources for source in find_target_sources(data, rule)):
                     states[rule][data.node.id] = compute_state(rendering, rule)
             for override in data.raw:
-                raw[override.address] = replace(override, hidden_by=None)
+                raw_overrides[override.address] = replace(override, hidden_by=None)
                 states[override.address][data.node.id] = compute_state(rendering, override)
         if nodes is None:
             for levels in ((), *self.inventory.vacant_levels):
-                raw |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
+                raw_overrides |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
         rules = [rule for rule in rule_set.rules if nodes is None or any(map(rule.scope.matches, nodes))]
         if sources is not None:
             rules = [rule for rule in rules if states[rule] or rule.data_source in sources]
-            raw = {address: override for address, override in raw.items() if address.data_source in sources}
+            raw_overrides = {
+                address: override for address, override in raw_overrides.items() if address.data_source in sources
+            }
         return [self._build_status(rule, states[rule], masker) for rule in rules] + [
             OverrideStatus(override, masker.mask((address.key,), override.value), states[address])
-            for address, override in raw.items()
+            for address, override in raw_overrides.items()
         ]
 
     def change(self, request: ChangeRequest, *, dry_run: bool = False) -> ChangeResult:
@@ -121,7 +123,7 @@ class OverrideManager:
         for _ in range(_MAX_ATTEMPTS):
             document, etag = self.storage.read_rules_document()
             try:
-                current, is_damaged = self._verify(RuleSet.from_document(document)), False
+                current, is_damaged = self._check_not_lost(RuleSet.from_document(document)), False
             except DamagedRulesError:
                 if not request.replace_damaged:
                     raise
@@ -152,7 +154,8 @@ class OverrideManager:
         """Render the current rules, as needed after values or raw overrides change. Return the failures."""
         return self._write_nodes(self.read_nodes(nodes, keys), self.storage.read_rules(), keys)
 
-    def _verify(self, rule_set: RuleSet) -> RuleSet:
+    def _check_not_lost(self, rule_set: RuleSet) -> RuleSet:
+        """Return ``rule_set``. Raises ``DamagedRulesError`` if it is missing although a node has rendered blocks."""
         if rule_set.revision == 0:
             for node in self.inventory.nodes:
                 ledger = self.storage.read_ledger(node.levels)
@@ -174,7 +177,7 @@ class OverrideManager:
         for entry in entries:
             rule = _get_rule(entry)
             if rule.id in rule_ids:
-                raise InvalidRuleError(f"{rule} is specified twice", hint="remove one of them")
+                raise InvalidRuleError(f"{rule} is specified twice", hint="remove one of the two entries")
             rule_ids.add(rule.id)
             if isinstance(entry, Proposal):
                 validation.check_reason(rule.reason)
@@ -203,6 +206,7 @@ class OverrideManager:
     def _finalize_rule(
         self, entry: Rule | Proposal, pending_rules: set[Rule], node_data: Sequence[NodeData], current: RuleSet
     ) -> Rule:
+        """Return the rule to store: a new value is checked against the nodes, and a secret is marked as sensitive."""
         rule = _get_rule(entry)
         if isinstance(entry, Proposal) and rule in pending_rules:
             nodes_in_scope = [data for data in node_data if rule.scope.matches(data.node)]
@@ -212,6 +216,7 @@ class OverrideManager:
         return replace(rule, sensitive=True) if is_secret_path(rule.key) and not rule.sensitive else rule
 
     def _read_samples(self, scope: Scope) -> Iterator[Document]:
+        """Yield the documents of one node per combination of roles in the scope, for suggesting similar keys."""
         one_per_role_set = {node.roles: node for node in self.inventory.nodes if scope.matches(node)}
         for data in self.read_nodes(one_per_role_set.values()):
             yield from data.values.values()
@@ -233,6 +238,7 @@ class OverrideManager:
         return change
 
     def _describe_adopted(self, addresses: Collection[RawAddress]) -> Iterator[BlockChange]:
+        """Yield the history records for the removal of adopted raw overrides."""
         for levels in sorted({address.levels for address in addresses}):
             for override in self.storage.read_raw_overrides(levels):
                 if override.address in addresses:
@@ -251,7 +257,7 @@ class OverrideManager:
 
         ``node_data`` holds each node's data as it is stored, and as it will be before rendering.
         """
-        raw = {override.address: override for override in reported_raw}
+        raw_overrides = {override.address: override for override in reported_raw}
         raw_states: dict[RawAddress, dict[str, NodeState]] = defaultdict(dict)
         masker = rule_set.extend_masker(self.masker)
         states: dict[Rule, dict[str, NodeState]] = {rule: {} for rule in rule_set.rules if rule in reported_rules}
@@ -261,7 +267,7 @@ class OverrideManager:
             rendering = render(new_data, rule_set.rules, self.now)
             self._check_writable(rendering)
             for override in new_data.raw:
-                if override.address in raw:
+                if override.address in raw_overrides:
                     raw_states[override.address][data.node.id] = compute_state(rendering, override)
             for rule in reported_rules.intersection(rendering.rules):
                 states[rule][data.node.id] = compute_state(rendering, rule)
@@ -281,7 +287,7 @@ class OverrideManager:
         statuses = tuple(self._build_status(rule, nodes, masker) for rule, nodes in states.items())
         statuses += tuple(
             OverrideStatus(override, masker.mask((address.key,), override.value), raw_states[address])
-            for address, override in raw.items()
+            for address, override in raw_overrides.items()
         )
         permanent_rules = {(rule.scope, rule.key): rule for rule in rule_set.rules if rule.expires_at is None}
         covered = {

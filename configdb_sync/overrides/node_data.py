@@ -80,21 +80,23 @@ class NodeData:
         """
         values: dict[str, dict[str, Json]] = {source: {} for source in documents}
         rendered: dict[str, dict[str, Json]] = {}
-        raw = []
+        raw_overrides = []
         for source, stack in documents.items():
-            winners: dict[str, LevelPath] = {}
-            for height, (level_values, level_overrides) in enumerate(reversed(stack)):
-                levels = node.levels[: len(node.levels) - height]
+            deepest_levels: dict[str, LevelPath] = {}
+            for levels_above_node, (level_values, level_overrides) in enumerate(reversed(stack)):
+                levels = node.levels[: len(node.levels) - levels_above_node]
                 for key, block in _restrict(level_overrides, keys).items():
-                    if height == 0 and ledger.owns(source, key, block):
+                    if levels_above_node == 0 and ledger.owns(source, key, block):
                         rendered.setdefault(source, {})[key] = block
                     else:
                         address = RawAddress(source, levels, key)
-                        raw.append(RawOverride(address, block, winners.get(key), key in values[source]))
-                        winners.setdefault(key, levels)
+                        raw_overrides.append(
+                            RawOverride(address, block, deepest_levels.get(key), key in values[source])
+                        )
+                        deepest_levels.setdefault(key, levels)
                 for key, block in _restrict(level_values, keys).items():
                     values[source].setdefault(key, block)
-                    winners.setdefault(key, levels)
+                    deepest_levels.setdefault(key, levels)
         if keys is not None:
             ledger = replace(
                 ledger,
@@ -102,7 +104,7 @@ class NodeData:
                 pending=frozenset(entry for entry in ledger.pending if entry.key in keys),
                 synced=frozenset(entry for entry in ledger.synced if entry.key[0] in keys),
             )
-        return cls(node, tuple(hierarchy), values, rendered, tuple(raw), ledger, keys)
+        return cls(node, tuple(hierarchy), values, rendered, tuple(raw_overrides), ledger, keys)
 
     def merge(self, rendered: Documents) -> Documents:
         """Return the node's effective data with these rendered blocks. Empty data sources are omitted."""

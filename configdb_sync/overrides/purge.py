@@ -33,15 +33,17 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
     document, etag = storage.read_rules_document()
     if not document:
         return 0
-    is_total = sources >= set(storage.data_sources)
+    purges_all_sources = sources >= set(storage.data_sources)
     try:
         current = RuleSet.from_document(document)
     except DamagedRulesError:
-        if not is_total:
+        if not purges_all_sources:
             raise
         current = NO_RULES
     # The sensitive keys stay, because the nodes' files hold their values until the next sync.
-    new_rule_set = replace(current, rules=(), history=()) if is_total else _remove_rules(storage, current, sources)
+    new_rule_set = (
+        replace(current, rules=(), history=()) if purges_all_sources else _remove_rules(storage, current, sources)
+    )
     # Write even if no rule is affected: older versions of the document may have rules that the history has dropped.
     change = Change(revision=current.revision + 1, action=_ACTION, author="configdb-sync", time=now)
     if not storage.write_rules(
@@ -52,6 +54,7 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
 
 
 def _remove_rules(storage: OverrideStorage, rule_set: RuleSet, sources: AbstractSet[str]) -> RuleSet:
+    """Return the rule set without the rules and history records that concern only ``sources``."""
     rules = {*rule_set.rules, *(rule for change in rule_set.history for rule in (*change.removed, *change.added))}
     purged_rules = {rule for rule, targets in _find_targets(storage, rules).items() if targets <= sources}
 

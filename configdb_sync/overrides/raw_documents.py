@@ -75,7 +75,7 @@ class RawDocuments:
 
     @property
     def can_list_levels(self) -> bool:
-        """Whether the inventory has the levels that no sync wrote to. tuning-box 0.1.0 cannot list them."""
+        """Whether the server can list levels, including those that no sync wrote to. tuning-box 0.1.0 cannot."""
         return self.manager.storage.client.get_capabilities().supports_level_listing
 
     def resolve_levels(self, levels: LevelPath, *, allow_new: bool = False) -> LevelPath:
@@ -87,13 +87,13 @@ class RawDocuments:
             node_level = inventory.addresses.node_level
             vacant_levels = {path[-1] for path in inventory.vacant_levels}
             is_complete = len(levels) == len(self._environment.levels)
-            is_foreign = RECORDS_DATA_SOURCE not in self._definitions
+            is_created_by_other_tool = RECORDS_DATA_SOURCE not in self._definitions
             name = dict(levels)[node_level]
             if is_complete and ((node_level, name) in vacant_levels or inventory.addresses.is_node_value(name)):
                 resolved_levels = levels
             else:
                 resolved_levels = inventory.resolve_levels(levels, allow_new=True)
-            is_unverifiable = is_foreign and not self.can_list_levels
+            is_unverifiable = is_created_by_other_tool and not self.can_list_levels
             if not (allow_new or is_unverifiable or (node_level, dict(resolved_levels)[node_level]) in vacant_levels):
                 raise
         return changes.order_levels(client, self._environment, resolved_levels)
@@ -154,6 +154,7 @@ class RawDocuments:
     def _split(
         self, address: DocumentAddress, kind: str, document: dict[str, Json]
     ) -> tuple[dict[str, Json], dict[str, Json]]:
+        """Split a document into its raw blocks and its rendered blocks."""
         ledger = self._read_ledger(address, kind) if document else Ledger()
         rendered = {key: block for key, block in document.items() if ledger.owns(address.data_source, key, block)}
         return {key: block for key, block in document.items() if key not in rendered}, rendered
@@ -172,14 +173,16 @@ class RawDocuments:
 
         changes.rewrite(storage.client, address, update, kind=edit.kind, reason=reason)
         # A raw block may equal the rendered one that it replaces, and must not be mistaken for it.
-        ledger, keys = self._read_ledger(address, edit.kind), attempts[-1].after
+        final_edit = attempts[-1]
+        ledger, keys = self._read_ledger(address, edit.kind), final_edit.after
         if ledger.release(address.data_source, keys) != ledger:
             storage.update_ledger(address.levels, lambda old: old.release(address.data_source, keys))
-        return attempts[-1]
+        return final_edit
 
     def _record(
         self, documents: Iterable[DocumentEdit], request: ChangeRequest, *, dry_run: bool = False
     ) -> ChangeResult:
+        """Apply ``request`` with the edited blocks in its history entry, if the environment can hold a history."""
         if RECORDS_DATA_SOURCE not in self._definitions:
             return ChangeResult(None, (), (), {}, self.manager.masker)
         blocks = [
@@ -233,7 +236,7 @@ class RawDocuments:
             for key in sorted(_collect_keys([edit], [document]))
             if edit.kind == OVERRIDES and key in document.after
         ]
-        # A node drops out of either side if the edit removes or restores its identity.
+        # A node is missing before or after the edit if the edit restores or removes the facts that identify it.
         before = {data.node.levels: data for data in manager.read_nodes(nodes, keys)}
         pairs = ((before.get(data.node.levels, data), data) for data in simulated_manager.read_nodes(nodes, keys))
         result = manager.preview(rule_set, {rule for rule in rule_set.rules if rule.key[0] in keys}, pairs, overrides)
@@ -296,6 +299,7 @@ def _apply(edit: RawEdit, document: dict[str, Json]) -> DocumentEdit:
 
 
 def _collect_keys(edits: Iterable[RawEdit], documents: Iterable[DocumentEdit]) -> set[str]:
+    """Return the top-level keys that the edits name or change."""
     return {key for edit in edits for key in edit.keys} | {
         leaf[0] for document in documents for leaf in document.changed_keys
     }

@@ -47,7 +47,8 @@ def replace_documents(
 ) -> RawResult:
     """Replace the values, or all raw overrides, of a data source.
 
-    A block that repeats a rendered one stays rendered, so that reading a document and writing it back freezes nothing.
+    A block that equals the rendered one keeps following its rule, so that reading a document and writing it back does
+    not turn rules into raw overrides.
     """
     check_not_records(data_source)
     if not isinstance(content, dict):
@@ -56,7 +57,7 @@ def replace_documents(
         )
 
     def update(address: DocumentAddress, _: Document) -> dict[str, Json]:
-        rendered = documents.read(address, kind)[1] if kind == OVERRIDES else {}
+        _, rendered = documents.read(address, kind) if kind == OVERRIDES else ({}, {})
         return {key: block for key, block in content.items() if not is_json_equal(block, rendered.get(key, ABSENT))}
 
     addresses = [documents.locate(levels, data_source) for levels in level_paths]
@@ -173,6 +174,7 @@ def remove_overrides(
 def _find_overridden(
     documents: RawDocuments, stored: Mapping[DocumentAddress, tuple[Document, Document]], key: KeyPath
 ) -> list[DocumentAddress]:
+    """Return the documents that have a raw override of ``key``. ``stored`` has their raw and rendered blocks."""
     addresses, errors = [], []
     for address, (raw, _) in stored.items():
         try:
@@ -223,7 +225,7 @@ def _check_distinct(keys: Iterable[KeyPath]) -> None:
     for first, second in combinations(keys, 2):
         if is_overlapping(first, second):
             raise SettingsError(
-                f"{format_key(second)} is specified twice or overlaps another key", hint="keep one of them"
+                f"{format_key(second)} is specified twice or overlaps another key", hint="keep only one of the keys"
             )
 
 
@@ -239,6 +241,7 @@ def _find_values(data: NodeData, key: KeyPath) -> dict[str, Json]:
 
 
 def _iter_replaced_values(node_data: Iterable[NodeData], source: str, key: KeyPath) -> Iterator[Json]:
+    """Yield, for each node that has one, the value that setting ``key`` in ``source`` would replace or hide."""
     for data in node_data:
         values = _find_values(data, key)
         if source in values:
@@ -248,6 +251,7 @@ def _iter_replaced_values(node_data: Iterable[NodeData], source: str, key: KeyPa
 
 
 def _choose_source(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPath) -> str:
+    """Return the data source from which all the nodes read ``key``. Raises ``SettingsError`` if there is none."""
     node_ids = defaultdict(list)
     for data in node_data:
         if sources := [source for source in _find_values(data, key) if source in data.hierarchy]:
@@ -267,8 +271,9 @@ def _choose_source(documents: RawDocuments, node_data: Sequence[NodeData], key: 
 
 
 def _format_suggestions(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPath) -> str:
+    """Return the start of a hint that names another data source with the key, or similar keys."""
     if source := next((source for data in node_data for source in _find_values(data, key)), None):
-        return f"{source} has it; "
+        return f"{source} has the key; "
     samples = documents.manager.read_nodes({data.node.roles: data.node for data in node_data}.values())
     suggestions = suggest_keys((document for data in samples for document in data.values.values()), key)
     return f"did you mean {' or '.join(suggestions)}? " if suggestions else ""

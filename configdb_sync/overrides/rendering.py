@@ -106,6 +106,11 @@ def get_blocks(documents: Documents, key: str) -> Blocks:
     return {source: document[key] for source, document in documents.items() if key in document}
 
 
+def get_block_value(block: JsonOrAbsent, key: KeyPath) -> JsonOrAbsent:
+    """Return the value of ``key`` in a block, or ``ABSENT``. The block is the value of the key's first segment."""
+    return get_value(block, key[1:])
+
+
 def apply_rules(data: NodeData, key: str, rules: Iterable[Rule]) -> tuple[Blocks, dict[Rule, str]]:
     """Apply rules on one top-level key in order. Return the blocks, and the reason for each rule that failed."""
     blocks = get_blocks(data.values, key)
@@ -124,9 +129,10 @@ def apply_rules(data: NodeData, key: str, rules: Iterable[Rule]) -> tuple[Blocks
 
 
 def _apply_rule(data: NodeData, blocks: Blocks, rule: Rule) -> Iterator[tuple[str, Json]]:
+    """Yield ``(data source, new block)`` for each block that a rule changes."""
     for source in _choose_sources(data, blocks, rule):
         block = find_base_block(data, blocks, source)
-        if not rule.remove or get_value(block, rule.key[1:]) is not ABSENT:
+        if not rule.remove or get_block_value(block, rule.key) is not ABSENT:
             yield source, replace_value(block, rule.key[1:], rule.target)
 
 
@@ -139,13 +145,13 @@ def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
     """Return the data sources to change, so that first-match and merging lookups all give the rule's value."""
     if rule.data_source is not None:
         return [rule.data_source]
-    with_path = [source for source, block in blocks.items() if get_value(block, rule.key[1:]) is not ABSENT]
+    sources_with_key = [source for source, block in blocks.items() if get_block_value(block, rule.key) is not ABSENT]
     first_matches = [source for source in data.hierarchy if source in blocks][:1]
     # A class's or module's file may be the first match for that caller.
     first_matches += filter(is_caller_specific, blocks)
     if not first_matches:
         first_matches = [NEW_KEY_SOURCE] if NEW_KEY_SOURCE in data.hierarchy else list(data.hierarchy[-1:])
-    return list(dict.fromkeys([*with_path, *first_matches]))
+    return list(dict.fromkeys([*sources_with_key, *first_matches]))
 
 
 def find_base_block(data: NodeData, blocks: Blocks, source: str) -> JsonOrAbsent:
@@ -184,6 +190,7 @@ def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
 
 
 def _compute_value(rules: Iterable[Rule], key: KeyPath) -> JsonOrAbsent:
+    """Return the value that ``key`` gets if only these rules are applied, in order, to an empty document."""
     document: JsonOrAbsent = {}
     for rule in rules:
         with suppress(NotAMappingError):
@@ -192,10 +199,11 @@ def _compute_value(rules: Iterable[Rule], key: KeyPath) -> JsonOrAbsent:
 
 
 def _is_rendered(data: NodeData, rule: Rule, key: KeyPath) -> bool:
+    """Return whether the node's stored blocks already give ``key`` the value that the rule asks for."""
     value = get_value(rule.target, key[len(rule.key) :])
     blocks = get_blocks(data.values, key[0]) | get_blocks(data.rendered, key[0])
     sources = _choose_sources(data, blocks, rule)
-    return all(is_json_equal(get_value(blocks.get(source, ABSENT), key[1:]), value) for source in sources)
+    return all(is_json_equal(get_block_value(blocks.get(source, ABSENT), key), value) for source in sources)
 
 
 def _group_by_block(rules: Iterable[Rule]) -> dict[str, list[Rule]]:

@@ -30,7 +30,7 @@ _FORMAT_VERSION = 1
 class DamagedRulesError(ConfigDBError):
     """The rules document is unreadable, or it is missing although overrides have been rendered from it."""
 
-    hint: str = "restore it from a backup, or replace it with `configdb-sync override apply FILE --force`"
+    hint: str = "restore the rules from a backup, or replace them with `configdb-sync override apply FILE --force`"
 
 
 @dataclass(frozen=True)
@@ -144,7 +144,7 @@ class Rule:
         return self.expires_at is not None and self.expires_at <= now
 
     def replaces(self, other: Rule) -> bool:
-        """Return whether setting this rule removes ``other``. A temporary rule only covers a permanent one."""
+        """Return whether setting this rule removes ``other``. A temporary rule never removes a permanent one."""
         return self.id == other.id or (self.expires_at is None and (self.scope, self.key) == (other.scope, other.key))
 
 

@@ -11,10 +11,10 @@ from configdb_sync.common.names import format_level_path
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import is_caller_specific
 from configdb_sync.hiera.lookup import deep_merge
-from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix
+from configdb_sync.inventory.keys import is_overlapping, is_prefix
 from configdb_sync.overrides.ledger import KeyDigest, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
-from configdb_sync.overrides.rendering import Blocks, Rendering, apply_rules, get_blocks
+from configdb_sync.overrides.rendering import Blocks, Rendering, apply_rules, get_block_value, get_blocks
 from configdb_sync.overrides.rules import Rule
 
 OWN_LEVEL = "the node's own level"
@@ -66,9 +66,9 @@ def compute_state(rendering: Rendering, override: Rule | RawOverride) -> NodeSta
     "Synced" refers to the files as the last sync left them. A plan finds later changes on the node.
     """
     if isinstance(override, Rule):
-        key, obstacle = override.key, _check_rule(rendering, override)
+        key, obstacle = override.key, _find_rule_obstacle(rendering, override)
     else:
-        key, obstacle = (override.address.key,), _check_raw(rendering, override)
+        key, obstacle = (override.address.key,), _find_raw_obstacle(rendering, override)
     return obstacle or (_SYNCED if _is_synced(rendering, key) else _PENDING)
 
 
@@ -79,14 +79,15 @@ def digest_files(rendering: Rendering, files: Documents) -> frozenset[KeyDigest]
 
 
 def _digest_key(documents: Documents, key: KeyPath) -> KeyDigest:
-    return KeyDigest(key, compute_digest(_get_values(get_blocks(documents, key[0]), key)))
+    return KeyDigest(key, compute_digest(_get_values_by_source(get_blocks(documents, key[0]), key)))
 
 
-def _get_values(blocks: Blocks, key: KeyPath) -> dict[str, Json]:
-    return {source: value for source, block in blocks.items() if (value := get_value(block, key[1:])) is not ABSENT}
+def _get_values_by_source(blocks: Blocks, key: KeyPath) -> dict[str, Json]:
+    return {source: value for source, block in blocks.items() if (value := get_block_value(block, key)) is not ABSENT}
 
 
 def _is_synced(rendering: Rendering, key: KeyPath) -> bool:
+    """Return whether the last sync left ``key`` in the node's files with its current effective values."""
     expected_digest, synced_digests = _digest_key(rendering.effective, key), rendering.data.ledger.synced
     if expected_digest in synced_digests:
         return True
@@ -101,29 +102,34 @@ def _is_synced(rendering: Rendering, key: KeyPath) -> bool:
     return is_own_value and not any(is_overlapping(entry.key, key) for entry in synced_digests)
 
 
-def _check_rule(rendering: Rendering, rule: Rule) -> NodeState | None:
+def _find_rule_obstacle(rendering: Rendering, rule: Rule) -> NodeState | None:
+    """Return the blocked or shadowed state of a rule, or None if the rule takes effect."""
     if rule in rendering.blocked:
         return NodeState(State.BLOCKED, rendering.blocked[rule])
     data, top_key = rendering.data, rule.key[0]
     blocks, rules = get_blocks(rendering.effective, top_key), rendering.applied[top_key]
     later_rules = [other for other in rules[rules.index(rule) + 1 :] if is_overlapping(other.key, rule.key)]
     if later_rules:
-        blocks_without, _ = apply_rules(data, top_key, [other for other in rules if other != rule])
-        results = _look_up(data, blocks, rule.key)
+        blocks_without_rule, _ = apply_rules(data, top_key, [other for other in rules if other != rule])
+        lookup_results = _look_up(data, blocks, rule.key)
+        first_match_value, _ = lookup_results
         covering_rules = [other for other in later_rules if is_prefix(other.key, rule.key)]
-        is_overruled = covering_rules or not is_json_equal(results[0], rule.target)
-        if is_overruled and is_json_equal(results, _look_up(data, blocks_without, rule.key)):
+        is_overruled = covering_rules or not is_json_equal(first_match_value, rule.target)
+        if is_overruled and is_json_equal(lookup_results, _look_up(data, blocks_without_rule, rule.key)):
             winner = (covering_rules or later_rules)[-1]
             return NodeState(State.SHADOWED, str(winner), winner)
     if rule.data_source is None:
         return None
-    first_match, merge = _find_winning_sources(data, blocks, rule.data_source, rule.key)
-    if first_match:
-        return NodeState(State.SHADOWED, first_match if merge else f"{first_match} in first-match lookups")
-    return NodeState(State.SHADOWED, f"{merge} in merging lookups") if merge else None
+    first_match_winner, merge_winner = _find_winning_sources(data, blocks, rule.data_source, rule.key)
+    if first_match_winner:
+        return NodeState(
+            State.SHADOWED, first_match_winner if merge_winner else f"{first_match_winner} in first-match lookups"
+        )
+    return NodeState(State.SHADOWED, f"{merge_winner} in merging lookups") if merge_winner else None
 
 
-def _check_raw(rendering: Rendering, override: RawOverride) -> NodeState | None:
+def _find_raw_obstacle(rendering: Rendering, override: RawOverride) -> NodeState | None:
+    """Return the shadowed state of a raw override, or None if the override takes effect."""
     data, (source, _, top_key) = rendering.data, override.address
     if override.hidden_by is not None:
         is_node_level = override.hidden_by == data.node.levels
@@ -131,13 +137,16 @@ def _check_raw(rendering: Rendering, override: RawOverride) -> NodeState | None:
     blocks = get_blocks(rendering.effective, top_key)
     keys = find_changed_paths(data.values[source].get(top_key, {}), override.value, (top_key,))
     winners = [_find_winning_sources(data, blocks, source, key) for key in keys]
-    # A raw override promises nothing about lookup types, so it is shadowed only if no lookup sees any part of it.
-    return NodeState(State.SHADOWED, winners[0][0]) if winners and all(map(all, winners)) else None
+    # A raw override counts as shadowed only if neither kind of lookup sees any part of it.
+    if winners and all(first_match_winner and merge_winner for first_match_winner, merge_winner in winners):
+        first_match_winner, _ = winners[0]
+        return NodeState(State.SHADOWED, first_match_winner)
+    return None
 
 
 def _look_up(data: NodeData, blocks: Blocks, key: KeyPath) -> list[JsonOrAbsent]:
     """Return the results of a first-match lookup and of a deep merge, without interpolation."""
-    values = [get_value(blocks[source], key[1:]) for source in data.hierarchy if source in blocks]
+    values = [get_block_value(blocks[source], key) for source in data.hierarchy if source in blocks]
     existing_values = [value for value in values if value is not ABSENT]
     return [values[0], reduce(deep_merge, existing_values)] if existing_values else [ABSENT, ABSENT]
 
@@ -147,7 +156,7 @@ def _find_winning_sources(data: NodeData, blocks: Blocks, source: str, key: KeyP
     if source not in data.hierarchy:
         cause = None if is_caller_specific(source) else f"hiera.yaml, which does not list {source}"
         return cause, cause
-    values = _get_values(blocks, key)
+    values = _get_values_by_source(blocks, key)
     expected_value = values.get(source, ABSENT)
     first_match, merged_value = _look_up(data, blocks, key)
     other_sources = [name for name in data.hierarchy if name in blocks and name != source]

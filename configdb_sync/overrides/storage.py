@@ -67,11 +67,10 @@ class OverrideStorage:
 
     def read_rules(self) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if the document is unreadable."""
-        return (
-            RuleSet.from_document(self.read_rules_document()[0])
-            if RECORDS_DATA_SOURCE in self.definitions
-            else NO_RULES
-        )
+        if RECORDS_DATA_SOURCE not in self.definitions:
+            return NO_RULES
+        document, _ = self.read_rules_document()
+        return RuleSet.from_document(document)
 
     def extend_masker(self, masker: Masker, level_paths: Iterable[LevelPath]) -> Masker:
         """Return a masker that also hides the values of sensitive rules, for the documents at these levels.
@@ -99,8 +98,10 @@ class OverrideStorage:
 
         Without an ETag the write cannot be conditional, so the document is compared before and read back after it.
         """
-        if etag is None and not is_json_equal(self.read_rules_document()[0], previous):
-            return False
+        if etag is None:
+            current_document, _ = self.read_rules_document()
+            if not is_json_equal(current_document, previous):
+                return False
         change, document = rule_set.history[-1], rule_set.to_document()
         # Dataclasses do not check their fields, and an unreadable document would stop every sync.
         msgspec.convert(document, RuleSet)
@@ -231,7 +232,7 @@ class OverrideStorage:
     def list_raw_addresses(self, inventory: Inventory) -> list[RawAddress]:
         """Return the addresses of all raw overrides, without reading any node's values."""
         paths = [(), *inventory.vacant_levels, *(node.levels for node in inventory.nodes)]
-        # A document belongs to its innermost level.
+        # ConfigDB identifies a document by its innermost level, so keep one path for each innermost level.
         by_level = {path[:depth][-1:]: path[:depth] for path in paths for depth in range(len(path) + 1)}
         if self.client.keeps_versions:
             used_levels = {

@@ -18,11 +18,11 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix, suggest_keys
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.overrides.node_data import NodeData
-from configdb_sync.overrides.rendering import apply_rules, find_conflicts, get_blocks
+from configdb_sync.overrides.rendering import apply_rules, find_conflicts, get_block_value, get_blocks
 from configdb_sync.overrides.rules import Rule, select_rules
 
 _IDENTITY_FACTS = ("uid", "deployment_id", "fqdn", "hostname")
-_NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(\.[0-9]+)?")
+_NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?P<fraction>\.[0-9]+)?")
 _BOOLEANS = {"true": True, "false": False}
 _YAML_STARTS = ("[", "{", '"', "'")
 _TYPE_NAMES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "mapping"}
@@ -60,7 +60,9 @@ class Untyped:
             try:
                 return typed.load_yaml(self.text)
             except ValueError as error:
-                raise InvalidRuleError(f"the value is invalid: {error}", hint="quote it if it is a string") from None
+                raise InvalidRuleError(
+                    f"the value is invalid: {error}", hint="quote the value if it is a string"
+                ) from None
         return None if self.text == "null" else _parse_scalar(self.text)
 
     @property
@@ -149,10 +151,10 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
     rule = proposal.rule
     name = format_key(rule.key)
     if rule.remove and len(rule.key) == 1:
-        raise InvalidRuleError(f"ConfigDB cannot remove the top-level key {name}", hint="set it to null instead")
+        raise InvalidRuleError(f"ConfigDB cannot remove the top-level key {name}", hint="set the key to null instead")
     level_facts = [fact for _, template in inventory.addresses.levels for fact in path_template.parse(template).facts]
     if rule.key[0] in {*_IDENTITY_FACTS, *level_facts} or is_overlapping(rule.key, PLUGIN_ENTRIES_KEY):
-        raise InvalidRuleError(f"{name} identifies the node and cannot be overridden", hint="change it in Fuel")
+        raise InvalidRuleError(f"{name} identifies the node and cannot be overridden", hint="change the value in Fuel")
     if rule.data_source is not None and rule.data_source not in data_sources:
         raise InvalidRuleError(
             f"there is no data source {rule.data_source!r}",
@@ -163,7 +165,7 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
         try:
             find(rule.scope.name)
         except UnknownNodeError as error:
-            raise replace(error, hint=f"{error.hint}; use `new_node` if it will be added later") from None
+            raise replace(error, hint=f"{error.hint}; use `new_node` if the node will be added later") from None
 
 
 def find_parents(rule: Rule, rules: Iterable[Rule]) -> list[Rule]:
@@ -189,7 +191,8 @@ def fit_to_nodes(
     for data in nodes:
         active_rules = select_rules(related_rules, data.node, now)
         earlier_rules = [other for other in active_rules if other.precedence < rule.precedence]
-        failures.append(apply_rules(data, top_key, [*earlier_rules, rule])[1].get(rule))
+        _, failures_by_rule = apply_rules(data, top_key, [*earlier_rules, rule])
+        failures.append(failures_by_rule.get(rule))
         replaced_value = next(_iter_replaced_values(data, rule, active_rules), ABSENT)
         if replaced_value is not ABSENT:
             replaced_values.append(replaced_value)
@@ -211,9 +214,10 @@ def _iter_replaced_values(data: NodeData, rule: Rule, active_rules: Sequence[Rul
     """Yield a node's values for a rule's key: Fuel's in lookup order, then those that overrides added."""
     top_key = rule.key[0]
     raw_blocks = {raw.address.data_source: raw.value for raw in data.raw if raw.address.key == top_key}
-    for blocks in (get_blocks(data.values, top_key), apply_rules(data, top_key, active_rules)[0], raw_blocks):
+    blocks_with_rules, _ = apply_rules(data, top_key, active_rules)
+    for blocks in (get_blocks(data.values, top_key), blocks_with_rules, raw_blocks):
         for source in (rule.data_source, *data.hierarchy, *blocks):
-            if source in blocks and (value := get_value(blocks[source], rule.key[1:])) is not ABSENT:
+            if source in blocks and (value := get_block_value(blocks[source], rule.key)) is not ABSENT:
                 yield value
 
 
@@ -264,7 +268,7 @@ def _format_scalar(value: Json, spelling: Json) -> str:
 
 def _parse_scalar(text: str) -> Json:
     if match := _NUMBER.fullmatch(text):
-        return float(text) if match[1] else int(text)
+        return float(text) if match["fraction"] else int(text)
     return _BOOLEANS.get(text.lower(), text)
 
 
@@ -272,8 +276,8 @@ def check_conflicts(rules: Sequence[Rule], added: Collection[Rule], nodes: Itera
     """Raise ``RuleConflictError`` if an added rule conflicts with another on a node, now or after a rule expires."""
     top_keys = {rule.key[0] for rule in added if rule.scope.kind == "role"}
     related_rules = [rule for rule in rules if rule.key[0] in top_keys]
-    examples = {tuple(select_rules(related_rules, node, now)): node for node in nodes}
-    for active_rules, node in examples.items():
+    sample_nodes_by_rules = {tuple(select_rules(related_rules, node, now)): node for node in nodes}
+    for active_rules, node in sample_nodes_by_rules.items():
         for check_time in sorted({now, *(rule.expires_at for rule in active_rules if rule.expires_at)}):
             for first, second in find_conflicts(select_rules(active_rules, node, check_time)):
                 if first in added or second in added:

@@ -16,7 +16,7 @@ from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_s
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.ledger import CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
-from configdb_sync.overrides.rendering import Rendering
+from configdb_sync.overrides.rendering import Rendering, get_block_value
 from configdb_sync.overrides.rules import Rule, Scope
 from configdb_sync.overrides.states import State, compute_state
 
@@ -108,7 +108,8 @@ def check_globals_inputs(
             message = f"Fuel's globals task must run: it computes {', '.join(derived_keys)} from {key}"
             if changed_sources.isdisjoint(BASE_SOURCES):
                 message += (
-                    f"; from Fuel 9.2 on it ignores {min(changed_sources)}, so override the key in a base file instead"
+                    f"; from Fuel 9.2 on, the task ignores {min(changed_sources)},"
+                    " so override the key in a base file instead"
                 )
             yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message)
 
@@ -119,7 +120,7 @@ def check_stale_values(rendering: Rendering) -> Iterator[OverrideWarning]:
     for source, key, _ in sorted(ledger.held_back):
         message = (
             f"a raw override in {source} holds back Fuel's change to {format_key(key)};"
-            " `configdb-sync override adopt` turns it into rules"
+            " `configdb-sync override adopt` turns the override into rules"
         )
         yield OverrideWarning(WarningKind.HELD_BACK, key, message, data_source=source)
     for copy in find_stale_copies(ledger.copied, rendering.effective):
@@ -141,12 +142,12 @@ def find_held_back(data: NodeData, override: RawOverride, previous_values: Docum
         entry.key
         for entry in data.ledger.held_back
         if (entry.data_source, entry.key[0]) == (source, top_key)
-        and entry.digest == compute_digest(get_value(override.value, entry.key[1:]))
+        and entry.digest == compute_digest(get_block_value(override.value, entry.key))
     }
     for key in find_changed_paths(previous_values.get(top_key, ABSENT), values.get(top_key, ABSENT), (top_key,)):
-        if is_json_equal(get_value(override.value, key[1:]), get_value(previous_values, key)):
+        if is_json_equal(get_block_value(override.value, key), get_value(previous_values, key)):
             keys.add(key)
     for key in keys:
-        held_value = get_value(override.value, key[1:])
+        held_value = get_block_value(override.value, key)
         if not is_json_equal(held_value, get_value(values, key)):
             yield HeldBackValue(source, key, compute_digest(held_value))

@@ -233,13 +233,13 @@ def _load_environment(environ: Mapping[str, str]) -> SettingsLayer:
                 f"unknown environment variable {name[:80]!r}",
                 hint=_format_name_hint(suffix, _PUBLIC_VARIABLES, ENVIRON_PREFIX),
             )
-    login = {
-        name: parsers.parse_setting("environment", name, value, parsers.get_login_parser(name[3:].lower()))
-        if name[3:].lower() in LOGIN_OPTIONS
-        else value
-        for name, value in environ.items()
-        if name.startswith("OS_") and not parsers.is_empty(value)
-    }
+    login = {}
+    for name, value in environ.items():
+        if name.startswith("OS_") and not parsers.is_empty(value):
+            option = name.removeprefix("OS_").lower()
+            login[name] = value
+            if option in LOGIN_OPTIONS:
+                login[name] = parsers.parse_setting("environment", name, value, parsers.get_login_parser(option))
     return SettingsLayer(
         "environment", {name: environ.get(f"{ENVIRON_PREFIX}{name.upper()}") for name in PARSERS}, login
     )
@@ -271,6 +271,7 @@ def _merge_login(layers: Sequence[SettingsLayer]) -> tuple[dict[str, str], dict[
 
 
 def _load_file(configured_path: Path | None) -> tuple[tuple[SettingsLayer, ...], Mapping[str, Mapping[str, Any]]]:
+    """Return the settings file's layer, if there is a file, and its ``services`` section."""
     path = configured_path or (DEFAULT_FILE if DEFAULT_FILE.exists() else None)
     if path is None:
         return (), {}
@@ -323,7 +324,7 @@ def _check_unique_keys(path: Path, node: yaml.Node | None) -> None:
         if isinstance(key.value, str) and key.value in seen_keys:
             raise SettingsError(
                 f"the settings file {path} has {str(key.value)[:60]} twice, at line {key.start_mark.line + 1}",
-                hint="remove one of them",
+                hint="remove one of the two lines",
             )
         seen_keys.add(key.value if isinstance(key.value, str) else id(key))
         _check_unique_keys(path, value)

@@ -17,6 +17,7 @@ from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
 from configdb_sync.common.masking import is_secret_name
+from configdb_sync.common.names import MAX_TENANT_ID_LENGTH
 from configdb_sync.errors import SettingsError
 
 T = TypeVar("T")
@@ -94,7 +95,7 @@ def parse_url(value: Any) -> str:
     url = parse_string(value)
     try:
         parts = urlsplit(url)
-        host, _ = parts.hostname, parts.port
+        host, _ = parts.hostname, parts.port  # Reading the port validates it.
     except ValueError:
         raise ValueError(_URL_HINT) from None
     if "@" in parts.netloc:
@@ -166,8 +167,8 @@ def create_float_parser(low: float, high: float) -> Callable[[Any], float]:
 def parse_tenant_id(value: Any) -> str:
     """Parse a tenant ID."""
     tenant_id = parse_string(value)
-    if len(tenant_id) > 255 or "/" in tenant_id:
-        raise ValueError("use 1 to 255 characters without a slash")
+    if len(tenant_id) > MAX_TENANT_ID_LENGTH or "/" in tenant_id:
+        raise ValueError(f"use 1 to {MAX_TENANT_ID_LENGTH} characters without a slash")
     return tenant_id
 
 
@@ -263,6 +264,7 @@ def get_login_parser(name: str) -> Callable[[Any], str]:
 
 
 def _parse_auth_url(value: Any) -> str:
+    """Validate a Keystone URL. Unlike ``parse_url``, keep its trailing slashes."""
     parse_url(value)
     return parse_string(value)
 

@@ -115,7 +115,7 @@ def open_state(path: Path) -> StateDirectory:
     if directory_stat.st_uid != os.geteuid():
         raise StateError(
             f"the state directory {path} belongs to user {directory_stat.st_uid}, not to {os.geteuid()}",
-            hint="run as its owner, or choose another directory with --state DIR",
+            hint="run as the directory's owner, or choose another directory with --state DIR",
         )
     mode = stat.S_IMODE(directory_stat.st_mode)
     if mode & 0o077:
@@ -141,7 +141,7 @@ def _read_or_create_secret(path: Path) -> bytes:
     except OSError as error:
         raise StateError(f"cannot use {path}: {error.strerror}", hint=_OTHER_DIRECTORY_HINT) from error
     if len(content) < 16:
-        raise StateError(f"{path} has fewer than 16 characters", hint="remove it to generate a new secret")
+        raise StateError(f"{path} has fewer than 16 characters", hint="remove the file to generate a new secret")
     return content
 
 

@@ -84,7 +84,7 @@ def test_unknown_ca_error_names_the_setting(authority: Authority, tmp_path: Path
     other_authority = create_authority(tmp_path, "stranger")
     with (
         run_tls_server(other_authority.sign("broker", "IP:127.0.0.1"), received) as port,
-        pytest.raises(IncompatibleBrokerError, match=r"specify the CA that signed it with .*pool\.N\.ssl\.ca") as error,
+        pytest.raises(IncompatibleBrokerError, match=r"specify the CA .*pool\.N\.ssl\.ca") as error,
     ):
         BusRpc(build_tls_settings(authority, port)).discover(timeout=1)
     assert "tried" not in error.value.message

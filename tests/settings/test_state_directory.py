@@ -52,7 +52,7 @@ def test_readable_or_empty_secret_is_rejected(tmp_path: Path) -> None:
         state.read_token()
     state.token_file.chmod(0o600)
     state.token_file.write_text("")
-    with pytest.raises(StateError, match="remove it"):
+    with pytest.raises(StateError, match="remove the file"):
         state.read_token()
 
 
