@@ -54,11 +54,11 @@ def describe_content(content: bytes) -> BackupFile:
     return BackupFile(len(content), hashlib.sha256(content).hexdigest())
 
 
-def file_member(name: str, content: bytes = MASK_KEY) -> tuple[tarfile.TarInfo, bytes]:
+def build_file_member(name: str, content: bytes = MASK_KEY) -> tuple[tarfile.TarInfo, bytes]:
     return tarfile.TarInfo(name), content
 
 
-def special_member(name: str, kind: bytes, target: str = "") -> tuple[tarfile.TarInfo, bytes]:
+def build_special_member(name: str, kind: bytes, target: str = "") -> tuple[tarfile.TarInfo, bytes]:
     info = tarfile.TarInfo(name)
     info.type, info.linkname = kind, target
     return info, b""
@@ -66,46 +66,57 @@ def special_member(name: str, kind: bytes, target: str = "") -> tuple[tarfile.Ta
 
 MANIFEST = ("manifest.json", build_manifest())
 INVALID_ARCHIVES: dict[str, list[tuple[tarfile.TarInfo, bytes]]] = {
-    "above": [file_member(*MANIFEST), file_member("../mask.key")],
-    "absolute": [file_member(*MANIFEST), file_member("/etc/cron.d/x")],
-    "unknown name": [file_member(*MANIFEST), file_member("mask.key"), file_member("environment-5.lock")],
-    "below a directory": [file_member(*MANIFEST), file_member("a/mask.key")],
-    "a link": [file_member(*MANIFEST), special_member("mask.key", tarfile.SYMTYPE, "/etc/shadow")],
-    "a hard link": [file_member(*MANIFEST), special_member("mask.key", tarfile.LNKTYPE, "manifest.json")],
-    "a device": [file_member(*MANIFEST), special_member("mask.key", tarfile.BLKTYPE)],
-    "a pipe": [file_member(*MANIFEST), special_member("mask.key", tarfile.FIFOTYPE)],
-    "a directory": [file_member(*MANIFEST), special_member("mask.key", tarfile.DIRTYPE)],
-    "a sparse file": [file_member(*MANIFEST), special_member("mask.key", tarfile.GNUTYPE_SPARSE)],
-    "twice": [file_member(*MANIFEST), file_member("mask.key"), file_member("mask.key", b"another one of sixteen")],
-    "the manifest last": [file_member("mask.key"), file_member(*MANIFEST)],
-    "no manifest": [file_member("mask.key")],
-    "two manifests": [file_member(*MANIFEST), file_member(*MANIFEST), file_member("mask.key")],
-    "different content": [file_member(*MANIFEST), file_member("mask.key", MASK_KEY.upper())],
-    "too long": [file_member(*MANIFEST), file_member("mask.key", MASK_KEY * 2)],
-    "too short": [file_member(*MANIFEST), file_member("mask.key", MASK_KEY[:-1])],
-    "missing file": [file_member(*MANIFEST)],
-    "empty": [],
-    "an invalid manifest": [file_member("manifest.json", b"[]"), file_member("mask.key")],
-    "a huge manifest": [
-        file_member("manifest.json", b" " * (archive.MAX_MANIFEST_BYTES + 1) + build_manifest()),
-        file_member("mask.key"),
+    "above the directory": [build_file_member(*MANIFEST), build_file_member("../mask.key")],
+    "absolute": [build_file_member(*MANIFEST), build_file_member("/etc/cron.d/x")],
+    "unknown name": [
+        build_file_member(*MANIFEST),
+        build_file_member("mask.key"),
+        build_file_member("environment-5.lock"),
     ],
-    "a newer format": [file_member("manifest.json", build_manifest(format=2)), file_member("mask.key")],
+    "below a directory": [build_file_member(*MANIFEST), build_file_member("a/mask.key")],
+    "a link": [build_file_member(*MANIFEST), build_special_member("mask.key", tarfile.SYMTYPE, "/etc/shadow")],
+    "a hard link": [build_file_member(*MANIFEST), build_special_member("mask.key", tarfile.LNKTYPE, "manifest.json")],
+    "a device": [build_file_member(*MANIFEST), build_special_member("mask.key", tarfile.BLKTYPE)],
+    "a pipe": [build_file_member(*MANIFEST), build_special_member("mask.key", tarfile.FIFOTYPE)],
+    "a directory": [build_file_member(*MANIFEST), build_special_member("mask.key", tarfile.DIRTYPE)],
+    "a sparse file": [build_file_member(*MANIFEST), build_special_member("mask.key", tarfile.GNUTYPE_SPARSE)],
+    "a duplicate file": [
+        build_file_member(*MANIFEST),
+        build_file_member("mask.key"),
+        build_file_member("mask.key", b"another one of sixteen"),
+    ],
+    "the manifest last": [build_file_member("mask.key"), build_file_member(*MANIFEST)],
+    "no manifest": [build_file_member("mask.key")],
+    "two manifests": [build_file_member(*MANIFEST), build_file_member(*MANIFEST), build_file_member("mask.key")],
+    "different content": [build_file_member(*MANIFEST), build_file_member("mask.key", MASK_KEY.upper())],
+    "too long": [build_file_member(*MANIFEST), build_file_member("mask.key", MASK_KEY * 2)],
+    "too short": [build_file_member(*MANIFEST), build_file_member("mask.key", MASK_KEY[:-1])],
+    "missing file": [build_file_member(*MANIFEST)],
+    "empty": [],
+    "an invalid manifest": [build_file_member("manifest.json", b"[]"), build_file_member("mask.key")],
+    "a huge manifest": [
+        build_file_member("manifest.json", b" " * (archive.MAX_MANIFEST_BYTES + 1) + build_manifest()),
+        build_file_member("mask.key"),
+    ],
+    "a newer format": [build_file_member("manifest.json", build_manifest(format=2)), build_file_member("mask.key")],
     "an unknown part": [
-        file_member("manifest.json", build_manifest(parts={"../x": {"size": 1, "sha256": "0" * 64}})),
-        file_member("../x"),
+        build_file_member("manifest.json", build_manifest(parts={"../x": {"size": 1, "sha256": "0" * 64}})),
+        build_file_member("../x"),
     ],
     "a negative size": [
-        file_member("manifest.json", build_manifest(parts={"mask.key": {"size": -1, "sha256": "0" * 64}})),
-        file_member("mask.key"),
+        build_file_member("manifest.json", build_manifest(parts={"mask.key": {"size": -1, "sha256": "0" * 64}})),
+        build_file_member("mask.key"),
     ],
-    "an escape sequence": [file_member("manifest.json", build_manifest(created="\x1b[2J")), file_member("mask.key")],
+    "an escape sequence": [
+        build_file_member("manifest.json", build_manifest(created="\x1b[2J")),
+        build_file_member("mask.key"),
+    ],
 }
 
 
 @pytest.mark.parametrize("mode", [0o640, 0o604, 0o620, 0o602])
 def test_backup_accessible_to_others_is_rejected(mode: int, tmp_path: Path, product: Product) -> None:
-    path = write_archive(tmp_path / "a.tgz", [file_member(*MANIFEST), file_member("mask.key")])
+    path = write_archive(tmp_path / "a.tgz", [build_file_member(*MANIFEST), build_file_member("mask.key")])
     path.chmod(mode)
     result = product("admin", "restore", path)
     assert result.code == ExitCode.USAGE
@@ -135,12 +146,14 @@ def test_extended_headers_are_rejected_unread(kind: bytes, tmp_path: Path, produ
     for name in ("large.tgz", "deep.tgz"):
         (tmp_path / name).chmod(0o600)
         result = product("admin", "restore", tmp_path / name)
-        assert (result.code, "damaged" in result.err, "Traceback" in result.err) == (ExitCode.USAGE, True, False)
+        assert result.code == ExitCode.USAGE
+        assert "damaged" in result.err
+        assert "Traceback" not in result.err
     assert list(product.state.iterdir()) == []
 
 
 def test_valid_archive_is_restored(tmp_path: Path, product: Product) -> None:
-    path = write_archive(tmp_path / "a.tgz", [file_member(*MANIFEST), file_member("mask.key")])
+    path = write_archive(tmp_path / "a.tgz", [build_file_member(*MANIFEST), build_file_member("mask.key")])
     assert product("admin", "restore", path).code == ExitCode.OK
     assert (product.state / "mask.key").read_bytes() == MASK_KEY
 
@@ -150,7 +163,10 @@ def test_valid_archive_is_restored(tmp_path: Path, product: Product) -> None:
     [
         (lambda path: path.write_bytes(b"no archive"), "damaged"),
         (lambda path: path.write_bytes(gzip.compress(b"no tar at all" * 100)), "damaged"),
-        (lambda path: path.write_bytes(write_archive(path, INVALID_ARCHIVES["twice"]).read_bytes()[:80]), "damaged"),
+        (
+            lambda path: path.write_bytes(write_archive(path, INVALID_ARCHIVES["a duplicate file"]).read_bytes()[:80]),
+            "damaged",
+        ),
         (lambda path: path.mkdir(), "is a directory"),
         (lambda path: None, "No such file"),
     ],
@@ -173,7 +189,9 @@ def test_corrupted_archive_is_rejected_or_intact(
     tmp_path_factory: Any, offset: int, byte: int, *, truncate: bool
 ) -> None:
     directory = tmp_path_factory.mktemp("broken")
-    raw = bytearray(write_archive(directory / "a.tgz", [file_member(*MANIFEST), file_member("mask.key")]).read_bytes())
+    raw = bytearray(
+        write_archive(directory / "a.tgz", [build_file_member(*MANIFEST), build_file_member("mask.key")]).read_bytes()
+    )
     offset %= len(raw)
     raw = raw[:offset] if truncate else raw[:offset] + bytes([byte]) + raw[offset + 1 :]
     (directory / "a.tgz").write_bytes(raw)

@@ -18,7 +18,8 @@ from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product, sna
 from tests.support.service import create_sample_environment, run_configdb_server
 from tests.support.trees import create_node_trees
 
-NODE_2_KEY = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key")
+NODE_2_DOCUMENT = ("-r", "astute", "--level", "nodes=2")
+NODE_2_KEY = ("--env", 5, *NODE_2_DOCUMENT, "--key")
 
 
 @pytest.fixture
@@ -33,6 +34,12 @@ def run_ok(product: Product, *arguments: object) -> str:
     return result.out
 
 
+def override_nova_debug(product: Product) -> None:
+    """Set ``nova.debug`` to true on node 2 with a raw override."""
+    value_options = ("--value", "true", "--type", "bool")
+    run_ok(product, "config", "override", *SKIP_TYPO_CHECKS, *NODE_2_KEY, "nova.debug", *value_options)
+
+
 def test_move_to_new_master_keeps_overrides_and_writes_nothing(
     product: Product, new_master: Product, tmp_path: Path
 ) -> None:
@@ -41,9 +48,7 @@ def test_move_to_new_master_keeps_overrides_and_writes_nothing(
     sync = ("sync", "--env", 5, "--from", trees)
     original = snapshot_contents(trees)
     run_ok(product, *sync)
-    run_ok(
-        product, "config", "override", *SKIP_TYPO_CHECKS, *NODE_2_KEY, "nova.debug", "--value", "true", "--type", "bool"
-    )
+    override_nova_debug(product)
     run_ok(product, "override", "set", "use_syslog=false", "--env", 5, "--all", "--reason", "ticket 4711")
     run_ok(product, *sync)
     run_ok(product, "tenant", "create", "blue")
@@ -55,7 +60,7 @@ def test_move_to_new_master_keeps_overrides_and_writes_nothing(
 
     run_ok(new_master, "admin", "restore", archive)
     new_master.pop_writes()
-    for command in (("override", "list"), ("history", "list"), ("history", "list", *NODE_2_KEY[2:6])):
+    for command in (("override", "list"), ("history", "list"), ("history", "list", *NODE_2_DOCUMENT)):
         assert run_ok(new_master, *command, "--env", 5) == run_ok(product, *command, "--env", 5)
     assert "ticket 4711" in run_ok(new_master, "override", "list", "--env", 5)
     assert "blue" in run_ok(new_master, "tenant", "list")
@@ -70,7 +75,7 @@ def test_move_to_new_master_keeps_overrides_and_writes_nothing(
     run_ok(new_master, "override", "unset", "use_syslog", "--env", 5, "--all")
     run_ok(new_master, "config", "rm-override", *NODE_2_KEY, "nova.debug")
     run_ok(new_master, *sync)
-    assert {path: facts for path, facts in snapshot_contents(trees).items() if "node-4" not in path} == original
+    assert {path: content for path, content in snapshot_contents(trees).items() if "node-4" not in path} == original
 
 
 @pytest.mark.parametrize("point", ["run-started", "after-upload", "after-record", "after-write", "node-done"])
@@ -82,18 +87,7 @@ def test_backup_of_interrupted_run_can_be_resumed(
     sync = ("sync", "--env", 5, "--from", trees)
     if point not in {"run-started", "after-upload"}:
         run_ok(product, *sync)
-        run_ok(
-            product,
-            "config",
-            "override",
-            *SKIP_TYPO_CHECKS,
-            *NODE_2_KEY,
-            "nova.debug",
-            "--value",
-            "true",
-            "--type",
-            "bool",
-        )
+        override_nova_debug(product)
         run_ok(product, "override", "set", "use_syslog=false", "--env", 5, "--all")
     assert processes.wait_for_child(processes.fork(lambda: product(*sync), point)), "the run was not killed"
     run_ok(product, "admin", "backup", tmp_path / "a.tgz")
@@ -128,18 +122,16 @@ def test_backups_during_a_run_are_usable(product: Product, tmp_path: Path, monke
 def test_override_set_after_backup_does_not_become_the_nodes_value(
     product: Product, new_master: Product, tmp_path: Path
 ) -> None:
-    """U18: according to the restored records, the node changed these keys itself."""
+    """U18: the restored records do not know these overrides, so they look like the node's changes."""
     trees = create_node_trees(tmp_path / "trees", "1", "2")
     sync = ("sync", "--env", 5, "--from", trees)
     run_ok(product, *sync)
     file = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
     original = yaml.safe_load(file.read_text())
     run_ok(product, "admin", "backup", tmp_path / "a.tgz")
-    run_ok(
-        product, "config", "override", *SKIP_TYPO_CHECKS, *NODE_2_KEY, "nova.debug", "--value", "true", "--type", "bool"
-    )
-    extra = ("--env", 5, "-r", "override/common", "--level", "nodes=1", "--key", "x")
-    run_ok(product, "config", "override", *SKIP_TYPO_CHECKS, *extra, "--value", "1", "--type", "int")
+    override_nova_debug(product)
+    node_1_key = ("--env", 5, "-r", "override/common", "--level", "nodes=1", "--key", "x")
+    run_ok(product, "config", "override", *SKIP_TYPO_CHECKS, *node_1_key, "--value", "1", "--type", "int")
     run_ok(product, *sync)
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
     for _ in range(2):
@@ -191,9 +183,7 @@ def test_restore_over_existing_state_requires_replace(product: Product, tmp_path
     trees = create_node_trees(tmp_path / "trees", "1", "2")
     run_ok(product, "sync", "--env", 5, "--from", trees)
     run_ok(product, "admin", "backup", tmp_path / "a.tgz")
-    run_ok(
-        product, "config", "override", *SKIP_TYPO_CHECKS, *NODE_2_KEY, "nova.debug", "--value", "true", "--type", "bool"
-    )
+    override_nova_debug(product)
     result = product("admin", "restore", tmp_path / "a.tgz")
     assert result.code == ExitCode.USAGE
     assert "--replace" in result.err

@@ -14,7 +14,8 @@ import pytest
 from configdb_sync.common import failpoints
 
 PROGRAM = (
-    "from configdb_sync.common.failpoints import hit\nfor _ in range(3): hit('after-upload'); print('on', flush=True)"
+    "from configdb_sync.common.failpoints import hit\n"
+    "for _ in range(3): hit('after-upload'); print('survived', flush=True)"
 )
 
 
@@ -25,16 +26,18 @@ def run_program(spec: str | None) -> subprocess.CompletedProcess[str]:
     return subprocess.run([sys.executable, "-c", PROGRAM], env=environ, capture_output=True, text=True, check=False)
 
 
-@pytest.mark.parametrize(("spec", "lines"), [("after-upload", 0), ("after-upload:3:KILL", 2)])
-def test_process_is_killed_at_the_step(spec: str, lines: int) -> None:
+@pytest.mark.parametrize(("spec", "survived_hits"), [("after-upload", 0), ("after-upload:3:KILL", 2)])
+def test_process_is_killed_at_the_step(spec: str, survived_hits: int) -> None:
     result = run_program(spec)
-    assert (result.returncode, result.stdout.count("on")) == (-signal.SIGKILL, lines)
+    assert result.returncode == -signal.SIGKILL
+    assert result.stdout.count("survived") == survived_hits
 
 
 @pytest.mark.parametrize("spec", ["", "after-upload:4", "before-upload"])
 def test_process_survives_if_the_failpoint_is_not_reached(spec: str | None) -> None:
     result = run_program(spec)
-    assert (result.returncode, result.stdout.count("on")) == (0, 3)
+    assert result.returncode == 0
+    assert result.stdout.count("survived") == 3
 
 
 def test_process_can_be_stopped_and_continued() -> None:
@@ -43,7 +46,8 @@ def test_process_can_be_stopped_and_continued() -> None:
         _, status = os.waitpid(process.pid, os.WUNTRACED)
         assert os.WIFSTOPPED(status)
         process.send_signal(signal.SIGCONT)
-        assert process.communicate(timeout=60)[0].count("on") == 3
+        stdout, _ = process.communicate(timeout=60)
+        assert stdout.count("survived") == 3
 
 
 @pytest.mark.parametrize("spec", ["nowhere", "after-upload:x", "after-upload:1:HUP"])

@@ -87,6 +87,7 @@ def test_big_integers_are_exact() -> None:
 
 
 def try_iter_members(text: str) -> Any:
+    """Return the object that ``iter_members`` reads, or the class ``ValueError`` if it rejects the text."""
     try:
         return {key: value for key, value, _ in iter_members(text)}
     except ValueError:
@@ -94,6 +95,7 @@ def try_iter_members(text: str) -> Any:
 
 
 def try_loads(text: str) -> Any:
+    """Return the value that ``loads`` reads, or the class ``ValueError`` if it rejects the text."""
     try:
         return loads(text)
     except ValueError:
@@ -116,11 +118,13 @@ def test_iter_members_agrees_with_loads(
 
 
 def read_series(texts: list[str]) -> list[str]:
+    """Parse the texts with one ``ObjectReader``, and return each result as a string."""
     reader = ObjectReader()
     return [str(try_reader_loads(reader, text)) for text in texts]
 
 
 def try_reader_loads(reader: ObjectReader, text: str) -> Any:
+    """Return the value that ``reader`` reads, or the class ``ValueError`` if it rejects the text."""
     try:
         return reader.loads(text.encode(errors="surrogatepass"))
     except ValueError:
@@ -138,7 +142,8 @@ def test_object_reader_agrees_with_loads(documents: list[dict[str, Any]], indent
     ['{"a":12}', '{"a":1.0}', '{"a":1', '{"a":1]', '{"a":1,}', '{"a":1 , "b":1}', '{"a":1}x', '{"a":1,"a":2}', "1"],
 )
 def test_object_reader_does_not_mistake_a_prefix_for_a_cached_value(text: str) -> None:
-    assert read_series(['{"a":1}', text])[1] == str(try_loads(text))
+    _, result_after_caching = read_series(['{"a":1}', text])
+    assert result_after_caching == str(try_loads(text))
 
 
 def test_object_reader_shares_equal_members() -> None:

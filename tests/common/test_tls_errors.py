@@ -20,4 +20,5 @@ from configdb_sync.common import tls_errors
 def test_ca_option_is_suggested_only_for_an_unknown_ca(code: int, message: str, hint: str) -> None:
     error = ssl.SSLCertVerificationError()
     error.verify_code, error.verify_message = code, message
-    assert hint in tls_errors.explain(error, "--configdb-ca")[1]
+    _, actual_hint = tls_errors.explain(error, "--configdb-ca")
+    assert hint in actual_hint

@@ -39,18 +39,18 @@ def check_result(command: Command, result: Result) -> None:
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda path: str(path.relative_to(ROOT)))
 def test_page_runs_as_printed(page: Path, product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Plain commands run in this process, so that a page can advance their clock."""
+    """Plain commands run in this process instead of a shell, so that a page can move the clock forward."""
     shutil.copytree(ROOT / "examples", tmp_path / "examples", symlinks=True)
     monkeypatch.chdir(tmp_path)
     environ = processes.build_environ(product.state, PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
-    hours = 0
+    hours_ahead = 0
     for command in parse_commands(page.read_text(encoding="utf-8")):
         if not command.text.startswith("configdb-sync ") or re.search(r"[|&;<>()$`]", command.text):
             check_result(command, run_in_shell(command.text, environ))
             continue
         with monkeypatch.context() as patch:
-            if hours := command.hours or hours:
-                now = datetime.now(UTC) + timedelta(hours=hours)
+            if hours_ahead := command.hours or hours_ahead:
+                now = datetime.now(UTC) + timedelta(hours=hours_ahead)
                 patch.setattr(SystemClock, "now", lambda _, now=now: now)
             check_result(command, product(*shlex.split(command.text)[1:]))
 

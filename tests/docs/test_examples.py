@@ -38,6 +38,7 @@ def load(path: Path) -> dict[str, Any]:
 
 
 def load_counterpart(node: str, path: str) -> dict[str, Any]:
+    """Load a file of the recorded Fuel node that has the same role as the example's ``node``."""
     return load(require_data() / "recorded/fuel-9.2" / COUNTERPARTS[node] / path)
 
 
@@ -60,7 +61,7 @@ def describe_shape(value: Any, path: str = "") -> set[tuple[str, type]]:
 
 
 def read_lines(*globs: str) -> Iterator[tuple[str, str]]:
-    """Yield the location and text of each line in the project's files that match."""
+    """Yield the location and text of each line in the project's files that match the patterns."""
     for path in sorted({path for pattern in globs for path in ROOT.glob(pattern)}):
         for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
             yield f"{path.relative_to(ROOT)}:{number}", line
@@ -78,16 +79,18 @@ def test_every_key_has_the_path_and_type_of_a_real_one(node: str, path: str) -> 
 
 @pytest.mark.parametrize("node", COUNTERPARTS)
 def test_globals_repeats_the_keys_that_fuel_repeats(node: str) -> None:
-    astute, derived = load(CLOUD / node / ASTUTE), load(CLOUD / node / GLOBALS)
-    repeated = load_counterpart(node, ASTUTE).keys() & load_counterpart(node, GLOBALS).keys()
-    repeated &= astute.keys() | derived.keys()
-    assert astute.keys() & derived.keys() == repeated >= {"debug", "nova", "rabbit", "roles"}
-    for key in repeated:
-        assert derived[key] == (derived[key] | astute[key] if isinstance(astute[key], dict) else astute[key])
+    astute, globals_values = load(CLOUD / node / ASTUTE), load(CLOUD / node / GLOBALS)
+    repeated_keys = load_counterpart(node, ASTUTE).keys() & load_counterpart(node, GLOBALS).keys()
+    repeated_keys &= astute.keys() | globals_values.keys()
+    assert astute.keys() & globals_values.keys() == repeated_keys >= {"debug", "nova", "rabbit", "roles"}
+    for key in repeated_keys:
+        assert globals_values[key] == (
+            globals_values[key] | astute[key] if isinstance(astute[key], dict) else astute[key]
+        )
 
 
 @pytest.mark.parametrize("node", COUNTERPARTS)
-def test_the_hierarchy_is_that_of_9_2_below_the_plugins(node: str) -> None:
+def test_hierarchy_is_the_plugins_followed_by_fuel_9_2_levels(node: str) -> None:
     expected = load_counterpart(node, "etc/hiera.yaml")
     plugins = [
         f"plugins/{plugin['name']}%{{disable_globals_yaml}}" for plugin in load(CLOUD / node / ASTUTE)["plugins"]
@@ -99,15 +102,15 @@ def test_the_hierarchy_is_that_of_9_2_below_the_plugins(node: str) -> None:
 @pytest.mark.parametrize("node", COUNTERPARTS)
 def test_all_files_describe_a_node_as_fuel_does(node: str) -> None:
     recorded = load_counterpart(node, ASTUTE)
-    derived = load(CLOUD / node / GLOBALS)
-    assert derived["roles"] == derived["node"]["node_roles"] == sorted(recorded["roles"])
-    assert derived["node"].keys() == recorded["network_metadata"]["nodes"][COUNTERPARTS[node]].keys()
+    globals_values = load(CLOUD / node / GLOBALS)
+    assert globals_values["roles"] == globals_values["node"]["node_roles"] == sorted(recorded["roles"])
+    assert globals_values["node"].keys() == recorded["network_metadata"]["nodes"][COUNTERPARTS[node]].keys()
     fields = next(entry.keys() for entry in recorded["nodes"] if entry["name"] == COUNTERPARTS[node])
     for directory in CLOUD.iterdir():
         astute = load(directory / ASTUTE)
-        assert astute["network_metadata"]["nodes"][node] == derived["node"]
+        assert astute["network_metadata"]["nodes"][node] == globals_values["node"]
         entries = [(entry["role"], entry.keys()) for entry in astute["nodes"] if entry["name"] == node]
-        assert entries == [(role, fields) for role in derived["roles"]]
+        assert entries == [(role, fields) for role in globals_values["roles"]]
 
 
 def test_puppet_reads_the_keys_of_the_override_files() -> None:
@@ -117,7 +120,7 @@ def test_puppet_reads_the_keys_of_the_override_files() -> None:
 
 
 def test_keys_in_documents_and_help_exist_and_are_read() -> None:
-    existing = {key for path in (ASTUTE, GLOBALS) for key, _ in describe_shape(load_counterpart("node-2", path))}
+    existing_keys = {key for path in (ASTUTE, GLOBALS) for key, _ in describe_shape(load_counterpart("node-2", path))}
     compute_keys = load_compute_lookups()
     used_keys, problems = set(), []
     for location, line in read_lines(*USER_TEXTS):
@@ -125,7 +128,7 @@ def test_keys_in_documents_and_help_exist_and_are_read() -> None:
             used_keys.add(key)
             is_controller = re.search(r"(--node |nodes=)1 ", line)
             read_keys = compute_keys | CONTROLLER_KEYS if is_controller else compute_keys
-            if key not in existing or key.partition(".")[0] not in read_keys:
+            if key not in existing_keys or key.partition(".")[0] not in read_keys:
                 problems.append(f"{location}: {key}")
     assert problems == []
     assert used_keys >= {"debug", "rabbit.password", "nova.state_path", *CONTROLLER_KEYS}

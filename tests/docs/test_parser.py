@@ -39,7 +39,7 @@ def test_block_without_a_command_is_an_error() -> None:
 
 
 @pytest.mark.parametrize(
-    ("lines", "expected"),
+    ("lines", "missing_line"),
     [
         (["one", "three"], None),
         (["one", "...", "th...e"], None),
@@ -49,5 +49,5 @@ def test_block_without_a_command_is_an_error() -> None:
         ([], None),
     ],
 )
-def test_expected_lines_must_appear_in_order(lines: list[str], expected: str | None) -> None:
-    assert find_missing_line(lines, "one\ntwo\nthree\n") == expected
+def test_expected_lines_must_appear_in_order(lines: list[str], missing_line: str | None) -> None:
+    assert find_missing_line(lines, "one\ntwo\nthree\n") == missing_line

@@ -22,10 +22,11 @@ MAX_WORDS = 30_000
 
 def read_table(page: str, heading: str) -> list[list[str]]:
     """Return the cells of the first table below a heading of a reference page."""
-    section = (DOCS / f"reference/{page}.md").read_text(encoding="utf-8").split(f"# {heading}\n")[1]
+    _, _, section = (DOCS / f"reference/{page}.md").read_text(encoding="utf-8").partition(f"# {heading}\n")
     table = re.search(r"(?m)(^\|.*\n)+", section)
     assert table
-    return [[cell.strip(" `") for cell in line.strip("|").split("|")] for line in table[0].splitlines()[2:]]
+    _header, _separator, *rows = table[0].splitlines()
+    return [[cell.strip(" `") for cell in row.strip("|").split("|")] for row in rows]
 
 
 def list_anchors(page: Path) -> set[str]:

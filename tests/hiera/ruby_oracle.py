@@ -1,10 +1,15 @@
-"""A long-lived Ruby process that parses YAML with Psych, and encoders that put our values in its output format."""
+"""A long-lived Ruby process that parses YAML with Psych, and encoders that put our values in its output format.
+
+That format tags each value with its Ruby type, as in ``{"s": "text"}``: ``s`` for a string, ``y`` Symbol, ``i``
+integer, ``f`` float, ``d`` date, ``t`` time, ``a`` array and ``h`` hash (a list of pairs).
+"""
 
 from __future__ import annotations
 
 import base64
 import json
 import os
+import re
 import shutil
 import struct
 import subprocess
@@ -114,20 +119,20 @@ def encode_ruby_value(value: Any) -> Any:
 
 def _encode_ruby_scalar(value: RubyScalar) -> Any:
     if value.kind == "symbol":
-        return {"y": value.text[1:]}
+        return {"y": value.text.removeprefix(":")}
     if value.kind == "integer":
         return {"i": value.text}
     if value.kind == "date":
         return {"d": value.text}
-    text, is_utc = value.text, value.text.endswith("Z")
-    text = text.removesuffix("Z")
-    offset = timedelta()
-    if not is_utc and text[-6] in "+-":
-        sign = -1 if text[-6] == "-" else 1
-        offset = sign * timedelta(hours=int(text[-5:-3]), minutes=int(text[-2:]))
-        text = text[:-6]
-    text, _, fraction = text.partition(".")
-    timestamp = datetime.fromisoformat(text).replace(tzinfo=UTC) - offset
-    seconds = (timestamp - datetime(1970, 1, 1, tzinfo=UTC)) // timedelta(seconds=1)
-    instant = Fraction(seconds) + (Fraction(int(fraction), 10 ** len(fraction)) if fraction else 0)
-    return {"t": [f"{instant.numerator}/{instant.denominator}", offset // timedelta(seconds=1), is_utc]}
+    return _encode_time(value.text)
+
+
+def _encode_time(text: str) -> Any:
+    """Encode an ISO time as its exact seconds since 1970, its offset in seconds, and whether it is in UTC."""
+    # The fraction is handled separately, because a datetime only has microseconds.
+    fraction = re.search(r"\.[0-9]+", text)
+    timestamp = datetime.fromisoformat(text.replace(fraction[0], "") if fraction else text)
+    offset = timestamp.utcoffset() or timedelta()
+    seconds = (timestamp.replace(tzinfo=UTC) - datetime(1970, 1, 1, tzinfo=UTC) - offset) // timedelta(seconds=1)
+    instant = seconds + Fraction(fraction[0] if fraction else 0)
+    return {"t": [f"{instant.numerator}/{instant.denominator}", offset // timedelta(seconds=1), text.endswith("Z")]}

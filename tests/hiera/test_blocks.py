@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 
@@ -18,34 +18,48 @@ from tests.hiera.yaml_generation import generate_yaml_document
 from tests.support import fixtures
 
 
-def _parse_unsplit(raw: bytes) -> Any:
-    """Parse in a single pass, and summarize the result like ``_summarize``."""
-    reader = HieraReader()
+class _ParseSummary(NamedTuple):
+    """The outcome of parsing. Compare summaries by ``repr``, because ``==`` ignores types and key order."""
+
+    entries: list[dict[str, Any]]
+    warnings: list[str]
+    error_type: type[DocumentError] | None = None
+
+
+def _summarize_single_pass(raw: bytes) -> _ParseSummary:
+    """Parse a file without splitting it into blocks."""
     try:
-        block = reader._parser.parse_unsplit(raw.decode().removeprefix("\ufeff"))
+        block = HieraReader()._parser.parse_unsplit(raw.decode().removeprefix("\ufeff"))
     except DocumentError as error:
-        return type(error)
-    pairs = [(entry.key, entry.value, entry.marks, entry.digest) for entry in block.entries]
-    return pairs, sorted(map(format_duplicate_warning, block.duplicates))
+        return _ParseSummary([], [], type(error))
+    entries = [
+        {"key": entry.key, "value": entry.value, "marks": entry.marks, "digest": entry.digest}
+        for entry in block.entries
+    ]
+    return _ParseSummary(entries, sorted(map(format_duplicate_warning, block.duplicates)))
 
 
-def _summarize(document: HieraDocument | DocumentError) -> Any:
+def _summarize(document: HieraDocument | DocumentError) -> _ParseSummary:
     if isinstance(document, DocumentError):
-        return type(document)
+        return _ParseSummary([], [], type(document))
     marks, digests = document.get_type_marks(), document.key_digests
-    pairs = [(key, value, marks.get(key), digests[key]) for key, value in document.values.items()]
-    return pairs, sorted(document.warnings)
+    entries = [
+        {"key": key, "value": value, "marks": marks.get(key), "digest": digests[key]}
+        for key, value in document.values.items()
+    ]
+    return _ParseSummary(entries, sorted(document.warnings))
 
 
 def _compare_generated_documents(seed: int, count: int) -> int:
+    """Assert that parsing by blocks matches a single pass. Returns the number of valid, non-empty documents."""
     rng = random.Random(seed)
     reader = HieraReader()
     valid_count = 0
     for _ in range(count):
         raw = generate_yaml_document(rng).encode()
         summary = _summarize(read_or_error(reader, raw))
-        assert repr(summary) == repr(_parse_unsplit(raw)), raw
-        valid_count += isinstance(summary, tuple) and bool(summary[0])
+        assert repr(summary) == repr(_summarize_single_pass(raw)), raw
+        valid_count += bool(summary.entries)
     return valid_count
 
 
@@ -56,14 +70,14 @@ def chunk_size(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) 
 
 
 @pytest.mark.usefixtures("chunk_size")
-def test_generated_documents() -> None:
+def test_generated_documents_match_a_single_pass() -> None:
     assert _compare_generated_documents(0, 1000) > 200
 
 
 @pytest.mark.long
 @pytest.mark.usefixtures("chunk_size")
 @pytest.mark.parametrize("seed", range(1000, 1040))
-def test_many_generated_documents(seed: int) -> None:
+def test_many_generated_documents_match_a_single_pass(seed: int) -> None:
     assert _compare_generated_documents(seed, 5000)
 
 
@@ -71,6 +85,7 @@ def test_many_generated_documents(seed: int) -> None:
 def test_real_files_with_a_line_deleted_or_duplicated() -> None:
     rng = random.Random(0)
     files = sorted((fixtures.require_data() / "clusters").rglob("*.yaml"))
+    # Similar files are checked only once. Files without a newline are symbolic links that were stored as text.
     paths = list({path.name + path.parts[-5]: path for path in files if b"\n" in path.read_bytes()}.values())
     for path in paths:
         lines = path.read_bytes().splitlines(keepends=True)
@@ -78,7 +93,7 @@ def test_real_files_with_a_line_deleted_or_duplicated() -> None:
         for _ in range(2):
             index = rng.randrange(len(lines))
             raw = b"".join([*lines[:index], *rng.choice(([], [lines[index]] * 2)), *lines[index + 1 :]])
-            assert repr(_summarize(read_or_error(reader, raw))) == repr(_parse_unsplit(raw)), (path, index)
+            assert repr(_summarize(read_or_error(reader, raw))) == repr(_summarize_single_pass(raw)), (path, index)
 
 
 @pytest.mark.parametrize(
@@ -145,10 +160,12 @@ def test_cached_block_is_not_parsed_again(monkeypatch: pytest.MonkeyPatch) -> No
     nodes = "".join(f"  node-{number}:\n    name: node-{number}\n    role: [compute]\n" for number in range(300))
     reader = HieraReader()
     for leaf in ("x", "y", "z"):
-        text = f"a: 1\nnodes:\n{nodes.replace('name: node-7' + chr(10), f'name: {leaf}' + chr(10))}b: {leaf}\n"
+        changed_nodes = nodes.replace("name: node-7\n", f"name: {leaf}\n")
+        text = f"a: 1\nnodes:\n{changed_nodes}b: {leaf}\n"
         document = reader.read(text.encode())
         assert document.values["nodes"]["node-7"] == {"name": leaf, "role": ["compute"]}
         assert document.key_digests["nodes"] == hash_value(document.values["nodes"])
+    # The first read parses the 300 nodes, `a` and `b`. The other two parse only node-7 and `b`.
     assert len(parsed_texts) == 300 + 2 + 2 * 2
 
 
@@ -157,7 +174,7 @@ def test_cache_respects_anchors_from_other_blocks() -> None:
     for value in ("1", "2", "1", ":s", "':s'"):
         text = f"a: &x {value}\nb: [*x]\nc: &x 3\nd: *x\n"
         document = reader.read(text.encode())
-        expected = _parse_unsplit(text.encode())
+        expected = _summarize_single_pass(text.encode())
         assert repr(_summarize(document)) == repr(expected)
     assert isinstance(read_or_error(reader, b"b: [*x]\nd: 1\n"), DocumentError)
     assert isinstance(read_or_error(reader, b"a: 1\nb: [*x]\nc: &x 1\n"), DocumentError)
@@ -166,7 +183,7 @@ def test_cache_respects_anchors_from_other_blocks() -> None:
 def test_duplicate_key_within_and_across_blocks() -> None:
     text = b"a: 0\nb: 1\n&k b: 2\nb: {c: 1, c: 2}\na: 3\n"
     document = HieraReader().read(text)
-    assert repr(_summarize(document)) == repr(_parse_unsplit(text))
+    assert repr(_summarize(document)) == repr(_summarize_single_pass(text))
     assert any("key b on lines 3 and 4" in warning for warning in document.warnings)
 
 

@@ -29,7 +29,7 @@ def test_no_entries_leave_the_defaults() -> None:
     assert parse_entries([], BASE) == BASE
 
 
-def test_each_form_adds_to_the_defaults() -> None:
+def test_each_entry_format_adds_to_the_defaults() -> None:
     sources = parse_entries(
         [
             "extra",
@@ -62,7 +62,8 @@ def test_one_setting_serves_both_layouts() -> None:
 
 
 def test_existing_name_keeps_its_position_with_the_new_path() -> None:
-    assert parse_entries(["override/node=nodes/%{uid}"], BASE)[1] == DataSource("override/node", "nodes/%{uid}")
+    _, second_source, _ = parse_entries(["override/node=nodes/%{uid}"], BASE)
+    assert second_source == DataSource("override/node", "nodes/%{uid}")
 
 
 def test_path_can_be_renamed_after_removal() -> None:

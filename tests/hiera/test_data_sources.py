@@ -104,7 +104,7 @@ def test_most_specific_data_source_gets_the_file() -> None:
         ["a=override/%{hostname}", "b=override/no%{rest}", "c=override/%{x}%{y}", "d=override/node-1"], []
     )
     facts = {**FACTS, "rest": "de-1", "x": "node", "y": "-1"}
-    for winner in "dbac":
+    for winner in ("d", "b", "a", "c"):  # From the most specific to the least.
         node_map = map_node(sources, facts, ["override/node-1.yaml"])
         assert node_map.files == {"override/node-1.yaml": winner}
         assert set(node_map.notes) == {source.name for source in sources} - {winner}

@@ -42,7 +42,7 @@ def _compare_with_ruby(ruby: RubyOracle, texts: list[str]) -> int:
         document = read_or_error(reader, source)
         if isinstance(document, DocumentError):
             is_known_limit = any(reason in document.message for reason in _LIMIT_ERRORS)
-            assert is_known_limit or "h" not in _get_mapping(ruby_result), (text, ruby_result, document.message)
+            assert is_known_limit or not _is_mapping(ruby_result), (text, ruby_result, document.message)
             continue
         if not document.values:
             assert ruby_result.get("ok") in (None, False, {"h": []}), (text, ruby_result)
@@ -54,9 +54,10 @@ def _compare_with_ruby(ruby: RubyOracle, texts: list[str]) -> int:
     return mapping_count
 
 
-def _get_mapping(ruby_result: Any) -> dict[str, Any]:
+def _is_mapping(ruby_result: Any) -> bool:
+    """Return whether Ruby parsed the text successfully, and got a hash."""
     value = ruby_result.get("ok")
-    return value if isinstance(value, dict) else {}
+    return isinstance(value, dict) and "h" in value
 
 
 @pytest.mark.parametrize("seed", range(2))
@@ -92,7 +93,10 @@ def test_ruby_reads_many_new_files(ruby: RubyOracle, seed: int) -> None:
 
 
 def _check_rewrites(ruby: RubyOracle, seed: int, count: int) -> int:
-    """Change, add and remove keys. Ruby must read the target, and reverting must restore the original bytes."""
+    """Change, add and remove keys. Ruby must read the target, and reverting must restore the original bytes.
+
+    Returns the number of documents that were checked.
+    """
     rng = random.Random(seed)
     reader = HieraReader()
     cases: list[tuple[str, bytes, Any]] = []
@@ -132,6 +136,7 @@ def test_ruby_reads_many_rewritten_documents(ruby: RubyOracle, seed: int) -> Non
 
 
 def _list_real_files() -> list[Path]:
+    """Return the real environments' YAML files, except for symbolic links that were stored as one line of text."""
     paths = sorted((fixtures.require_data() / "clusters").rglob("*.yaml"))
     return [path for path in paths if b"\n" in path.read_bytes()]
 
@@ -155,16 +160,9 @@ def _check_key_rewrites(ruby: RubyOracle, path: Path, step: int = 1) -> int:
     for index, (key, value) in list(enumerate(document.values.items()))[::step]:
         new_value = {"was": value, "list": ["10,20", {":sym": 1.0}], "0:0": None}
         rewrite = rewrite_document(document, {**document.values, key: new_value})
-        cases.append(
-            (
-                rewrite,
-                [
-                    *original_pairs[:index],
-                    [encode_ruby_value(key), encode_ruby_value(new_value)],
-                    *original_pairs[index + 1 :],
-                ],
-            )
-        )
+        expected_pairs = list(original_pairs)
+        expected_pairs[index] = [encode_ruby_value(key), encode_ruby_value(new_value)]
+        cases.append((rewrite, expected_pairs))
     for (rewrite, pairs), ruby_result in zip(cases, ruby.read([rewrite.raw for rewrite, _ in cases]), strict=True):
         assert ruby_result["ok"] == {"h": pairs}, path
         reverted = rewrite_document(reader.read(rewrite.raw), document.values, rewrite.original_texts)

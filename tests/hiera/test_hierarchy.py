@@ -32,7 +32,7 @@ FUEL_HIERA_YAML = """---
 """
 
 
-def test_fuel_hierarchy() -> None:
+def test_fuel_hierarchy_skips_levels_with_unknown_variables() -> None:
     hierarchy = parse(FUEL_HIERA_YAML.encode())
     expected = ["plugins/ldap", "override/node/node-1.x", "override/plugins", "nodes", "globals", "astute"]
     assert hierarchy.resolve_paths({"fqdn": "node-1.x"}) == expected
@@ -61,7 +61,7 @@ def test_generated_hierarchies_match_hiera_3(tmp_path: Path) -> None:
     assert expected == [list(dict.fromkeys(paths)) for paths in hiera_results]
 
 
-def test_version_5() -> None:
+def test_version_5_keeps_only_entries_that_read_our_files() -> None:
     text = """
 version: 5
 defaults: {datadir: /etc/hiera, data_hash: yaml_data}

@@ -66,6 +66,7 @@ MERGE_BOMB = "a: &a {k: v}\n" + "".join(
     ],
 )
 def test_hostile_text_is_rejected(text: str, reason: str | None) -> None:
+    # Without a reason, the text may be valid. It only must not hang or crash, so append a syntax error.
     with pytest.raises(DocumentError, match=reason):
         HieraReader().read(text.encode() + (b"" if reason else b"\n: :"))
 
@@ -88,7 +89,7 @@ def test_oversized_file_is_rejected() -> None:
         HieraReader().read(b"#" * (MAX_DOCUMENT_BYTES + 1))
 
 
-def test_many_duplicate_keys() -> None:
+def test_each_of_many_duplicate_keys_gets_a_warning() -> None:
     text = "".join(f"k{number % 8_000}: {number}\n" for number in range(10_000))
     document = HieraReader().read(text.encode())
     assert len(document.values) == 8_000
@@ -99,7 +100,7 @@ def _check_round_trip(raw: bytes, reader: HieraReader) -> None:
     """Assert that the bytes either raise ``DocumentError`` or parse to a document that round-trips."""
     document = read_or_error(reader, raw)
     if isinstance(document, DocumentError):
-        str(document)
+        str(document)  # Formatting the error must not fail.
         return
     assert document.to_json_bytes() == dumps(document.values).encode()
     assert is_json_equal(loads(document.to_json_bytes()), dict(document.values))
@@ -114,13 +115,13 @@ ALPHABET = "ab01 \n\n:-?[]{},#&*!|>'\"%@`\\\t\r~<=._\u00e9\u2028\ufeff\0"
 @example("a: 1\n...\n# x\n")
 @example("? a\nb: 1\n: 2\n")
 @settings(max_examples=400, deadline=None)
-def test_arbitrary_text(text: str) -> None:
+def test_arbitrary_text_round_trips_or_is_rejected(text: str) -> None:
     _check_round_trip(text.encode(), HieraReader())
 
 
 @given(st.binary(max_size=60))
 @settings(max_examples=100, deadline=None)
-def test_arbitrary_bytes(raw: bytes) -> None:
+def test_arbitrary_bytes_round_trip_or_are_rejected(raw: bytes) -> None:
     _check_round_trip(raw, HieraReader())
 
 
@@ -138,11 +139,12 @@ def test_chunks_join_to_the_original_text(text: str) -> None:
 
 @given(st.randoms(use_true_random=False))
 @settings(max_examples=50, deadline=None, suppress_health_check=[HealthCheck.too_slow])
-def test_corrupted_documents(rng: random.Random) -> None:
+def test_corrupted_documents_round_trip_or_are_rejected(rng: random.Random) -> None:
     _check_round_trip(generate_yaml_document(rng).encode(), HieraReader())
 
 
 def _is_unwritable(values: dict[str, Json]) -> bool:
+    """Return whether the writer rejects ``values`` because of a NUL or an unpaired surrogate."""
     if "\\u0000" not in dumps(values) and "\\ud" not in dumps(values):
         return False
     try:
@@ -214,23 +216,25 @@ def test_threads_share_a_reader() -> None:
 
 
 def test_block_cache_evicts_least_recently_used() -> None:
-    cache: BlockCache[int] = BlockCache(10)
+    cache: BlockCache[int] = BlockCache(max_cost=10)
     for number in range(4):
-        cache.put(number, number, 3)
+        cache.put(number, number, cost=3)
         assert cache.get(0) == 0
-    assert (cache.get(0), cache.get(1), cache.get(3), cache.cost) == (0, None, 3, 9)
-    cache.put("large", 5, 11)
-    assert (cache.get("large"), cache.cost) == (None, 9)
+    assert [cache.get(key) for key in (0, 1, 3)] == [0, None, 3]
+    assert cache.cost == 9
+    cache.put("large", 5, cost=11)
+    assert cache.get("large") is None
+    assert cache.cost == 9
 
 
 def test_block_cache_keeps_values_and_order_when_it_grows() -> None:
-    cache: BlockCache[int] = BlockCache(10)
+    cache: BlockCache[int] = BlockCache(max_cost=10)
     for number in range(3):
-        cache.put(number, number, 3)
+        cache.put(number, number, cost=3)
     cache.get(0)
     cache.grow(20)
-    cache.put("large", 5, 11)
-    cache.put("large", 6, 12)
+    cache.put("large", 5, cost=11)
+    cache.put("large", 6, cost=12)
     assert [cache.get(key) for key in (0, 1, 2, "large")] == [0, None, 2, 6]
     assert cache.cost == 18
 

@@ -63,7 +63,7 @@ from tests.hiera.yaml_generation import NUMBERS, PUNCTUATION, TIMES, WORDS, gene
         ("9" * MAX_DIGITS, int("9" * MAX_DIGITS)),
     ],
 )
-def test_resolve(text: str, value: Any) -> None:
+def test_plain_scalar_gets_rubys_type_and_value(text: str, value: Any) -> None:
     scalar = resolve(text)
     assert (type(scalar), scalar) == (type(value), value)
 
@@ -119,11 +119,12 @@ def _compare_with_ruby(ruby: RubyOracle, texts: list[str]) -> int:
 
 
 def _has_supported_scalar(document: Any) -> bool:
+    """Return whether a document in the Ruby oracle's format has a single value that we should accept too."""
     if not isinstance(document, dict) or "h" not in document or len(document["h"]) != 1:
         return False
     ((_, value),) = document["h"]
     if isinstance(value, dict) and "f" in value:
-        return not value["f"].startswith(("7ff", "fff"))
+        return not value["f"].startswith(("7ff", "fff"))  # The bits of infinity and NaN.
     return value is None or isinstance(value, bool) or bool(value.keys() & {"s", "i", "y", "d", "t"})
 
 

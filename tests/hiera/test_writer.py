@@ -73,9 +73,11 @@ def test_unchanged_target_leaves_the_file_unchanged() -> None:
 def test_other_keys_keep_their_bytes() -> None:
     rewrite = rewrite_and_check(FILE, {"a": {"new": [1, {"deep": "x"}]}})
     block = b'a:\n    new:\n      - 1\n      - deep: "x"\n'
-    assert (rewrite.raw, get_original_texts(rewrite)) == (FILE.replace(b"a: 1  # one\n", block), {"a": "a: 1  # one"})
+    assert rewrite.raw == FILE.replace(b"a: 1  # one\n", block)
+    assert get_original_texts(rewrite) == {"a": "a: 1  # one"}
     rewrite = rewrite_and_check(FILE, {"c": None})
-    assert (rewrite.raw, get_original_texts(rewrite)) == (FILE.replace(b'c: "text"', b"c: null"), {"c": 'c: "text"'})
+    assert rewrite.raw == FILE.replace(b'c: "text"', b"c: null")
+    assert get_original_texts(rewrite) == {"c": 'c: "text"'}
 
 
 def test_comments_between_keys_stay_and_inner_comments_are_saved() -> None:
@@ -86,10 +88,8 @@ def test_comments_between_keys_stay_and_inner_comments_are_saved() -> None:
 
 def test_new_keys_are_appended_and_removed() -> None:
     rewrite = rewrite_and_check(FILE, {"new": 1, "other": {"x": 2}})
-    assert (rewrite.raw, get_original_texts(rewrite)) == (
-        FILE + b"new: 1\nother:\n    x: 2\n",
-        {"new": "", "other": ""},
-    )
+    assert rewrite.raw == FILE + b"new: 1\nother:\n    x: 2\n"
+    assert get_original_texts(rewrite) == {"new": "", "other": ""}
     second = rewrite_document(
         HieraReader().read(rewrite.raw), {**HieraReader().read(FILE).values, "other": {"x": 2}}, rewrite.original_texts
     )
@@ -187,12 +187,12 @@ def test_aliases_to_a_changed_key_are_expanded() -> None:
 )
 def test_file_without_separable_keys_is_saved_entirely(raw: bytes) -> None:
     rewrite = rewrite_and_check(raw, {"a": [1]})
-    assert get_original_texts(rewrite) in ({"": raw.decode()}, {"a": ""})
+    assert get_original_texts(rewrite) in ({ENTIRE_FILE: raw.decode()}, {"a": ""})
     document = HieraReader().read(rewrite.raw)
     second = rewrite_document(document, {**document.values, "c": 2}, rewrite.original_texts)
     assert get_original_texts(second) == {
         **get_original_texts(rewrite),
-        **({} if "" in rewrite.original_texts else {"c": ""}),
+        **({} if ENTIRE_FILE in rewrite.original_texts else {"c": ""}),
     }
     assert rewrite_document(
         HieraReader().read(second.raw), HieraReader().read(raw).values, second.original_texts
@@ -202,15 +202,16 @@ def test_file_without_separable_keys_is_saved_entirely(raw: bytes) -> None:
 def test_removing_a_key_saves_the_entire_text() -> None:
     rewrite = rewrite_and_check(FILE, {"b": ..., "c": "x"})
     assert rewrite.raw == b'# The settings of node 7\n---\na: 1  # one\n# about b\n\n# about c\nc: "x"\n# the end\n'
-    assert get_original_texts(rewrite) == {"": FILE.decode()}
+    assert get_original_texts(rewrite) == {ENTIRE_FILE: FILE.decode()}
     empty_rewrite = rewrite_and_check(b"a: 1\n", {"a": ...})
-    assert (empty_rewrite.raw, get_original_texts(empty_rewrite)) == (b"--- {}\n", {"": "a: 1\n"})
+    assert empty_rewrite.raw == b"--- {}\n"
+    assert get_original_texts(empty_rewrite) == {ENTIRE_FILE: "a: 1\n"}
 
 
 def test_empty_key_is_not_confused_with_the_entire_file() -> None:
     rewrite = rewrite_and_check(b'"": 1\na: 2\n', {"": 3})
-    assert get_original_texts(rewrite) == {"": '"": 1\na: 2\n'}
-    assert get_original_texts(rewrite_and_check(b"a: 2\n", {"": 3})) == {"": "a: 2\n"}
+    assert get_original_texts(rewrite) == {ENTIRE_FILE: '"": 1\na: 2\n'}
+    assert get_original_texts(rewrite_and_check(b"a: 2\n", {"": 3})) == {ENTIRE_FILE: "a: 2\n"}
     assert get_original_texts(rewrite_and_check(b'"": 1\na: 2\n', {"a": 3})) == {"a": "a: 2"}
 
 
@@ -240,7 +241,7 @@ def test_key_rewritten_by_the_node_becomes_the_new_original() -> None:
 def test_file_rewritten_by_the_node_becomes_the_new_original() -> None:
     for raw in (b"{a: 1, b: 2}\n", FILE):
         first = rewrite_and_check(raw, {"a": ...} if raw is FILE else {"a": 3})
-        assert get_original_texts(first) == {"": raw.decode()}
+        assert get_original_texts(first) == {ENTIRE_FILE: raw.decode()}
         for node_raw in (b"a: 1 # again\nb: 2\n", b"{a: 1, b: 2, c: 3}\n", first.raw + b"# again\n"):
             document = HieraReader().read(node_raw)
             second = rewrite_document(document, {**document.values, "b": 5}, first.original_texts)
@@ -312,7 +313,8 @@ def test_very_long_keys_round_trip() -> None:
     values = {"k" * 2000: {"é" * 1200: [{"x" * 1030: "y"}]}, "a": 1}
     assert HieraReader().read(render_new_file(values)).values == values
     assert (
-        rewrite_document(HieraReader().read(render_new_file({"a": 1})), values).original_texts[""].text == "---\na: 1\n"
+        rewrite_document(HieraReader().read(render_new_file({"a": 1})), values).original_texts[ENTIRE_FILE].text
+        == "---\na: 1\n"
     )
 
 
@@ -400,7 +402,10 @@ def _generate_valid_file(
 def _edit_as_node(
     rng: random.Random, reader: HieraReader, node_raw: bytes, raw: bytes, original_texts: Mapping[str, OriginalText]
 ) -> tuple[bytes, bytes]:
-    """Apply one random edit by the node to both its original file and the current file, avoiding replaced keys."""
+    """Apply one random edit by the node to both its original file and the current file, avoiding replaced keys.
+
+    Returns the two new contents, or the old ones if the edit does not have the same effect on both.
+    """
     file_texts = reader.parse_file_text(node_raw), reader.parse_file_text(raw)
     if ENTIRE_FILE in original_texts or None in file_texts:
         return node_raw, raw
@@ -480,7 +485,7 @@ def _append_key(
 
 
 def test_random_file_history_reverts_to_the_original() -> None:
-    for seed in (*range(100), 3640):
+    for seed in (*range(100), 3640):  # 3640 is kept as a regression case.
         _simulate_file_history(seed, 12)
 
 

@@ -76,7 +76,9 @@ def test_y05_symbol_tags_are_accepted_and_other_tags_rejected() -> None:
         ("tag:yaml.org,2002:python/tuple", "[1]"),
     ):
         error = read_error(f"a: 1\nc: 2\nd: !<{tag}> {value}\n")
-        assert (error.line, tag in error.message, "key d" in error.message) == (3, True, True)
+        assert error.line == 3
+        assert tag in error.message
+        assert "key d" in error.message
 
 
 def test_y05_core_tags_match_psych(ruby: RubyOracle) -> None:
@@ -138,9 +140,12 @@ def test_y12_unusual_strings_round_trip(ruby: RubyOracle) -> None:
 
 def test_y14_keys_that_collide_in_json_are_rejected() -> None:
     error = read_error('a: 1\nvlans: {1: a, "1": b}\n')
-    assert (error.line, "line 2" in error.message, "1" in error.message) == (2, True, True)
+    assert error.line == 2
+    assert "line 2" in error.message
+    assert "1" in error.message
     error = read_error('a: 1\nvlans:\n  1: a\n\n  "1": b\n')
-    assert (error.line, "line 3" in error.message) == (5, True)
+    assert error.line == 5
+    assert "line 3" in error.message
     assert read_error("1: a\n'1': b\n").line == 2
     assert read_error(":a: 1\n':a': 2\n").line == 2
 
@@ -148,7 +153,8 @@ def test_y14_keys_that_collide_in_json_are_rejected() -> None:
 @pytest.mark.parametrize("key", ["true", "~", "1.5", "? [1, 2]\n ", "? {a: 1}\n ", "on"])
 def test_y14_keys_that_json_cannot_represent_are_rejected(key: str) -> None:
     error = read_error(f"a: 1\nb:\n  c: 2\n  {key}: x\n")
-    assert (error.line, "key b" in error.message) == (4, True)
+    assert error.line == 4
+    assert "key b" in error.message
 
 
 def test_y14_integer_keys_keep_their_type(ruby: RubyOracle) -> None:
@@ -177,7 +183,8 @@ def test_y17_empty_file_has_no_keys_and_keeps_its_comments(text: str) -> None:
 
 def test_y17_multiple_documents_are_rejected() -> None:
     error = read_error("a: 1\n---\nb: 2\n")
-    assert (error.line, "second YAML document" in error.message) == (2, True)
+    assert error.line == 2
+    assert "second YAML document" in error.message
 
 
 @pytest.mark.parametrize(
@@ -189,7 +196,7 @@ def test_u19_non_mapping_document_is_rejected(text: str, kind: str) -> None:
 
 
 @pytest.mark.parametrize("path", ["../astute.yaml", "fuel/cluster/16/astute.yaml", "/etc/astute.yaml", "astute.yaml"])
-def test_flattened_symlink_gets_a_hint(path: str) -> None:
+def test_symlink_copied_as_text_gets_a_hint(path: str) -> None:
     assert "symbolic link" in str(read_error(path))
     assert "symbolic link" not in str(read_error("a b"))
     assert "symbolic link" not in str(read_error(path + "\n"))
@@ -197,7 +204,8 @@ def test_flattened_symlink_gets_a_hint(path: str) -> None:
 
 def test_y18_nan_and_infinity_are_rejected() -> None:
     error = read_error("a:\n  b:\n    - 1\n    - ratio: .nan\n")
-    assert (error.line, "key a.b.1.ratio" in error.message) == (4, True)
+    assert error.line == 4
+    assert "key a.b.1.ratio" in error.message
     assert read_error("a: -.inf\n").line == 1
 
 
@@ -210,7 +218,8 @@ def test_y19_tabs_newlines_and_encodings(ruby: RubyOracle) -> None:
     assert rewrite_document(document, {**document.values, "a": {"x": 1}}).raw == b"a:\r\n  x: 1\r\nb:\r\n  c: x\r\n"
     assert read("a: 1\rb: 2\r") == {"a": 1, "b": 2}
     error = read_error("a: 1\nb: ü\n".encode("latin-1"))
-    assert (error.line, "offset 8" in error.message) == (2, True)
+    assert error.line == 2
+    assert "offset 8" in error.message
     assert "error" in ruby.read(["b: ü\n".encode("latin-1")])[0]
     assert read_error("a: 1\n".encode("utf-16")).line == 1
 
@@ -236,7 +245,9 @@ def test_y20_errors_do_not_reveal_values() -> None:
 
 def test_t06_nul_is_rejected() -> None:
     error = read_error('a: 1\nb:\n  - "x\\0y"\n')
-    assert (error.line, "NUL" in error.message, "key b.0" in error.message) == (3, True, True)
+    assert error.line == 3
+    assert "NUL" in error.message
+    assert "key b.0" in error.message
     assert read_error("a: x\0y\n").line == 1
     assert read_error('"a\\0": 1\n').line == 1
     with pytest.raises(DocumentError, match="NUL"):

@@ -197,6 +197,7 @@ def generate_string(rng: random.Random) -> str:
 
 
 def _generate_code_point(rng: random.Random) -> int:
+    """Generate a code point that is neither NUL nor a surrogate."""
     while True:
         code = rng.choice((rng.randint(1, 0x7F), rng.randint(1, 0x2FF), rng.randint(1, 0x10FFFF)))
         if not 0xD800 <= code <= 0xDFFF:
@@ -293,6 +294,7 @@ def _generate_key(rng: _DocumentRandom) -> str:
 
 
 def _generate_scalar(rng: _DocumentRandom, column: int) -> str:
+    """Generate the YAML text of a value whose key is at ``column``. It may span several lines."""
     indent = " " * (column + rng.choice((0, 1, 2)))
     unusual_scalars = (
         '"a"',
@@ -361,10 +363,12 @@ def _generate_scalar(rng: _DocumentRandom, column: int) -> str:
     kind = rng.random()
     if kind < rng.edge_case_rate:
         return rng.choice((generate_plain_scalar(rng), *unusual_scalars))
-    return rng.choice(unusual_scalars[:16] + unusual_scalars[24:] + ("&z 1", "*z") if kind > 0.8 else simple_scalars)
+    occasional_scalars = (*unusual_scalars[:16], *unusual_scalars[24:], "&z 1", "*z")
+    return rng.choice(occasional_scalars if kind > 0.8 else simple_scalars)
 
 
 def _generate_pair(rng: _DocumentRandom, column: int, depth: int) -> list[str]:
+    """Generate the lines of a key and its value, nested at most ``depth`` levels."""
     indent = " " * column
     key = _generate_key(rng)
     kind = rng.random()
@@ -382,6 +386,7 @@ def _generate_pair(rng: _DocumentRandom, column: int, depth: int) -> list[str]:
 
 
 def _generate_item(rng: _DocumentRandom, column: int, depth: int) -> list[str]:
+    """Generate the lines of a list item, nested at most ``depth`` levels."""
     indent = " " * column
     if depth and rng.random() < 0.4:
         lines = [line for _ in range(rng.randint(1, 3)) for line in _generate_pair(rng, column + 2, depth - 1)]
@@ -391,6 +396,7 @@ def _generate_item(rng: _DocumentRandom, column: int, depth: int) -> list[str]:
 
 
 def _corrupt(rng: _DocumentRandom, source: str) -> str:
+    """Delete a few characters, duplicate or delete a line, or insert a piece of YAML syntax."""
     offset = rng.randint(0, len(source))
     kind = rng.randrange(4)
     if kind == 0:

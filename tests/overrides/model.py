@@ -33,7 +33,9 @@ class Rule(NamedTuple):
 
     @property
     def order(self) -> tuple[bool, bool, int, bool]:
-        return self.scope != "all", isinstance(self.scope, int), self.key.count("."), self.expiry is not None
+        """The sort key: the rule that sorts last wins."""
+        is_node_rule, depth, is_temporary = isinstance(self.scope, int), self.key.count("."), self.expiry is not None
+        return self.scope != "all", is_node_rule, depth, is_temporary
 
 
 @dataclass
@@ -62,6 +64,7 @@ class Model:
 
 
 def _apply(files: Files, rule: Rule) -> None:
+    """Apply a rule in place, to its data source or else to those that Hiera would read the key from."""
     path = rule.key.split(".")
     first_source = next((source for source in HIERARCHY if path[0] in files[source]), "override/node")
     default_sources = {first_source, *(source for source in HIERARCHY if _has_path(files[source], path))}

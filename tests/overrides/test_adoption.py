@@ -20,11 +20,13 @@ sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 
 def list_rules(cloud: Cloud) -> dict[tuple[str, str], Any]:
+    """Return the value of each rule by scope and key."""
     overrides = [status.override for status in cloud.env.overrides.list()]
     return {(str(rule.scope), format_key(rule.key)): rule.target for rule in overrides if isinstance(rule, Rule)}
 
 
 def list_raw(cloud: Cloud) -> list[str]:
+    """Return the top-level key of each raw override."""
     return [status.key[0] for status in cloud.env.overrides.list() if not isinstance(status.override, Rule)]
 
 
@@ -78,7 +80,7 @@ def test_environment_level_becomes_all_nodes_and_exceptions_stay(cloud: Cloud) -
 
 
 @sqlite_only
-def test_held_back_values_are_not_frozen(cloud: Cloud) -> None:
+def test_stale_copies_of_fuel_values_do_not_become_rules(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"nova": NOVA})
     cloud.sync()
     cloud.rewrite(1, nova={"db_password": "new", "port": 1, "added": {"a": 1}})
@@ -124,7 +126,7 @@ def test_blocked_rule_on_another_leaf_takes_effect(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_narrowing_never_uncovers_another_raw_override(cloud: Cloud) -> None:
+def test_adopting_one_role_never_uncovers_another_raw_override(cloud: Cloud) -> None:
     cloud.put_overrides(None, "astute", {"region": "a", "workers": 4})
     for node_id in (1, 2):
         cloud.put_overrides(node_id, "astute", {"region": "b", "workers": 8, "nova": NOVA})
@@ -165,7 +167,8 @@ def test_interrupted_adoption_loses_nothing(cloud: Cloud, step: str) -> None:
     with crash_at(step):
         cloud.env.overrides.adopt()
     cloud.sync()
-    assert (cloud.read_key("region"), cloud.read(1)["nova"]) == (["b", "a"], NOVA)
+    assert cloud.read_key("region") == ["b", "a"]
+    assert cloud.read(1)["nova"] == NOVA
     cloud.env.overrides.adopt()
     assert list_rules(cloud) == {("all nodes", "region"): "a", ("node 1", "region"): "b", ("node 1", "nova.port"): 2}
     assert not list_raw(cloud)

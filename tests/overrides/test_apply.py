@@ -28,6 +28,7 @@ DAY = 86400
 
 
 def write_file(cloud: Cloud, *entries: str, name: str = "a") -> Path:
+    """Write an overrides file. Each entry is the inside of a YAML flow mapping."""
     path = cloud.root.with_name(f"{name}.overrides.yaml")
     mappings = ", ".join(f"{{{entry}}}" for entry in entries)
     path.write_text(f"version: 2\nname: {name}\nenvironment: 5\noverrides: [{mappings}]\n")
@@ -39,6 +40,7 @@ def read_rules(cloud: Cloud) -> tuple[Rule, ...]:
 
 
 def sync_workers(cloud: Cloud) -> list[int]:
+    """Sync, and return the value of ``workers`` on each node."""
     cloud.sync()
     return cloud.read_key("workers")
 
@@ -58,7 +60,8 @@ def test_an_entry_that_is_deleted_from_an_export_is_pruned(cloud: Cloud, tmp_pat
     cloud.sync()
     path.write_text(overrides.export().text)
     result = overrides.apply(path)
-    assert (len(result.taken_over), result.value_changes) == (1, ())
+    assert len(result.taken_over) == 1
+    assert result.value_changes == ()
     overrides.set("workers", 7, node=2)
     path.write_text(yaml.safe_dump(yaml.safe_load(path.read_text()) | {"overrides": []}))
     assert "--prune" in cloud.cli("override", "apply", path).err
@@ -82,7 +85,8 @@ def test_an_empty_variable_or_a_mask_is_not_a_password(cloud: Cloud, monkeypatch
         result = cloud.cli(
             "override", "apply", write_file(cloud, WORKERS, f"key: nova.db_password, value: {value}, all: true")
         )
-        assert (result.code, problem in result.err) == (ExitCode.USAGE, True), result.err
+        assert result.code == ExitCode.USAGE, result.err
+        assert problem in result.err
     cloud.sync()
     assert cloud.path(1).read_bytes() == cloud.read_original(1)
 
@@ -182,7 +186,8 @@ def test_only_a_takeover_with_a_different_value_needs_force(cloud: Cloud) -> Non
     assert overrides.apply(write_file(cloud, "key: workers, value: '5', all: true")).taken_over
     assert overrides.apply(write_file(cloud, "key: workers, value: 6, all: true")).change
     result = overrides.apply(write_file(cloud, WORKERS, name="b"), force=True)
-    assert ([rule.value for rule in result.taken_over], result.replaced_damaged) == ([6], False)
+    assert [rule.value for rule in result.taken_over] == [6]
+    assert not result.replaced_damaged
     assert sync_workers(cloud) == [4, 4]
 
 
@@ -225,8 +230,10 @@ def test_force_replaces_damaged_rules_with_a_warning(cloud: Cloud, document: dic
     with pytest.raises(DamagedRulesError):
         cloud.env.overrides.apply(path)
     result = cloud.cli("override", "apply", path, "--force")
-    assert (result.code, "damaged" in result.err) == (ExitCode.OK, True)
-    assert (sync_workers(cloud), cloud.read(1)["nova"]["port"]) == ([4, 4], 1)
+    assert result.code == ExitCode.OK
+    assert "damaged" in result.err
+    assert sync_workers(cloud) == [4, 4]
+    assert cloud.read(1)["nova"]["port"] == 1
 
 
 @sqlite_only
@@ -247,7 +254,8 @@ def test_one_invalid_entry_changes_nothing(cloud: Cloud) -> None:
     for entry, expected_text in problems.items():
         path = write_file(cloud, "key: workers, value: 4, node: 2", entry)
         result = cloud.cli("override", "apply", path)
-        assert (result.code, expected_text in result.err) == (ExitCode.USAGE, True), result.err
+        assert result.code == ExitCode.USAGE, result.err
+        assert expected_text in result.err
         if expected_text.startswith("--"):
             assert cloud.cli("override", "apply", path, expected_text, "--dry-run").code == ExitCode.OK
     assert read_rules(cloud) == ()
@@ -282,4 +290,5 @@ def test_each_rule_is_shown_with_the_one_it_replaces(cloud: Cloud) -> None:
     entries = (WORKERS, f"{WORKERS}, until: 2027-03-01")
     cloud.env.overrides.apply(write_file(cloud, *entries))
     output = cloud.cli("override", "apply", write_file(cloud, *entries, name="b")).out
-    assert [section.count("replaces") for section in output.split("Set ")[1:]] == [1, 1]
+    _, *rule_sections = output.split("Set ")
+    assert [section.count("replaces") for section in rule_sections] == [1, 1]

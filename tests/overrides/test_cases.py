@@ -7,6 +7,7 @@ from datetime import timedelta
 import pytest
 
 from configdb_sync.api import REMOVE
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 from configdb_sync.overrides.states import State
 from configdb_sync.sync.run_options import Stage
@@ -91,7 +92,7 @@ def test_new_node_gets_its_roles_rules_in_its_first_deployment(cloud: Cloud) -> 
 def test_rule_without_a_scope_is_rejected(cloud: Cloud) -> None:
     with pytest.raises(SettingsError, match="scope"):
         cloud.env.overrides.set("workers", 4)
-    assert cloud.cli("override", "set", "workers=4").code == 2
+    assert cloud.cli("override", "set", "workers=4").code == ExitCode.USAGE
     assert not cloud.env.overrides.list()
     assert cloud.read_overrides(None) == {}
 

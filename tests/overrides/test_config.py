@@ -19,11 +19,11 @@ from tests.support.cloud import Cloud
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 
-def test_raw_block_does_not_freeze_a_rule_and_names_it(cloud: Cloud) -> None:
+def test_raw_override_blocks_a_rule_without_copying_its_value(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova.port", 2, all_nodes=True)
-    rule, raw = cloud.env.config.override({"nova.db_password": "raw"}, node="Server 2").statuses
-    assert isinstance(rule.override, Rule)
-    assert (rule.nodes["2"].state, raw.nodes["2"].state) == (State.BLOCKED, State.PENDING)
+    rule_status, raw_status = cloud.env.config.override({"nova.db_password": "raw"}, node="Server 2").statuses
+    assert isinstance(rule_status.override, Rule)
+    assert (rule_status.nodes["2"].state, raw_status.nodes["2"].state) == (State.BLOCKED, State.PENDING)
     assert cloud.read_overrides(2) == {"nova": {"db_password": "raw", "port": 1}}
     cloud.env.config.remove_override("nova.db_password", node=2)
     assert cloud.read_overrides(2) == {"nova": {"db_password": "old", "port": 2}}
@@ -39,7 +39,7 @@ def test_raw_block_that_equals_a_rendered_one_outlives_the_rule(cloud: Cloud) ->
 
 
 @sqlite_only
-def test_writing_back_a_whole_document_freezes_no_rule(cloud: Cloud) -> None:
+def test_writing_back_a_document_does_not_turn_rules_into_raw_overrides(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, all_nodes=True)
     cloud.env.config.override([(None, cloud.read_overrides(2) | {"extra": 1})], data_source="astute", node=2)
     cloud.env.overrides.unset("workers", all_nodes=True)

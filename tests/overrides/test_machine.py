@@ -61,15 +61,21 @@ RULES = st.sampled_from(list(VALUES)).flatmap(
 
 
 def pick(items: Any, index: int) -> Any:
+    """Return the item at ``index``, wrapping around so that any generated index is valid."""
     return list(items)[index % len(items)]
 
 
 def build_scope(scope: str | int, all_nodes: str = "all_nodes") -> dict[str, Any]:
+    """Return the keyword argument, or the field of an overrides file, that selects a model rule's scope."""
     return {all_nodes: True} if scope == "all" else {"node" if isinstance(scope, int) else "role": scope}
 
 
 class OverridesMachine(RuleBasedStateMachine):
-    """Drives a real workspace and the model together. With ``sync``, a step ends by syncing and comparing them."""
+    """Applies each step to a real workspace and to the model.
+
+    With ``sync``, a step ends by syncing and comparing the two. ``kill`` is the number of writes and failpoints that a
+    command may pass before it is killed, or None to let it finish.
+    """
 
     def __init__(self, parent: Path) -> None:
         super().__init__()
@@ -106,6 +112,7 @@ class OverridesMachine(RuleBasedStateMachine):
     @rule(draft=RULES, kill=KILLS, sync=st.booleans())
     def set_rule(self, draft: Rule, kill: int | None, sync: bool) -> None:
         new_rule = self.resolve(draft)
+        # Any new rule also replaces the temporary rule with the same scope and key.
         replaced_ids = {new_rule.id, (new_rule.scope, new_rule.key, True)}
         self.change_rules(
             lambda: self.cloud.env.overrides.set(
@@ -303,18 +310,20 @@ class OverridesMachine(RuleBasedStateMachine):
         return terms | target | build_scope(new_rule.scope, all_nodes="all")
 
     def change_rules(self, command: Callable[[], object], rules: list[Rule], kill: int | None) -> None:
-        """Run a command. Its first write must store the whole change, whatever happens afterwards."""
+        """Run a command, and give the model the new ``rules`` unless the command is killed before its first write."""
         run_until_killed(command, kill)
         if kill != 0 and sorted(rules, key=repr) != sorted(self.model.rules, key=repr):
             self.previous_rules, self.model.rules = self.model.rules, rules
 
     def sync_until_killed(self, kill: int) -> list[str]:
+        """Run a sync that is killed after ``kill`` steps, and return the steps that it reached."""
         steps = run_until_killed(self.cloud.env.sync, kill)
         # The request may have been the one that copies the local records to ConfigDB.
         self.are_records_in_doubt |= steps[kill:] == ["PUT"]
         return steps
 
     def finish_step(self, sync: bool) -> None:
+        """If ``sync`` is true, sync and check that the cloud matches the model."""
         if not sync:
             return
         report = self.cloud.env.sync()
@@ -345,7 +354,8 @@ class OverridesMachine(RuleBasedStateMachine):
     def check_listing(self) -> None:
         statuses = self.cloud.env.overrides.list()
         raw_count = sum(isinstance(status.override, RawOverride) for status in statuses)
-        assert (len(statuses) - raw_count, raw_count) == (len(self.model.rules), len(self.model.raw))
+        assert raw_count == len(self.model.raw)
+        assert len(statuses) - raw_count == len(self.model.rules)
         states = [state for status in statuses for node, state in status.nodes.items() if int(node) in self.model.fuel]
         assert State.PENDING not in {state.state for state in states}
 

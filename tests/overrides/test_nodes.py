@@ -96,7 +96,7 @@ def test_replace_never_overwrites_a_different_rule(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_replace_names_raw_overrides_and_files(cloud: Cloud, tmp_path: Path) -> None:
+def test_replace_reports_raw_overrides_and_rules_from_files(cloud: Cloud, tmp_path: Path) -> None:
     cloud.env.overrides.set("workers", 4, node=2)
     file = tmp_path / "site.yaml"
     file.write_text(run(cloud, "override", "export"))
@@ -133,7 +133,8 @@ def test_all_commands_work_with_a_role_level(empty_cloud: Cloud) -> None:
 
     cloud.rewrite(2, role="cinder", roles=["cinder"])
     cloud.sync(role="cinder")
-    assert (cloud.read(2)["workers"], cloud.read(2)["nova"]["port"]) == (2, 9)
+    assert cloud.read(2)["workers"] == 2
+    assert cloud.read(2)["nova"]["port"] == 9
     assert cloud.env.lookup("workers", role="cinder").value == 2
     details = cloud.cli("node", "show", 2, "-f", "json").json
     assert (details["node"]["level"], details["hierarchy"][-1]) == ("/role/cinder/nodes/2/", "astute")
@@ -208,7 +209,8 @@ def test_forget_removes_rules_only_when_asked(cloud: Cloud) -> None:
     assert list_ids(cloud) == ["1", "2"]
     run(cloud, "node", "forget", 2, "--remove", "--remove-overrides")
     rule_set = read_rules(cloud)
-    assert ([rule.scope.name for rule in rule_set.rules], rule_set.history[-1].action) == (["1"], "forget")
+    assert [rule.scope.name for rule in rule_set.rules] == ["1"]
+    assert rule_set.history[-1].action == "forget"
     assert list_ids(cloud) == ["1"]
 
 
@@ -232,7 +234,8 @@ def test_interrupted_forget_is_completed_by_the_next(cloud: Cloud, writes: int) 
         cloud.env.nodes.forget(remove=True)
     cloud.product.interceptor = None
     assert cloud.cli("node", "forget", "--remove", "-f", "json").json["forgotten"] == ["2"]
-    assert (list_ids(cloud), cloud.env.nodes.forget().nodes) == (["1"], ())
+    assert list_ids(cloud) == ["1"]
+    assert cloud.env.nodes.forget().nodes == ()
 
 
 @sqlite_only
@@ -269,7 +272,9 @@ def test_bad_selection_changes_nothing(cloud: Cloud) -> None:
 @sqlite_only
 def test_role_includes_a_node_whose_files_are_broken(cloud: Cloud) -> None:
     cloud.path(2).write_text("a: [")
-    assert [(plan.node, bool(plan.problems)) for plan in cloud.env.plan(role="compute").nodes] == [("2", True)]
+    (node_plan,) = cloud.env.plan(role="compute").nodes
+    assert node_plan.node == "2"
+    assert node_plan.problems
 
 
 @sqlite_only

@@ -46,22 +46,26 @@ def prepare(cloud: Cloud) -> None:
 
 
 def check_nothing_is_lost(cloud: Cloud, names: tuple[str, str]) -> None:
+    """Assert that both of the named ``OPERATIONS`` took effect in ConfigDB, on the node and in the list of rules."""
     host = "changed" if "set" in names else "fuel" if "unset" in names else "initial"
     expected = {"db_password": "old", "port": 2 if "renew" in names else 1, "host": host}
     assert cloud.read_effective(1)["nova"] == expected
     cloud.sync()
     assert cloud.read(1)["nova"] == expected
-    *others, port_rule = [status.override for status in cloud.env.overrides.list()]
+    *other_rules, port_rule = [status.override for status in cloud.env.overrides.list()]
     assert isinstance(port_rule, Rule), "a rendered block became a raw override"
     assert port_rule.expires_at is not None
     assert (port_rule.expires_at - cloud.clock.now()).total_seconds() == (3600 if "renew" in names else 0)
-    assert len(others) == (0 if "unset" in names else 1)
+    assert len(other_rules) == (0 if "unset" in names else 1)
 
 
 def interleave(
     paused_operation: Callable[[], object], other_operation: Callable[[], object], position: int, method: str
 ) -> bool:
-    """Run the other operation before the paused one's request number ``position`` of this method, if any."""
+    """Run ``other_operation`` just before ``paused_operation`` sends its ``method`` request at index ``position``.
+
+    Returns whether ``paused_operation`` sent that many requests.
+    """
     positions = count()
 
     def interrupt(request: HttpRequest) -> None:

@@ -75,7 +75,8 @@ def test_lookups_change_only_in_the_overridden_keys(empty_cloud: Cloud, release:
     cloud.environment_id = 1
     del cloud.settings["data_sources"]
     fixtures.copy_nodes(f"recorded/{release}", cloud.root)
-    for directory in sorted(cloud.root.iterdir())[1:]:  # The nodes have the same structure.
+    _, *other_directories = sorted(cloud.root.iterdir())
+    for directory in other_directories:  # One node is enough, because all have the same structure.
         shutil.rmtree(directory)
     nodes = list(iter_real_nodes(1, cloud.root))
     assert len(nodes) == 1

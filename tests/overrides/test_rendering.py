@@ -14,7 +14,7 @@ from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import render
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.states import State, compute_state, digest_files
-from tests.overrides.builders import CINDER, CONTROLLER, HIERARCHY, LATER, NODE, NODE_1, NOW, build_data, build_rule
+from tests.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NODE_1, NOW, build_data, build_rule
 
 NOVA = {"port": 1, "hosts": ["a"]}
 DATA = build_data({"astute": {"nova": NOVA}})
@@ -34,14 +34,12 @@ def test_each_rule_beats_the_ones_before_it_whatever_the_order_of_creation() -> 
         build_rule("nova.port", 5, CONTROLLER),
         build_rule("nova", {"port": 6}, NODE_1),
     ]
-    for count in range(1, 6):
-        for rules in permutations(rules_by_precedence[:count]):
+    for count, expected_port in enumerate((2, 3, 4, 5, 6), 1):
+        *losers, winner = rules_by_precedence[:count]
+        for rules in permutations([*losers, winner]):
             rendering = render(DATA, rules, NOW)
-            assert rendering.overrides["astute"]["nova"]["port"] == count + 1
-            assert all(
-                compute_state(rendering, rule).winner is rules_by_precedence[count - 1]
-                for rule in rules_by_precedence[: count - 1]
-            )
+            assert rendering.overrides["astute"]["nova"]["port"] == expected_port
+            assert all(compute_state(rendering, rule).winner is winner for rule in losers)
 
 
 @pytest.mark.parametrize(
@@ -56,12 +54,14 @@ def test_each_rule_beats_the_ones_before_it_whatever_the_order_of_creation() -> 
         ({}, {"override/node"}),
     ],
 )
-def test_placement(values: dict[str, Any], sources: set[str]) -> None:
+def test_rule_changes_the_first_match_and_every_source_with_the_key(values: dict[str, Any], sources: set[str]) -> None:
     assert render(build_data(values), [build_rule("a.b", 2)], NOW).overrides.keys() == sources
 
 
 def test_a_new_key_goes_to_the_base_file_if_hiera_does_not_read_override_node() -> None:
-    assert render(replace(DATA, hierarchy=HIERARCHY[1:]), [build_rule("a", 1)], NOW).overrides == {"astute": {"a": 1}}
+    assert render(replace(DATA, hierarchy=("globals", "astute")), [build_rule("a", 1)], NOW).overrides == {
+        "astute": {"a": 1}
+    }
 
 
 def test_removing_an_absent_key_creates_nothing() -> None:
@@ -107,7 +107,7 @@ def test_roles_conflict_only_if_they_disagree(others: list[Rule], is_conflict: b
         (build_rule("nova.port", remove=True, data_source="globals"), "astute in merging lookups"),
     ],
 )
-def test_an_explicit_data_source_names_the_one_that_wins(rule: Rule, cause: str | None) -> None:
+def test_rule_with_a_data_source_reports_what_shadows_it(rule: Rule, cause: str | None) -> None:
     assert compute_state(render(DATA_IN_TWO_SOURCES, [rule], NOW), rule).cause == cause
 
 
@@ -130,8 +130,9 @@ def test_a_raw_override_in_any_data_source_blocks_the_rules_on_its_key() -> None
 
 
 def test_an_environment_override_that_the_node_hides_blocks_nothing() -> None:
-    stack: Any = [({}, {"a": 1, "b": 1}), ({"a": 2}, {})]
-    data = NodeData.from_documents(NODE, ["astute"], {"astute": stack}, Ledger())
+    environment_overrides, node_values = {"a": 1, "b": 1}, {"a": 2}
+    values_and_overrides_by_level: Any = [({}, environment_overrides), (node_values, {})]
+    data = NodeData.from_documents(NODE, ["astute"], {"astute": values_and_overrides_by_level}, Ledger())
     assert list_states(data, build_rule("a", 3), build_rule("b", 3)) == ["pending", "blocked"]
     assert [compute_state(render(data, [], NOW), raw).state.value for raw in data.raw] == ["shadowed", "pending"]
 

@@ -83,6 +83,7 @@ def test_a_sensitive_value_is_masked_when_set_copied_and_removed(cloud: Cloud) -
 @sqlite_only
 def test_rules_add_no_requests_to_an_idle_sync(cloud: Cloud) -> None:
     def count_requests() -> int:
+        """Return the number of requests of a sync that has nothing left to do."""
         cloud.sync()
         cloud.sync()
         cloud.product.requests.clear()

@@ -36,7 +36,7 @@ def list_overrides(cloud: Cloud) -> list[tuple[str, str]]:
 
 
 def share_environment(cloud: Cloud) -> None:
-    """Set a rule in astute, one in both sources and two in globals, then move globals to the tenant ``other``."""
+    """Set rules in astute, in globals and in both, then move globals to the tenant ``other``."""
     cloud.write(2, "globals", {"banner": "plain", "workers": 2})
     cloud.sync()
     overrides = cloud.env.overrides
@@ -56,6 +56,7 @@ def purge(cloud: Cloud, tenant: str) -> None:
 
 
 def read_rule_versions(cloud: Cloud) -> str:
+    """Return the text of every stored version of the rules document."""
     with open_manager(cloud.env.session, ENVIRONMENT_ID) as manager:
         client, address = manager.storage.client, (ENVIRONMENT_ID, (), manager.storage.definitions["records"])
         if cloud.is_tuning_box:
@@ -101,7 +102,9 @@ def test_no_view_reveals_a_sensitive_value(cloud: Cloud, api: Api, tmp_path: Pat
     cloud.put_overrides(None, "astute", {"workers": 9})
     for url in VIEWS:
         response = api.get(url)
-        assert (response.status, b"masked" in response.body, b"CANARY" in response.body) == (200, True, False), url
+        assert response.status == 200, url
+        assert b"masked" in response.body, url
+        assert b"CANARY" not in response.body, url
     assert [item["kind"] for item in api.get(OVERRIDES).json["overrides"]] == ["rule", "raw"]
     assert api.get(f"{build_url(ResourcePath('admin', ENVIRONMENT_ID, 'records'))}?level=").status == 404
     with cloud.env.session.open_client() as client:
@@ -109,7 +112,8 @@ def test_no_view_reveals_a_sensitive_value(cloud: Cloud, api: Api, tmp_path: Pat
     for options in (["--html"], ["--since", "9999w", "--report"]):
         assert cloud.cli("status", *options, tmp_path / "output").code == 0
         text = (tmp_path / "output").read_text()
-        assert ("banner" in text, "CANARY" in text) == (True, False)
+        assert "banner" in text
+        assert "CANARY" not in text
 
 
 @sqlite_only
@@ -119,7 +123,8 @@ def test_damaged_or_missing_rules_give_a_clear_error(cloud: Cloud, api: Api) -> 
         cloud.put_overrides(None, "records", document)
         for url in VIEWS:
             response = api.get(url)
-            assert (response.status, b"rules are damaged" in response.body) == (503, True), url
+            assert response.status == 503, url
+            assert b"rules are damaged" in response.body, url
         assert api.put(NODE, json={}).status == 503
         assert api.get("/status/environments/5").status == 200
 

@@ -43,7 +43,7 @@ def test_undo_of_a_raw_change_reverses_only_its_keys(cloud: Cloud) -> None:
     assert cloud.read_overrides(1) == {"workers": 4}
 
 
-def test_undo_of_an_adoption_and_of_that_undo(cloud: Cloud) -> None:
+def test_adoption_can_be_undone_and_redone(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"workers": 4})
     cloud.put_overrides(None, "astute", {"extra": 1})
     raw = [status.override for status in cloud.env.overrides.list()]

@@ -70,13 +70,13 @@ def test_overrides_stay_as_raw_overrides(old_cloud: Cloud) -> None:
 
 
 def test_commands_warn_until_adoption(old_cloud: Cloud) -> None:
-    def find_warnings() -> set[bool]:
+    def check_commands_for_warning() -> list[bool]:
         results = [old_cloud.cli(*command.split()) for command in ("plan", "sync", "sync -f json", "override list")]
-        return {"earlier version" in result.out + result.err for result in results}
+        return ["earlier version" in result.out + result.err for result in results]
 
-    assert find_warnings() == {True}
+    assert all(check_commands_for_warning())
     assert old_cloud.cli("override", "adopt", "--yes").code == 0
-    assert find_warnings() == {False}
+    assert not any(check_commands_for_warning())
     assert not read_records(old_cloud).keys() & {"notes", "orders"}
 
 
@@ -86,7 +86,8 @@ def test_adoption_keeps_the_intent_and_drops_stale_copies(old_cloud: Cloud, sync
         old_cloud.sync()
     change = old_cloud.env.overrides.adopt().rules.change
     assert change is not None
-    assert (list_rules(old_cloud), list_raw(old_cloud)) == (RULES, [])
+    assert list_rules(old_cloud) == RULES
+    assert list_raw(old_cloud) == []
     rules = {rule.key[0]: rule for rule in change.added}
     assert (rules["nova"].author, rules["nova"].reason) == ("olga", "ticket 4711")
     assert rules["verbose"].expires_at == datetime(2030, 1, 1, tzinfo=UTC)
@@ -116,7 +117,9 @@ def test_interrupted_adoption_can_be_repeated(old_cloud: Cloud, step: str) -> No
         old_cloud.env.overrides.adopt()
     old_cloud.sync()
     old_cloud.env.overrides.adopt()
-    assert (list_rules(old_cloud), list_raw(old_cloud), old_cloud.env.overrides.check_upgrade()) == (RULES, [], ())
+    assert list_rules(old_cloud) == RULES
+    assert list_raw(old_cloud) == []
+    assert old_cloud.env.overrides.check_upgrade() == ()
 
 
 def test_note_does_not_apply_to_a_value_that_was_changed_since(old_cloud: Cloud) -> None:
@@ -137,7 +140,7 @@ def test_undone_adoption_can_be_repeated_without_the_notes(old_cloud: Cloud) -> 
 
 
 @pytest.mark.parametrize("server", ["tuning-box"])
-def test_note_in_our_database_on_a_list_item(cloud: Cloud) -> None:
+def test_local_note_on_a_list_item_becomes_a_rule_for_the_whole_list(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"nova": {"db_password": "stale", "port": 1, "hosts": ["a", "b"]}})
     note = {"place": "/nodes/1/", "data_source": "astute", "key": ["nova", "hosts", "1"], "digest": hash_value("b")}
     note |= {"author": "olga", "time": "2026-01-01T00:00:00+00:00", "until": "2030-01-01T00:00:00+00:00"}

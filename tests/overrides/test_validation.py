@@ -45,7 +45,7 @@ from tests.support.cloud import Cloud
         ("{port: 30, new: 1}", [{"port": "60"}], {"port": "30", "new": 1}),
     ],
 )
-def test_conversion(text: str, replaced_values: list[Any], expected: Any) -> None:
+def test_value_takes_the_type_of_the_values_it_replaces(text: str, replaced_values: list[Any], expected: Any) -> None:
     assert is_json_equal(
         convert_value(("key",), Untyped(text).parse(), replaced_values, Untyped(text).spelling), expected
     )

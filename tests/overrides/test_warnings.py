@@ -14,7 +14,7 @@ from tests.support.cloud import Cloud
 pytestmark = pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
 
 
-def sync_and_list(cloud: Cloud, kind: WarningKind) -> set[str]:
+def sync_and_get_warned_keys(cloud: Cloud, kind: WarningKind) -> set[str]:
     """Return the keys that a sync warns about. The plan before it must agree."""
     plan_warnings = {warning for node in cloud.env.plan().nodes for warning in node.warnings}
     assert plan_warnings == {warning for node in cloud.sync().nodes for warning in node.plan.warnings}
@@ -22,6 +22,7 @@ def sync_and_list(cloud: Cloud, kind: WarningKind) -> set[str]:
 
 
 def run_globals(cloud: Cloud) -> None:
+    """Write ``globals.yaml`` on node 1, as Fuel's task would derive it from ``astute.yaml``."""
     astute = cloud.read(1)
     cloud.write(1, "globals", {"workers": astute["workers"], "neutron_config": astute["quantum_settings"]})
 
@@ -36,7 +37,7 @@ def test_a_value_that_globals_copied_is_reported_until_it_runs_again(cloud: Clou
     assert [warning.key for warning in result.warnings] == [("quantum_settings",)]
     cloud.sync(stage=Stage.PRE)
     run_globals(cloud)
-    assert sync_and_list(cloud, WarningKind.GLOBALS_STALE) == set()
+    assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == set()
 
     result = cloud.env.overrides.unset("quantum_settings.mtu", "workers", node=1)
     # If globals had the key before, its original value is known and is restored automatically.
@@ -44,19 +45,19 @@ def test_a_value_that_globals_copied_is_reported_until_it_runs_again(cloud: Clou
     assert {warning.key[0] for warning in result.warnings} == {"quantum_settings"} | also_stale
     shutil.rmtree(cloud.product.state)
     for _ in range(3):
-        assert sync_and_list(cloud, WarningKind.GLOBALS_STALE) == {"neutron_config.mtu"} | also_stale
+        assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == {"neutron_config.mtu"} | also_stale
     run_globals(cloud)
-    assert sync_and_list(cloud, WarningKind.GLOBALS_STALE) == set()
+    assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == set()
 
 
 def test_a_raw_block_that_holds_back_a_change_is_reported_until_it_is_fixed(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"nova": {"db_password": "old", "port": 2}})
-    assert sync_and_list(cloud, WarningKind.HELD_BACK) == set()
+    assert sync_and_get_warned_keys(cloud, WarningKind.HELD_BACK) == set()
     cloud.rewrite(1, nova={"db_password": "new", "port": 1, "added": True})
     for _ in range(3):
-        assert sync_and_list(cloud, WarningKind.HELD_BACK) == {"nova.db_password", "nova.added"}
+        assert sync_and_get_warned_keys(cloud, WarningKind.HELD_BACK) == {"nova.db_password", "nova.added"}
     cloud.put_overrides(1, "astute", {"nova": {"db_password": "new", "port": 2}})
-    assert sync_and_list(cloud, WarningKind.HELD_BACK) == {"nova.added"}
+    assert sync_and_get_warned_keys(cloud, WarningKind.HELD_BACK) == {"nova.added"}
 
 
 def test_sync_reports_an_expired_value_once(cloud: Cloud) -> None:
@@ -66,8 +67,8 @@ def test_sync_reports_an_expired_value_once(cloud: Cloud) -> None:
     cloud.sync()
     cloud.clock.advance(60)
     assert {warning.kind.value for warning in cloud.env.plan().nodes[0].warnings} == {"expired", "globals-input"}
-    assert sync_and_list(cloud, WarningKind.EXPIRED) == {"nova.port"}
-    assert sync_and_list(cloud, WarningKind.EXPIRED) == set()
+    assert sync_and_get_warned_keys(cloud, WarningKind.EXPIRED) == {"nova.port"}
+    assert sync_and_get_warned_keys(cloud, WarningKind.EXPIRED) == set()
 
 
 def test_only_node_specific_overrides_of_a_removed_node_are_orphans(cloud: Cloud) -> None:
@@ -81,7 +82,7 @@ def test_only_node_specific_overrides_of_a_removed_node_are_orphans(cloud: Cloud
 
 
 def test_plan_list_and_page_agree_on_the_rules_without_effect(cloud: Cloud) -> None:
-    """U25: a hidden data source makes a rule ineffective, but an exception for one node does not."""
+    """U25: a rule in a shadowed data source is ineffective, but one with an exception for a single node is not."""
     cloud.rewrite(1, "globals", nova={"port": 1})
     cloud.sync()
     cloud.env.overrides.set("nova.port", 2, all_nodes=True, data_source="astute")
@@ -103,9 +104,9 @@ def test_an_input_of_globals_is_reported_when_it_is_a_new_key(cloud: Cloud) -> N
     assert [warning.kind for warning in result.warnings] == [WarningKind.GLOBALS_INPUT]
     cloud.sync()
     cloud.write(1, "globals", {"workers_max": 16})
-    assert sync_and_list(cloud, WarningKind.GLOBALS_STALE) == set()
+    assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == set()
     assert cloud.env.overrides.unset("workers_ratio", node=1).warnings
-    assert sync_and_list(cloud, WarningKind.GLOBALS_STALE) == {"workers_max"}
+    assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == {"workers_max"}
 
 
 def test_unset_reports_the_conflict_that_it_uncovers(cloud: Cloud) -> None:

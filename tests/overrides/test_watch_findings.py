@@ -14,12 +14,14 @@ WITHOUT_EFFECT = "override-without-effect"
 
 
 def watch(cloud: Cloud, *arguments: str) -> Any:
+    """Run ``watch`` at the cloud's time, by default on its directory, and return the environment's JSON report."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(SystemClock, "now", lambda _: cloud.clock.now())
         return cloud.cli("watch", "-f", "json", *(arguments or ("--from", cloud.root))).json["environments"][0]
 
 
 def list_findings(cloud: Cloud, *arguments: str) -> list[tuple[str, str, str]]:
+    """Return the kind, the node or level, and the key of each finding that is about a key."""
     findings = watch(cloud, *arguments)["findings"]
     return [(item["kind"], item["node"] or item["level"], item["key"]) for item in findings if item["key"]]
 
@@ -54,7 +56,8 @@ def test_blocked_rule_and_held_back_value_survive_a_sync_and_an_unreadable_node(
     cloud.put_overrides(2, "astute", {"nova": {"db_password": "old", "port": 3}})
     cloud.sync()
     cloud.rewrite(2, nova={"db_password": "new", "port": 1})
-    expected = [(WITHOUT_EFFECT, "all nodes", "nova.port"), ("value-held-back", "2", "nova.db_password")]
+    held_back_finding = ("value-held-back", "2", "nova.db_password")
+    expected = [(WITHOUT_EFFECT, "all nodes", "nova.port"), held_back_finding]
     assert list_findings(cloud) == expected
     cloud.sync()
     cloud.sync()
@@ -62,7 +65,7 @@ def test_blocked_rule_and_held_back_value_survive_a_sync_and_an_unreadable_node(
     cloud.path(2).write_text("- broken\n")
     assert list_findings(cloud) == expected
     cloud.env.overrides.unset("nova.port", all_nodes=True)
-    assert list_findings(cloud) == expected[1:]
+    assert list_findings(cloud) == [held_back_finding]
 
 
 @sqlite_only
@@ -76,7 +79,7 @@ def test_environment_level_raw_override_is_reported_only_if_it_reaches_no_node(c
 
 
 @sqlite_only
-def test_overrides_of_a_removed_node(cloud: Cloud) -> None:
+def test_overrides_of_a_removed_node_have_no_effect(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"extra": 1})
     cloud.env.overrides.set("workers", 4, node=2)
     cloud.remove_node(2)

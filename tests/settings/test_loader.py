@@ -22,12 +22,10 @@ def test_precedence_is_flags_variables_file_defaults(settings_file: Path) -> Non
     settings_file.write_text("tenant: from-file\nparallel: 2\nunsafe_share: 0.9\n")
     environ = {"CONFIGDB_SYNC_TENANT": "from-variable", "CONFIGDB_SYNC_PARALLEL": "3"}
     settings = read_settings({"tenant": "from-flag", "parallel": None}, environ, settings_file)
-    assert (settings.tenant, settings.parallel, settings.unsafe_share, settings.configdb) == (
-        "from-flag",
-        3,
-        0.9,
-        "embedded",
-    )
+    assert settings.tenant == "from-flag"
+    assert settings.parallel == 3
+    assert settings.unsafe_share == 0.9
+    assert settings.configdb == "embedded"
     assert settings.origins["tenant"] == "--tenant"
     assert settings.origins["parallel"] == "CONFIGDB_SYNC_PARALLEL"
     assert settings.origins["unsafe_share"] == str(settings_file)
@@ -202,7 +200,9 @@ def test_ca_file_must_exist_and_contain_certificates(tmp_path: Path, name: str) 
 
 @pytest.mark.parametrize("name", ["OS_CACERT", "OS_CLIENT_CONFIG_FILE"])
 def test_files_in_the_login_must_exist(tmp_path: Path, settings_file: Path, name: str) -> None:
-    settings_file.write_text(f"login: {{{name[3:].lower()}: {tmp_path}/none, auth_url: 'http://k:5000'}}")
+    settings_file.write_text(
+        f"login: {{{name.removeprefix('OS_').lower()}: {tmp_path}/none, auth_url: 'http://k:5000'}}"
+    )
     for settings, origin in (
         (read_settings({}, {name: f"{tmp_path}/none"}), "environment"),
         (read_settings({}, {}, settings_file), str(settings_file)),

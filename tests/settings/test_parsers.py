@@ -12,7 +12,7 @@ import re
 import tempfile
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import hypothesis
 import pytest
@@ -78,37 +78,47 @@ WRONG_VALUES = st.one_of(
     st.sampled_from([object(), {CANARY}, (CANARY, 1), complex(1)]),
 )
 
-SettingReader = Callable[[str, Any], tuple[Any, str]]
+
+class ReadResult(NamedTuple):
+    """A parsed value, and the name under which errors should mention its source."""
+
+    value: Any
+    origin: str
 
 
-def read_flag(name: str, value: Any) -> tuple[Any, str]:
-    return getattr(read_settings({name: value}, {}), name), f"--{name.replace('_', '-')}"
+SettingReader = Callable[[str, Any], ReadResult]
+"""Loads the settings with one name set to a value in one source."""
 
 
-def read_variable(name: str, value: Any) -> tuple[Any, str]:
+def read_flag(name: str, value: Any) -> ReadResult:
+    return ReadResult(getattr(read_settings({name: value}, {}), name), f"--{name.replace('_', '-')}")
+
+
+def read_variable(name: str, value: Any) -> ReadResult:
     variable = f"CONFIGDB_SYNC_{name.upper()}"
-    return getattr(read_settings({}, {variable: value}), name), variable
+    return ReadResult(getattr(read_settings({}, {variable: value}), name), variable)
 
 
-def read_file_setting(name: str, value: Any) -> tuple[Any, str]:
-    return getattr(load_settings_file({name: value}), name), "settings.yaml"
+def read_file_setting(name: str, value: Any) -> ReadResult:
+    return ReadResult(getattr(load_settings_file({name: value}), name), "settings.yaml")
 
 
-def read_file_login(name: str, value: Any) -> tuple[Any, str]:
-    return load_settings_file({"login": {name: value}}).login.get(f"OS_{name.upper()}"), "settings.yaml"
+def read_file_login(name: str, value: Any) -> ReadResult:
+    return ReadResult(load_settings_file({"login": {name: value}}).login.get(f"OS_{name.upper()}"), "settings.yaml")
 
 
-def read_login_variable(name: str, value: Any) -> tuple[Any, str]:
-    return read_settings({}, {f"OS_{name.upper()}": value}).login.get(f"OS_{name.upper()}"), f"OS_{name.upper()}"
+def read_login_variable(name: str, value: Any) -> ReadResult:
+    variable = f"OS_{name.upper()}"
+    return ReadResult(read_settings({}, {variable: value}).login.get(variable), variable)
 
 
-def read_clouds_yaml(name: str, value: Any) -> tuple[Any, str]:
+def read_clouds_yaml(name: str, value: Any) -> ReadResult:
     with tempfile.TemporaryDirectory() as directory:
         file = Path(directory) / "clouds.yaml"
         auth = {"auth_url": VALID_VALUES["auth_url"], name: value}
         file.write_text(yaml.dump({"clouds": {"x": {"auth": auth}}}, allow_unicode=False), encoding="utf-8")
         cloud = clouds.read({"OS_CLOUD": "x", "OS_CLIENT_CONFIG_FILE": str(file)})
-        return cloud.auth.get("project_name" if name == "tenant_name" else name), "clouds.yaml, cloud x"
+        return ReadResult(cloud.auth.get("project_name" if name == "tenant_name" else name), "clouds.yaml, cloud x")
 
 
 def load_settings_file(content: Mapping[str, Any]) -> Settings:
@@ -141,19 +151,20 @@ PLUGIN_METADATA = {
 PLUGIN_ORIGIN = "/etc/fuel/cluster/5/astute.yaml (configdb-sync)"
 
 
-def read_plugin_setting(name: str, value: Any) -> tuple[Any, str]:
+def read_plugin_setting(name: str, value: Any) -> ReadResult:
     attributes = {"configdb": "url", "configdb_url": VALID_VALUES["configdb"]} if name == "configdb_url" else {}
     fields, metadata = (attributes | {name: value}, {}) if name in PLUGIN_FIELDS else ({}, {name: value})
     settings = read_settings({}, {}, None, [build_layer(PLUGIN_ORIGIN, fields, metadata, "10.20.0.2")])
-    return (PLUGIN_FIELDS | PLUGIN_METADATA)[name](settings), PLUGIN_ORIGIN
+    return ReadResult((PLUGIN_FIELDS | PLUGIN_METADATA)[name](settings), PLUGIN_ORIGIN)
 
 
 @functools.cache
 def get_origin(read: SettingReader, name: str) -> str:
-    return read(name, get_sample(name))[1]
+    return read(name, get_sample(name)).origin
 
 
 def get_sample(name: str) -> str:
+    """Return a valid value for a setting, login option or field of the plugin."""
     if name.endswith("_port"):
         return "8443"
     return VALID_VALUES.get("configdb" if name == "configdb_url" else name) or get_valid_value(name)
@@ -194,7 +205,7 @@ def check_whitespace(read: SettingReader, name: str, before: str, after: str) ->
     if name in SECRET_SETTINGS and before + after:
         assert_rejected(read, name, value)
     else:
-        assert format_setting(name, read(name, value)[0]) == get_sample(name)
+        assert format_setting(name, read(name, value).value) == get_sample(name)
 
 
 @for_all_sources
@@ -214,7 +225,7 @@ def check_unprintable(read: SettingReader, name: str, char: str, position: int) 
     text = get_sample(name)
     value = f"{text[:position]}{char}{text[position:]}"
     if name in SECRET_SETTINGS and char in "\u200b\ufeff":
-        assert read(name, value)[0] == value
+        assert read(name, value).value == value
         return
     parts = re.split("[,=]", value) if name in LIST_SETTINGS else [value]
     # Next to a list's comma, a line break is just surrounding whitespace.
@@ -237,6 +248,7 @@ def test_unprintable_characters_are_rejected(read: SettingReader) -> None:
 
 
 def check_type(read: SettingReader, name: str, value: Any) -> None:
+    """Assert that a value of the wrong type is rejected. Lists of names and mappings of levels are valid."""
     is_name_list = (
         name == "data_sources"
         and isinstance(value, (list, tuple))
@@ -288,7 +300,7 @@ def test_empty_value_is_unset_but_empty_flag_is_an_error(read: SettingReader) ->
             if read is read_flag:
                 assert_rejected(read, name, value)
             elif name != "configdb_url" and not (read is read_clouds_yaml and name == "auth_url"):
-                assert read(name, value)[0] == get_default(read, name)
+                assert read(name, value).value == get_default(read, name)
 
 
 def get_default(read: SettingReader, name: str) -> Any:

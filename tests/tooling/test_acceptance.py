@@ -51,6 +51,7 @@ class FakeMaster:
         return Response(json.dumps(self.nailgun.attributes))
 
     def check(self, *options: str, reply: str = "y", password: str = PASSWORD) -> Result:
+        """Run ``script/acceptance`` against this master, replying to its prompts with ``password`` and ``reply``."""
         arguments = [self.nailgun.url, "--ssh", "sh -c", *options]
         result = CliRunner().invoke(acceptance.main, arguments, f"{password}\n{reply}\n", catch_exceptions=False)
         assert "CANARY" not in result.output

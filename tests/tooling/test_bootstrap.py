@@ -10,6 +10,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
@@ -19,19 +20,25 @@ ROOT = Path(__file__).resolve().parents[2]
 TIMEOUT_SECONDS = 120
 
 
-@pytest.fixture(scope="session")
-def one_package(needs_package_index: None, tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, str]:
+class LockedPackage(NamedTuple):
     """A directory with one wheel, and the wheel's entry in the lock file."""
+
+    wheel_directory: Path
+    lock_entry: str
+
+
+@pytest.fixture(scope="session")
+def one_package(needs_package_index: None, tmp_path_factory: pytest.TempPathFactory) -> LockedPackage:
     text = (ROOT / "requirements.txt").read_text(encoding="utf-8")
     lines = re.search(r"^setuptools==(?:.*\\\n)+.*\n", text, flags=re.MULTILINE)
     assert lines
     directory = tmp_path_factory.mktemp("packages")
     (directory / "lock.txt").write_text(lines[0], encoding="utf-8")
-    return packages.download(directory / "lock.txt", directory), lines[0]
+    return LockedPackage(packages.download(directory / "lock.txt", directory), lines[0])
 
 
 @pytest.fixture
-def project(tmp_path: Path, one_package: tuple[Path, str]) -> Path:
+def project(tmp_path: Path, one_package: LockedPackage) -> Path:
     root = tmp_path / "a project"
     shutil.copytree(ROOT / "script", root / "script", ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("pyproject.toml", "README.md", "LICENSE"):
@@ -39,8 +46,16 @@ def project(tmp_path: Path, one_package: tuple[Path, str]) -> Path:
     (root / "configdb_sync").mkdir()
     (root / "configdb_sync/__init__.py").write_text("", encoding="utf-8")
     for name in ("requirements.txt", "requirements-dev.txt"):
-        (root / name).write_text(one_package[1], encoding="utf-8")
+        (root / name).write_text(one_package.lock_entry, encoding="utf-8")
     return root
+
+
+class BootstrapResult(NamedTuple):
+    code: int
+    stderr: str
+
+
+SILENT_SUCCESS = BootstrapResult(code=0, stderr="")
 
 
 def start(project: Path, environ: Mapping[str, str], *arguments: str) -> subprocess.Popen[str]:
@@ -48,16 +63,19 @@ def start(project: Path, environ: Mapping[str, str], *arguments: str) -> subproc
     return subprocess.Popen(command, env=environ, cwd="/", stderr=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
-def finish(process: subprocess.Popen[str]) -> tuple[int, str]:
-    output, errors = process.communicate(timeout=TIMEOUT_SECONDS)
-    assert output == ""
-    return process.returncode, errors
+def finish(process: subprocess.Popen[str]) -> BootstrapResult:
+    """Wait for the bootstrap script, which must print nothing on stdout."""
+    stdout, stderr = process.communicate(timeout=TIMEOUT_SECONDS)
+    assert stdout == ""
+    return BootstrapResult(process.returncode, stderr)
 
 
-def test_concurrent_and_repeated_calls_and_a_changed_lock_file(project: Path, one_package: tuple[Path, str]) -> None:
-    environ = packages.build_environ(one_package[0], PYTHONPATH="/nowhere", PIP_USER="1", PIP_TARGET="/nowhere")
+def test_concurrent_and_repeated_calls_and_a_changed_lock_file(project: Path, one_package: LockedPackage) -> None:
+    environ = packages.build_environ(
+        one_package.wheel_directory, PYTHONPATH="/nowhere", PIP_USER="1", PIP_TARGET="/nowhere"
+    )
     processes = [start(project, environ), start(project, environ, "dev")]
-    assert [finish(process)[0] for process in processes] == [0, 0]
+    assert [finish(process).code for process in processes] == [0, 0]
     imported = subprocess.run(
         [project / ".venv/bin/python", "-c", "import configdb_sync; print(configdb_sync.__file__)"],
         capture_output=True,
@@ -66,8 +84,8 @@ def test_concurrent_and_repeated_calls_and_a_changed_lock_file(project: Path, on
         cwd="/",
     )
     assert imported.stdout.strip() == str(project / "configdb_sync/__init__.py")
-    assert finish(start(project, environ)) == (0, "")
-    assert finish(start(project, environ, "dev")) == (0, "")
+    assert finish(start(project, environ)) == SILENT_SUCCESS
+    assert finish(start(project, environ, "dev")) == SILENT_SUCCESS
     left_over = project / ".venv/lib/left-over"
     left_over.touch()
     with (project / "requirements.txt").open("a", encoding="utf-8") as lock:
@@ -79,23 +97,25 @@ def test_concurrent_and_repeated_calls_and_a_changed_lock_file(project: Path, on
 
 
 def test_environment_is_kept_for_another_path_to_the_same_python(
-    project: Path, one_package: tuple[Path, str], tmp_path: Path
+    project: Path, one_package: LockedPackage, tmp_path: Path
 ) -> None:
     shims = tmp_path / "shims"
     shims.mkdir()
     (shims / "python3").symlink_to(Path(sys.executable).resolve())
     path = f"{shims}:/usr/bin:/bin"
-    code, errors = finish(start(project, packages.build_environ(one_package[0], PYTHON="", PATH=path)))
+    code, errors = finish(start(project, packages.build_environ(one_package.wheel_directory, PYTHON="", PATH=path)))
     assert code == 0, errors
     path_with_venv = f"{project}/.venv/bin:{path}"
-    assert finish(start(project, packages.build_environ(one_package[0], PYTHON="", PATH=path_with_venv))) == (0, "")
+    environ = packages.build_environ(one_package.wheel_directory, PYTHON="", PATH=path_with_venv)
+    assert finish(start(project, environ)) == SILENT_SUCCESS
     real_python = str(Path(sys.executable).resolve())
-    assert finish(start(project, packages.build_environ(one_package[0], PYTHON=real_python))) == (0, "")
+    environ = packages.build_environ(one_package.wheel_directory, PYTHON=real_python)
+    assert finish(start(project, environ)) == SILENT_SUCCESS
 
 
-def test_old_environment_is_kept_until_the_new_one_is_complete(project: Path, one_package: tuple[Path, str]) -> None:
-    environ = packages.build_environ(one_package[0])
-    assert finish(start(project, environ))[0] == 0
+def test_old_environment_is_kept_until_the_new_one_is_complete(project: Path, one_package: LockedPackage) -> None:
+    environ = packages.build_environ(one_package.wheel_directory)
+    assert finish(start(project, environ)).code == 0
     lock = project / "requirements.txt"
     original_lock = lock.read_text(encoding="utf-8")
     before = read_tree(project / ".venv")
@@ -105,7 +125,7 @@ def test_old_environment_is_kept_until_the_new_one_is_complete(project: Path, on
     assert "could not install the packages" in errors
     assert read_tree(project / ".venv") == before
     lock.write_text(original_lock + "# another\n", encoding="utf-8")
-    assert finish(start(project, environ))[0] == 0
+    assert finish(start(project, environ)).code == 0
     assert (project / ".venv").stat().st_ino != before["."], "the environment was not replaced"
     assert [path.name for path in (project / ".cache").iterdir() if "venv" in path.name] == []
     for path in ((project / ".venv/pyvenv.cfg"), *(project / ".venv/bin").iterdir()):
@@ -150,22 +170,22 @@ def test_missing_ca_bundle_is_installed_or_reported(tmp_path: Path, monkeypatch:
     assert bundle.read_text() == "ca-certificates"
 
 
-def test_wrong_hash_is_rejected(project: Path, one_package: tuple[Path, str]) -> None:
-    tampered_lock = re.sub(r"sha256:[0-9a-f]{64}", "sha256:" + 64 * "0", one_package[1])
+def test_wrong_hash_is_rejected(project: Path, one_package: LockedPackage) -> None:
+    tampered_lock = re.sub(r"sha256:[0-9a-f]{64}", "sha256:" + 64 * "0", one_package.lock_entry)
     (project / "requirements.txt").write_text(tampered_lock, encoding="utf-8")
-    code, errors = finish(start(project, packages.build_environ(one_package[0])))
+    code, errors = finish(start(project, packages.build_environ(one_package.wheel_directory)))
     assert code == 1
     assert "could not install the packages" in errors
     assert not list((project / ".venv").glob("stamp-*")), "the next call would consider it complete"
 
 
-def test_unusable_explicit_python_is_an_error(project: Path, one_package: tuple[Path, str]) -> None:
-    code, errors = finish(start(project, packages.build_environ(one_package[0], PYTHON="/bin/false")))
+def test_unusable_explicit_python_is_an_error(project: Path, one_package: LockedPackage) -> None:
+    code, errors = finish(start(project, packages.build_environ(one_package.wheel_directory, PYTHON="/bin/false")))
     assert code == 1
     assert "PYTHON=/bin/false" in errors
 
 
-def test_broken_python_shims_are_skipped(project: Path, one_package: tuple[Path, str], tmp_path: Path) -> None:
+def test_broken_python_shims_are_skipped(project: Path, one_package: LockedPackage, tmp_path: Path) -> None:
     shims = tmp_path / "shims"
     shims.mkdir()
     for name in ("python3", "python3.13"):
@@ -173,18 +193,18 @@ def test_broken_python_shims_are_skipped(project: Path, one_package: tuple[Path,
         (shims / name).chmod(0o755)
     (shims / "python3.12").symlink_to(sys.executable)
     (project / "script/support/bootstrap.py").write_text("import sys; sys.exit(sys.executable)", encoding="utf-8")
-    environ = packages.build_environ(one_package[0], PYTHON="", PATH=f"{shims}:/usr/bin:/bin")
-    assert finish(start(project, environ)) == (1, f"{shims}/python3.12\n")
+    environ = packages.build_environ(one_package.wheel_directory, PYTHON="", PATH=f"{shims}:/usr/bin:/bin")
+    assert finish(start(project, environ)) == BootstrapResult(code=1, stderr=f"{shims}/python3.12\n")
 
 
-def test_usage(project: Path, one_package: tuple[Path, str]) -> None:
-    code, errors = finish(start(project, packages.build_environ(one_package[0]), "everything"))
+def test_unknown_argument_prints_the_usage(project: Path, one_package: LockedPackage) -> None:
+    code, errors = finish(start(project, packages.build_environ(one_package.wheel_directory), "everything"))
     assert code == 2
     assert "usage" in errors
 
 
 @pytest.fixture
-def read_only(project: Path) -> Iterator[Callable[[], None]]:
+def make_project_read_only(project: Path) -> Iterator[Callable[[], None]]:
     """A function that makes the project read-only, even for root."""
     mounted: list[Path] = []
 
@@ -210,10 +230,10 @@ def read_only(project: Path) -> Iterator[Callable[[], None]]:
 
 @pytest.mark.parametrize("script", ["bootstrap", "demo", "test", "lint", "lab", "bench", "plugin"])
 def test_read_only_checkout_is_explained(
-    project: Path, one_package: tuple[Path, str], read_only: Callable[[], None], script: str
+    project: Path, one_package: LockedPackage, make_project_read_only: Callable[[], None], script: str
 ) -> None:
-    read_only()
-    environ = packages.build_environ(one_package[0], PYTHONDONTWRITEBYTECODE="1")
+    make_project_read_only()
+    environ = packages.build_environ(one_package.wheel_directory, PYTHONDONTWRITEBYTECODE="1")
     result = subprocess.run(
         [project / "script" / script], env=environ, cwd="/", capture_output=True, text=True, check=False
     )
@@ -223,13 +243,13 @@ def test_read_only_checkout_is_explained(
 
 
 def test_existing_environment_works_in_a_read_only_checkout(
-    project: Path, one_package: tuple[Path, str], read_only: Callable[[], None]
+    project: Path, one_package: LockedPackage, make_project_read_only: Callable[[], None]
 ) -> None:
     """Only the tests and linters need to write to the checkout."""
-    environ = packages.build_environ(one_package[0], PYTHONDONTWRITEBYTECODE="1")
-    assert finish(start(project, environ, "dev"))[0] == 0
-    read_only()
-    assert finish(start(project, environ)) == (0, "")
+    environ = packages.build_environ(one_package.wheel_directory, PYTHONDONTWRITEBYTECODE="1")
+    assert finish(start(project, environ, "dev")).code == 0
+    make_project_read_only()
+    assert finish(start(project, environ)) == SILENT_SUCCESS
     code, errors = finish(start(project, environ, "dev"))
     assert code == 1
     assert "cannot create" in errors

@@ -13,6 +13,7 @@ SCRIPT = ROOT / "script/support/check_files.py"
 
 
 def check(directory: Path, name: str, content: bytes) -> subprocess.CompletedProcess[str]:
+    """Write a file into ``directory``, and run a copy of ``check_files.py`` that treats it as the project."""
     copy = directory / "script/support/check_files.py"
     copy.parent.mkdir(parents=True, exist_ok=True)
     copy.write_bytes(SCRIPT.read_bytes())

@@ -59,13 +59,13 @@ def check_demo(source: Path, scratch: Path) -> None:
     before, after = find_lines(rf"debug on node {node}: (\w+)")
     assert {before, after} == {"true", "false"}
     assert find_lines(r"\$ .* hiera --config hiera.yaml debug.*\n(.*)") == [before, after]
-    changed = find_lines(rf"nodes/(node-{node}/\S+)\n  - +debug: {before}\n  \+ +debug: {after}")
-    assert changed
-    assert find_lines(rf"\({len(original) - len(changed)} other files.*")
-    assert all(f"debug: {before}\n" in (source / path).read_text(encoding="utf-8") for path in changed)
+    changed_paths = find_lines(rf"nodes/(node-{node}/\S+)\n  - +debug: {before}\n  \+ +debug: {after}")
+    assert changed_paths
+    assert find_lines(rf"\({len(original) - len(changed_paths)} other files.*")
+    assert all(f"debug: {before}\n" in (source / path).read_text(encoding="utf-8") for path in changed_paths)
     assert find_lines(rf"Synced {summary}, (.*) files? written in .*") == [
         f"{file_count} documents uploaded, 0",
-        *[f"0 documents uploaded, {len(changed)}"] * 2,
+        *[f"0 documents uploaded, {len(changed_paths)}"] * 2,
     ]
     assert "byte for byte the same as at the start" in result.stdout
 
@@ -99,8 +99,8 @@ def test_copy_can_be_kept_and_hiera_is_optional(tmp_path: Path) -> None:
     assert process.returncode == 0, process.stdout + process.stderr
     (copy,) = tmp_path.iterdir()
     assert copy.stat().st_mode & 0o077 == 0
-    lines = [line.strip() for line in process.stdout.splitlines()[-2:]]
-    script = "\n".join([*lines, "configdb-sync plan --env 1 --from nodes"])
+    setup_commands = [line.strip() for line in process.stdout.splitlines()[-2:]]  # The demo prints them last.
+    script = "\n".join([*setup_commands, "configdb-sync plan --env 1 --from nodes"])
     plan = subprocess.run(["bash", "-ec", script], capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
     assert plan.returncode == 0, plan.stderr
     assert "0 documents to upload, 0 files to write" in plan.stdout

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import stat
 from collections.abc import Callable
 from pathlib import Path
 
@@ -10,7 +11,7 @@ import pytest
 from tests.support import fixtures
 
 
-def test_flattened_links_are_restored(tmp_path: Path) -> None:
+def test_links_that_were_stored_as_text_are_restored(tmp_path: Path) -> None:
     node = tmp_path / "node-1"
     for name, content in {
         "etc/astute.yaml": "fuel/cluster/1/astute.yaml",
@@ -41,7 +42,7 @@ def test_copies_are_complete_and_writable(environment: Callable[[int], Path], nu
         path = node / f"etc/hiera/{base}.yaml"
         assert path.is_symlink()
         assert path.stat().st_size > 200
-        assert path.stat().st_mode & 0o200
-        assert path.parent.stat().st_mode & 0o200
+        assert path.stat().st_mode & stat.S_IWUSR
+        assert path.parent.stat().st_mode & stat.S_IWUSR
     source = fixtures.require_data() / f"clusters/env-{number}"
     assert sum(1 for _ in copy.rglob("*")) == sum(1 for _ in source.rglob("*"))

@@ -24,8 +24,10 @@ def test_only_failed_linters_are_reported(capsys: pytest.CaptureFixture[str]) ->
     commands = {"lenient": build_command(0, "noise"), "strict": build_command(1, "finding")}
     assert not linters.wait_for_all(linters.start(commands))
     output = capsys.readouterr().out
-    assert ("finding" in output, "strict" in output) == (True, True)
-    assert ("noise" in output, "lenient" in output) == (False, False)
+    assert "strict" in output
+    assert "finding" in output
+    assert "lenient" not in output
+    assert "noise" not in output
 
 
 @pytest.mark.parametrize(
@@ -35,6 +37,7 @@ def test_only_failed_linters_are_reported(capsys: pytest.CaptureFixture[str]) ->
 def test_linters_run_only_with_the_whole_default_suite(
     monkeypatch: pytest.MonkeyPatch, arguments: list[str], pytest_code: int, expected_code: int
 ) -> None:
+    """The linter always fails with code 1, so an expected code of 0 means that it did not run."""
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
     monkeypatch.setattr(linters, "COMMANDS", {"strict": build_command(1)})
     monkeypatch.setattr(peers, "install", lambda *_, **__: None)

@@ -11,8 +11,8 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 ROOT = Path(__file__).resolve().parents[2]
-RUN = "requirements.txt"
-DEV = "requirements-dev.txt"
+RUNTIME_LOCK = "requirements.txt"
+DEVELOPMENT_LOCK = "requirements-dev.txt"
 
 
 def read_pins(name: str) -> dict[str, str]:
@@ -27,7 +27,7 @@ def read_requirements(*extras: str) -> list[Requirement]:
     return [Requirement(text) for text in texts]
 
 
-@pytest.mark.parametrize(("name", "extras"), [(RUN, ()), (DEV, ("test", "lint"))])
+@pytest.mark.parametrize(("name", "extras"), [(RUNTIME_LOCK, ()), (DEVELOPMENT_LOCK, ("test", "lint"))])
 def test_every_requirement_is_locked(name: str, extras: tuple[str, ...]) -> None:
     pins = read_pins(name)
     missing = [
@@ -39,10 +39,10 @@ def test_every_requirement_is_locked(name: str, extras: tuple[str, ...]) -> None
 
 
 def test_development_lock_includes_the_runtime_lock() -> None:
-    assert read_pins(RUN).items() <= read_pins(DEV).items()
+    assert read_pins(RUNTIME_LOCK).items() <= read_pins(DEVELOPMENT_LOCK).items()
 
 
-@pytest.mark.parametrize("name", [RUN, DEV])
+@pytest.mark.parametrize("name", [RUNTIME_LOCK, DEVELOPMENT_LOCK])
 def test_lock_file_contains_only_hashed_pins(name: str) -> None:
     text = (ROOT / name).read_text(encoding="utf-8")
     entries = re.split(r"\n(?=\S)", re.sub(r"^\s*#.*\n", "", text, flags=re.MULTILINE).strip())

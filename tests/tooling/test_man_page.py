@@ -29,14 +29,18 @@ def page() -> str:
 
 
 def test_page_lists_every_command_and_option(page: str) -> None:
-    plain = page.replace("\\-", "-").replace("\\&", "").replace("\\f", "\n\\f")
-    assert [name for path in LEAVES if (name := f".SS {' '.join(path)}\n") not in plain] == []
+    unescaped_page = page.replace("\\-", "-").replace("\\&", "").replace("\\f", "\n\\f")
+    assert [name for path in LEAVES if (name := f".SS {' '.join(path)}\n") not in unescaped_page] == []
     parameters = [parameter for command in LEAVES.values() for parameter in command.params]
     names = {name for parameter in parameters for name in parameter.opts if name.startswith("-")}
-    assert [name for name in sorted(names) if not re.search(rf"(?:^\\fB|, ){name}(?![\w-])", plain, re.MULTILINE)] == []
+    assert [
+        name for name in sorted(names) if not re.search(rf"(?:^\\fB|, ){name}(?![\w-])", unescaped_page, re.MULTILINE)
+    ] == []
     # Options that all commands share are described only once.
     flags = [option.flag for option in SETTING_OPTIONS.values()]
-    assert [name for name in flags if len(re.findall(rf"^\\fB{name}(?![\w-])", plain, re.MULTILINE)) != 1] == []
+    assert [
+        name for name in flags if len(re.findall(rf"^\\fB{name}(?![\w-])", unescaped_page, re.MULTILINE)) != 1
+    ] == []
 
 
 def test_help_text_is_never_parsed_as_a_troff_request(page: str) -> None:

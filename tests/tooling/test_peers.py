@@ -46,6 +46,7 @@ def cache(tmp_path: Path) -> Path:
 
 
 def read_environ(peers: Any, cache: Path, **environ: str) -> dict[str, str]:
+    """Install the wrapper of ``show-environ``, run it with ``environ``, and return the variables that it sees."""
     (directory,) = peers.install_programs([peers.Program("show-environ", "package")], cache)
     process = subprocess.run([directory / "show-environ"], env=environ, capture_output=True, text=True, check=True)
     return dict(line.split("=", 1) for line in process.stdout.splitlines())

@@ -104,7 +104,9 @@ def test_a_malformed_rule_is_named(tmp_path: Path, line: str) -> None:
         ("no-fixtures", (3, 11), False),
     ],
 )
-def test_conditions(condition: str, version: tuple[int, int], *, expected: bool) -> None:
+def test_condition_depends_on_the_machine_and_python_version(
+    condition: str, version: tuple[int, int], *, expected: bool
+) -> None:
     assert skips.is_known_condition(condition)
     assert skips.is_condition_met(condition, {"always", "no-root"}, version) is expected
 
