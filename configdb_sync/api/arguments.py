@@ -47,7 +47,7 @@ class Selection(NamedTuple):
 
     @property
     def is_all(self) -> bool:
-        """Whether neither is given, which selects all nodes."""
+        """Whether there are neither names nor roles, which selects all nodes."""
         return not self.names and not self.roles
 
 
@@ -57,7 +57,7 @@ def parse_selection(node: Names | None, role: Names | None) -> Selection:
 
 
 def resolve_scopes(inventory: Inventory, node: Names | None, role: Names | None, *, all_nodes: bool) -> list[Scope]:
-    """Return the distinct scopes. Raises ``SettingsError`` unless exactly one kind is given."""
+    """Return the distinct scopes. Raises ``SettingsError`` unless exactly one of the three selectors is given."""
     if [node is not None, role is not None, bool(all_nodes)].count(True) != 1:
         raise SettingsError("an override needs exactly one kind of scope", hint="give `node`, `role` or `all_nodes`")
     scopes = [Scope("node", inventory.resolve_id(name)) for name in parse_names(node, "node")]

@@ -109,7 +109,7 @@ class Suggestions:
 
     @functools.cached_property
     def _environment_id(self) -> int:
-        """The chosen, configured or only environment. Raises ``ValueError`` if there is no such default."""
+        """The chosen, configured or only environment. Raises ``ValueError`` if there is no single candidate."""
         for environment_id in (self.explicit_environment_id, self.session.settings.env):
             if environment_id is not None:
                 return environment_id

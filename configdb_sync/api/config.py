@@ -55,7 +55,7 @@ class Config:
             try:
                 return edits.get(_mask_if_records(documents, data_source, document), path)
             except edits.NoSuchKeyError as error:
-                documents.resolve_levels(parse_level(level))  # A mistyped node is the better explanation.
+                documents.resolve_levels(parse_level(level))  # If the node does not exist, raise that error instead.
                 raise changes.add_location(error, address) from None
 
     def get_with_levels(
@@ -69,7 +69,8 @@ class Config:
         if key is None:
             return {name: (values[name], origin) for name, (_, origin) in lookup.items()}
         path = parse_key(key)
-        return {format_key(path): (edits.get(values, path), lookup[path[0]][1])}
+        _, origin = lookup[path[0]]
+        return {format_key(path): (edits.get(values, path), origin)}
 
     def resolve_level(self, level: Level) -> LevelPath:
         """Return the complete path of a level, which need not exist yet."""
@@ -91,8 +92,8 @@ class Config:
     ) -> RawResult:
         """Set one of a level's values, or all of them if ``key`` is None. See ``override`` for the options."""
         with self._open(lock=not dry_run) as documents, _suggest_new_node():
-            levels = _resolve_targets(documents, level, new_node=new_node)
-            return _assign(
+            levels = _resolve_target_levels(documents, level, new_node=new_node)
+            return _write_assignments(
                 documents,
                 levels,
                 data_source,
@@ -115,10 +116,10 @@ class Config:
         dry_run: bool = False,
     ) -> RawResult:
         """Delete one of a level's values, or all of them."""
-        _check_selection(VALUES, has_key=key is not None, all_keys=all_keys)
+        _require_key_or_all_keys(VALUES, has_key=key is not None, all_keys=all_keys)
         path = None if key is None else parse_key(key)
         with self._open(lock=not dry_run) as documents:
-            (levels,) = _resolve_targets(documents, level, new_node=not documents.can_list_levels)
+            (levels,) = _resolve_target_levels(documents, level, new_node=not documents.can_list_levels)
             return raw_edits.delete_value(
                 documents, documents.locate(levels, data_source), path, reason=reason, dry_run=dry_run
             )
@@ -150,8 +151,8 @@ class Config:
         """
         pairs = list(values.items()) if isinstance(values, Mapping) else values
         with self._open(lock=not dry_run) as documents, _suggest_new_node():
-            levels = _resolve_targets(documents, level, node, role, new_node=new_node)
-            return _assign(
+            levels = _resolve_target_levels(documents, level, node, role, new_node=new_node)
+            return _write_assignments(
                 documents,
                 levels,
                 data_source,
@@ -174,13 +175,13 @@ class Config:
         reason: str | None = None,
         dry_run: bool = False,
     ) -> RawResult:
-        """Remove raw overrides, never what a rule rendered. Raises ``NotOverriddenError`` for a key that has none."""
-        _check_selection(OVERRIDES, has_key=bool(keys), all_keys=all_keys)
+        """Remove raw overrides. Rules are unaffected. Raises ``NotOverriddenError`` if a key has no raw override."""
+        _require_key_or_all_keys(OVERRIDES, has_key=bool(keys), all_keys=all_keys)
         if all_keys:
             _require_data_source(data_source)
         paths = [parse_key(key) for key in keys] or [()]
         with self._open(lock=not dry_run) as documents:
-            levels = _resolve_targets(documents, level, node, role, new_node=not documents.can_list_levels)
+            levels = _resolve_target_levels(documents, level, node, role, new_node=not documents.can_list_levels)
             return raw_edits.remove_overrides(documents, levels, data_source, paths, reason=reason, dry_run=dry_run)
 
     @contextmanager
@@ -198,10 +199,13 @@ def _require_data_source(data_source: str | None) -> str:
 
 @contextmanager
 def _suggest_new_node() -> Iterator[None]:
+    """Add the option ``new_node`` to the hint of an ``UnknownNodeError``."""
     try:
         yield
     except UnknownNodeError as error:
-        raise replace(error, hint=f"{error.hint}; for a future node, give its ID and `new_node`") from None
+        raise replace(
+            error, hint=f"{error.hint}; for a node that will be added later, give its ID and `new_node`"
+        ) from None
 
 
 def _check_kind(kind: str | None) -> None:
@@ -209,7 +213,7 @@ def _check_kind(kind: str | None) -> None:
         raise SettingsError(f"{kind!r} is not a kind of document", hint=f"use {' or '.join(_KINDS)}")
 
 
-def _check_selection(kind: str, *, has_key: bool, all_keys: bool) -> None:
+def _require_key_or_all_keys(kind: str, *, has_key: bool, all_keys: bool) -> None:
     if has_key == all_keys:
         raise SettingsError("give either `key` or `all_keys`", hint=f"`all_keys` selects all {kind} of this level")
 
@@ -223,9 +227,10 @@ def _mask_if_records(documents: RawDocuments, data_source: str, document: Docume
     return mask_records(document, masker)
 
 
-def _resolve_targets(
+def _resolve_target_levels(
     documents: RawDocuments, level: Level, node: Names | None = None, role: Names | None = None, *, new_node: bool
 ) -> list[LevelPath]:
+    """Return the path of ``level``, or the paths of the selected nodes. ``new_node`` accepts unknown nodes."""
     inventory = documents.manager.inventory
     names, roles = parse_names(node, "node"), parse_names(role, "role")
     if not names and not roles:
@@ -237,7 +242,7 @@ def _resolve_targets(
     return list(dict.fromkeys(paths))
 
 
-def _assign(
+def _write_assignments(
     documents: RawDocuments,
     levels: Sequence[LevelPath],
     data_source: str | None,
@@ -249,6 +254,7 @@ def _assign(
     change_type: bool,
     dry_run: bool,
 ) -> RawResult:
+    """Write ``(key, value)`` pairs to the values or overrides (``kind``) at each of the levels."""
     if not pairs:
         raise SettingsError("no key was given", hint="give at least one key and its value")
     assignments = []

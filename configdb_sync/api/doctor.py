@@ -217,14 +217,14 @@ def _check_brokers(session: Session) -> str:
             errors.append(error)
     if errors:
         raise BusError("; ".join(error.message for error in errors), hint=errors[0].hint)
-    return f"{', '.join(descriptions)} accepts user {bus_settings.hosts[0].user!r}, both exchanges work"
+    return f"{', '.join(descriptions)} accepts user {bus_settings.hosts[0].user!r} and routes requests and replies"
 
 
 def _probe_nodes(
     session: Session, environment_id: int | None, node: Names | None, role: Names | None, discovery_timeout: float
 ) -> list[NodeHealth]:
     """Ping the nodes, and test the agents of the expected ones that reply. Raises ``BusError`` and selection errors."""
-    member_statuses = _list_members(session, environment_id)
+    member_statuses = _fetch_member_statuses(session, environment_id)
     selected_ids = Workspace.from_session(session).select_bus_identities(environment_id, node=node, role=role)
     expected_ids = selected_ids or member_statuses
     with sources.open_bus(session.settings) as bus:
@@ -249,8 +249,11 @@ def _probe_nodes(
     return [nodes[node_id] for node_id in sorted(nodes, key=natural_sort_key)]
 
 
-def _list_members(session: Session, environment_id: int | None) -> dict[str, str | None] | None:
-    """Return an environment's node IDs, each with its Nailgun status if available, or None if they are unknown."""
+def _fetch_member_statuses(session: Session, environment_id: int | None) -> dict[str, str | None] | None:
+    """Return the Nailgun status of each node of an environment by ID, or None if its nodes are unknown.
+
+    Without Nailgun, the IDs come from the master's files and every status is None.
+    """
     if environment_id is None:
         return None
     try:
@@ -287,9 +290,9 @@ def _summarize_nodes(all_nodes: Sequence[NodeHealth]) -> str:
         if len(failures) > _MAX_LISTED_NODES:
             details.append(f"and {len(failures) - _MAX_LISTED_NODES} more")
         raise NodeError(
-            f"{len(failures)} of {len(nodes)} cannot be synced: {'; '.join(details)}", hint=failures[0].hint
+            f"{len(failures)} of {len(nodes)} nodes cannot be synced: {'; '.join(details)}", hint=failures[0].hint
         )
-    parts = [f"{len(nodes)} replied, both agents work, {sum(node.file_count for node in nodes)} settings files"]
+    parts = [f"{len(nodes)} replied, the required agents work, {sum(node.file_count for node in nodes)} settings files"]
     if undeployed_count := sum(node.result == "not-deployed" for node in nodes):
         parts.append(f"{undeployed_count} not deployed yet")
     if skewed_nodes := [node for node in nodes if abs(node.clock_offset) > _MAX_CLOCK_SKEW_SECONDS]:

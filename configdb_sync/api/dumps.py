@@ -67,11 +67,13 @@ def load_dump(
 def _strip_rendered_blocks(
     storage: OverrideStorage, inventory: Inventory, documents: Iterable[DumpEntry]
 ) -> Iterator[DumpEntry]:
-    """Yield the documents that a dump lacks, without the rendered blocks whose ledger or rules the dump discards.
+    """Yield cleaned-up entries for the stored documents that the dump does not replace.
 
-    Without its ledger a block would become a permanent raw override. Without any rules it would stop every sync.
+    Override rules write (render) blocks into a node's overrides, and the node's ledger lists those blocks. If the dump
+    discards the ledger, they would become permanent raw overrides. If it discards all rules, they would stop every
+    sync. In both cases the blocks are removed here.
     """
-    # A document belongs to its innermost level.
+    # A document is identified by its innermost level, ``levels[-1:]``, which is empty for the environment.
     has_overrides = {(entry.levels[-1:], entry.data_source): bool(entry.overrides) for entry in documents}
     discards_rules = has_overrides.get(((), RECORDS_DATA_SOURCE)) is False
     client, environment_id = storage.client, storage.environment_id

@@ -59,9 +59,9 @@ def get_key_usage(session: Session) -> KeyUsage:
 
 
 def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tuple[str, int]]:
-    """Encrypt the databases with the first key, or decrypt them. Yield each description and converted row count.
+    """Encrypt the databases with the first key, or decrypt them.
 
-    Raises ``SettingsError`` or ``StateError``.
+    Yields each database's description and its number of converted rows. Raises ``SettingsError`` or ``StateError``.
     """
     _require_key_file(session)
     for target in _find_databases(session):

@@ -103,7 +103,7 @@ class Environment:
         - ``digest``: apply exactly the plan with this digest, or nothing.
         - ``stage``: run as this task of a Fuel deployment (F5).
         - ``run_id``: an ID that no earlier run had. By default a new one is generated.
-        - ``on_note``: receives a line of text about nodes that are skipped because they are in another environment.
+        - ``on_note``: is called with a message if nodes are skipped because they are in another environment.
         - ``supervise``: returns a context manager that encloses the run, such as a watchdog.
 
         Raises what ``plan`` raises, ``BusyError`` if another run keeps the environment locked, and
@@ -169,7 +169,7 @@ class Environment:
     ) -> SearchResult[KeyMatch]:
         """Return the keys that end in ``pattern``, whose segments are globs, on all or the selected nodes (U26).
 
-        ``value`` is a glob too, unless ``exact`` is set. It matches a secret only if it equals it.
+        ``value`` is a glob too, unless ``exact`` is set. A secret is matched only by its exact value.
         Raises ``SettingsError`` and ``ConfigDBError``.
         """
         queries = Queries(self.session, self.id, parse_selection(node, role))

@@ -35,7 +35,7 @@ from configdb_sync.sync.version_history import get_history_provider
 LAST = "last"
 _DEFAULT_LIMIT = 20
 _NO_LIMIT = 1_000_000
-_NUMBER = re.compile(r"[0-9]{1,7}")  # Run IDs are listed with eight digits.
+_NUMBER = re.compile(r"[0-9]{1,7}")  # Eight digits could be an abbreviated run ID.
 _NO_RETRIES = RetryPolicy(attempts=1)
 
 
@@ -52,7 +52,10 @@ class History:
     get_default_id: Callable[[], int] = field(repr=False)
 
     def list(self, *, limit: int | None = None, since: str | timedelta | None = None) -> Log:
-        """Return the newest entries: 20 by default, or all within ``since``. Runs do not need ConfigDB."""
+        """Return the newest entries: 20 by default, or all within ``since``.
+
+        If ConfigDB is unavailable, the runs are still returned, and the error is in the log's ``errors``.
+        """
         if limit is not None and limit < 1:
             raise SettingsError(f"the limit {limit} is not positive", hint="give 1 or more")
         span = parse_duration(since, "`since`") if isinstance(since, str) else since
@@ -61,7 +64,7 @@ class History:
         selected_id = self.session.settings.env if self.environment_id is None else self.environment_id
         with self._open_runs() as run_store:
             runs = run_store.list_recent(selected_id, limit, since=start)
-            # An environment's plugin settings may name another ConfigDB, so those with runs count too.
+            # Include environments with successful syncs, because their plugin settings may name another ConfigDB.
             environment_ids = (
                 set(filter(run_store.get_last_sync_times, run_store.list_environments()))
                 if selected_id is None
@@ -86,7 +89,7 @@ class History:
         return Log(entries[:limit], errors)
 
     def show(self, entry_id: str | int = LAST) -> RunDetails | ChangeDetails:
-        """Return one entry. A run does not need ConfigDB. Raises ``SettingsError`` if there is no such entry."""
+        """Return one run or change, or raise ``SettingsError``. A run can be read while ConfigDB is unavailable."""
         if _NUMBER.fullmatch(str(entry_id)):
             return self._show_change(self.get_default_id(), int(entry_id))
         if entry_id != LAST:
@@ -104,10 +107,10 @@ class History:
         return replace(self._show_run(entry.id), errors=log.errors)
 
     def undo(self, entry_id: str | int = LAST, *, reason: str | None = None, dry_run: bool = False) -> RawResult:
-        """Reverse a change, as a new entry. ``"last"`` skips runs. Rules get their reason, author and expiry back.
+        """Reverse a change, and record that as a new entry. ``"last"`` means the last change, never a run.
 
-        Raises ``UndoConflictError`` if its rules or keys have changed since, another ``SettingsError`` for a run or an
-        unknown ID, ``BusyError`` and ``ConfigDBError``.
+        Restored rules get their reason, author and expiry back. Raises ``UndoConflictError`` if the same rules or keys
+        have changed since, another ``SettingsError`` for a run or an unknown ID, ``BusyError`` and ``ConfigDBError``.
         """
         hint = "a run cannot be undone: undo the change that it applied, and sync again"
         revision = _parse_number(entry_id, "change", f"{hint}; see `configdb-sync history list`")
@@ -137,7 +140,7 @@ class History:
         with session.open_client(policy=_NO_RETRIES) as client:
             rule_set = OverrideStorage.open(client, environment_id).read_rules()
         if rule_set.revision == 0:
-            # Only the nodes' ledgers can distinguish an empty history from a lost one.
+            # The history may be empty or lost. The manager finds out by checking the nodes for blocks that rules wrote.
             with open_manager(session, environment_id) as manager:
                 rule_set = manager.read_rules()
         masker = rule_set.extend_masker(session.masker)
@@ -210,7 +213,8 @@ class DocumentHistory:
             )
 
 
-def _parse_number(entry_id: str | int, noun: str, hint: str = "give its number, or `last`") -> int | None:
+def _parse_number(entry_id: str | int, noun: str, hint: str = "give a number, or `last`") -> int | None:
+    """Return the number of a change or version, or None for ``"last"``. Raises ``SettingsError``."""
     if entry_id == LAST:
         return None
     if not _NUMBER.fullmatch(str(entry_id)):

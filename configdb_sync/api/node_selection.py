@@ -28,11 +28,11 @@ def select_node_ids(
     node_ids = list(filter(is_node_id, selection.names))
     unresolved = Selection(tuple(name for name in selection.names if not is_node_id(name)), selection.roles)
     if not unresolved.is_all:
-        node_ids += _resolve(session, environment_id, source, unresolved, prefer_stored=prefer_stored)
+        node_ids += _resolve_names_and_roles(session, environment_id, source, unresolved, prefer_stored=prefer_stored)
     return tuple(dict.fromkeys(node_ids))
 
 
-def _resolve(
+def _resolve_names_and_roles(
     session: Session, environment_id: int, source: str | Path, selection: Selection, *, prefer_stored: bool
 ) -> Sequence[str]:
     nailgun_nodes = list_nailgun_nodes(session, environment_id) or []
@@ -41,7 +41,7 @@ def _resolve(
         with open_source(session, source, RunOptions(environment_id)) as node_source:
             available_ids = set(node_source.nodes.list_ids())
         nailgun_nodes = [node for node in nailgun_nodes if node.id in available_ids]
-    # Nailgun knows neither level values nor roles such as primary-controller.
+    # This fails for level values and for roles such as primary-controller, which Nailgun does not know.
     with suppress(UnknownNodeError):
         return [node.id for node in select_nodes(nailgun_nodes, *selection)]
     stored_nodes: Sequence[Node] = ()
@@ -50,7 +50,8 @@ def _resolve(
     if prefer_stored:
         with suppress(UnknownNodeError):
             return [node.id for node in select_nodes(stored_nodes, *selection)]
-    # Without a list of members, silent nodes are omitted. Selecting one must fail the run, not shrink it.
+    # Without a list of members, a node that does not reply would just be left out. Expect all stored nodes, so
+    # that selecting such a node fails the run.
     is_incomplete = provider.is_remote and not nailgun_nodes and session.list_member_ids(environment_id) is None
     expected_ids = [node.id for node in stored_nodes] if is_incomplete else []
     with open_source(session, source, RunOptions(environment_id)) as node_source:

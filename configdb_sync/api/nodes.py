@@ -109,7 +109,7 @@ class EnvironmentNodes:
     def forget(
         self, node: Names | None = None, *, remove: bool = False, remove_overrides: bool = False
     ) -> ForgetResult:
-        """Return what is stored about the named nodes, or all that are gone. With ``remove``, remove it.
+        """Return what is stored about the named nodes, or about all nodes that are gone. ``remove`` deletes that data.
 
         A node is gone if it is neither in Nailgun nor in the environment's source directory. Without either, the
         directory of the last sync is used. A node that has rules or raw overrides of its own is kept unless
@@ -122,17 +122,18 @@ class EnvironmentNodes:
             open_manager(self.session, self.environment_id, lock=remove) as manager,
             closing(self.session.open_database()) as database,
         ):
-            # Take the census under the lock, because the previous lock holder may have added nodes.
+            # List the existing nodes under the lock, because the previous lock holder may have added some.
             collector = NodeCollector(manager, database, self._take_census())
             return collector.forget(names, remove_overrides=remove_overrides) if remove else collector.find(names)
 
     def _take_census(self) -> Census:
+        """Return the nodes that exist now, according to Nailgun or a directory. Raises ``SettingsError``."""
         source, has_nailgun = self.source, self.session.settings.nailgun is not None
         if source is None and not has_nailgun:
             with suppress(SettingsError):
                 source = find_last_source(self.session, self.environment_id)
         nodes: dict[str, Node] = {}
-        source_nodes = None if source is None else get_provider(source).open_census(self.environment_id)
+        source_nodes = None if source is None else get_provider(source).open_complete_listing(self.environment_id)
         if source_nodes is not None:
             nodes = {node_id: Node(node_id) for node_id in source_nodes.list_ids()}
             if not has_nailgun:
@@ -157,4 +158,7 @@ def _list_raw_overrides(manager: OverrideManager, node_id: str) -> list[RawAddre
 
 def _describe_raw_overrides(addresses: Sequence[RawAddress]) -> str:
     keys = format_names(f"{address.key} in {address.data_source}" for address in addresses)
-    return f"raw overrides are not moved: {keys}; turn them into rules with `configdb-sync override adopt` and repeat"
+    return (
+        f"raw overrides are not moved: {keys};"
+        " turn them into rules with `configdb-sync override adopt`, then replace the node again"
+    )

@@ -107,7 +107,8 @@ def _resolve_entries(
                 expired_keys.append(key)
                 # The node and the secret of an expired entry may be long gone.
                 with suppress(UnknownNodeError, AmbiguousNodeError):
-                    expired_entries[_resolve_scope(manager, entry), key, True] = expires_at
+                    is_temporary = True
+                    expired_entries[_resolve_scope(manager, entry), key, is_temporary] = expires_at
                 continue
             value, sensitive = _resolve_value(entry, key, file.path.parent if file.path else Path())
             rule = Rule(
@@ -142,14 +143,17 @@ def _resolve_scope(manager: OverrideManager, entry: Entry) -> Scope:
 
 def _resolve_value(entry: Entry, key: KeyPath, directory: Path) -> tuple[Json, bool]:
     """Return an entry's checked value, and whether it is sensitive."""
-    value, sensitive = None if entry.remove else decode_value(entry.value), entry.sensitive
+    value = None if entry.remove else decode_value(entry.value)
+    sensitive = entry.sensitive
     if isinstance(value, Reference):
-        value, sensitive = _read_reference(value, directory, private=sensitive or is_secret_path(key)), True
+        value = _read_reference(value, directory, private=sensitive or is_secret_path(key))
+        sensitive = True
     check_value(key, value, sensitive=sensitive)
     return value, sensitive
 
 
 def _read_reference(reference: Reference, directory: Path, *, private: bool) -> Json:
+    """Return the value in the file or environment variable that an entry refers to. Raises ``SettingsError``."""
     typed.check_strings([reference.file, reference.env])
     if reference.file:
         hint = "a relative path starts at the overrides file"
@@ -158,10 +162,10 @@ def _read_reference(reference: Reference, directory: Path, *, private: bool) -> 
     elif reference.env in os.environ:
         text = os.environ[reference.env]
     else:
-        raise InvalidRuleError(f"{reference} is not set", hint="set it to the value")
+        raise InvalidRuleError(f"{reference} is not set", hint="set the variable to the override's value")
     if not text.strip():
-        raise InvalidRuleError(f"{reference} is empty", hint="put the value in it")
+        raise InvalidRuleError(f"{reference} is empty", hint="store the override's value there")
     try:
         return typed.parse(text, reference.type, str(reference))
     except SettingsError as error:
-        raise InvalidRuleError(error.message, hint="correct it, or the `type` of the reference") from None
+        raise InvalidRuleError(error.message, hint="correct the value, or the `type` of the reference") from None

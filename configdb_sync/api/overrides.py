@@ -169,7 +169,7 @@ class Overrides:
         change_type: bool = False,
         dry_run: bool = False,
     ) -> ApplyResult:
-        """Set the rules that an overrides file declares, and make the file their manager (U28).
+        """Set the rules that an overrides file declares, and record that the file manages them (U28).
 
         Args:
             file: A path, or the result of ``overrides.file.parse_file``.
@@ -217,7 +217,7 @@ class Overrides:
         for path in paths:
             if len(path) > 1:
                 raise SettingsError(
-                    f"{format_key(path)} is not a top-level key, and a raw override is adopted whole",
+                    f"{format_key(path)} is not a top-level key, and only a whole raw override can be adopted",
                     hint=f"give {format_key(path[:1])}",
                 )
         names, roles = parse_names(node, "node"), parse_names(role, "role")
@@ -276,8 +276,8 @@ def _add_last_writes(
     def add_last_write(status: OverrideStatus) -> OverrideStatus:
         if isinstance(status.override, Rule):
             return status
-        source, levels, _ = status.override.address
-        return replace(status, last_write=read_last_write(source, levels))
+        address = status.override.address
+        return replace(status, last_write=read_last_write(address.data_source, address.levels))
 
     return list(map(add_last_write, statuses))
 
@@ -290,7 +290,7 @@ def _compute_expiry(until: str | date | None, duration: str | timedelta | None, 
         try:
             expires_at = now + span
         except OverflowError:
-            raise SettingsError(f"the time span {span} is too long", hint="give a shorter one") from None
+            raise SettingsError(f"the time span {span} is too long", hint="give a shorter time span") from None
     elif until is not None:
         expires_at = parse_expiry(until)
     else:

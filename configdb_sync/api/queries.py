@@ -64,7 +64,7 @@ class _StoredNodes:
             )
 
     def read_documents(self, key: KeyPath | None) -> dict[str, comparison.NodeDocuments]:
-        """Return the effective data by node ID, restricted to the block of ``key`` if given."""
+        """Return the effective data by node ID. With ``key``, keep only its top-level key."""
         return {node.node: node.documents if key is None else node.select_key(key[0]) for node in self.read()}
 
     def extend_masker(self, masker: Masker) -> Masker:
@@ -168,7 +168,7 @@ class Queries:
             if key is not None and not differences:
                 raise _build_key_error("no node has the key", key, stored_nodes.read())
             masker = stored_nodes.extend_masker(self.session.masker)
-        keys = tuple((_mask(difference, masker),) for difference in differences)
+        keys = tuple((_mask_difference(difference, masker),) for difference in differences)
         return Comparison((self.environment_id,), keys, len(documents), tuple(stored_nodes.notes), key)
 
     def compare_environments(self, other: Queries, key: KeyPath | None) -> Comparison:
@@ -187,7 +187,7 @@ class Queries:
             sides = comparison.convert_to_fuel9_layout(sides[0]), comparison.convert_to_fuel9_layout(sides[1])
             notes.append("The layouts differ: Fuel 10's cluster and node are merged and shown as astute.")
         keys = tuple(
-            tuple(_mask(difference, masker) for difference in pair)
+            tuple(_mask_difference(difference, masker) for difference in pair)
             for pair in comparison.compare_environments(*sides)
             if key is None or is_overlapping(key, pair[0].path)
         )
@@ -209,7 +209,7 @@ class Queries:
             )
 
     def _describe_missing_nodes(self, inventory: Inventory, nodes: Iterable[Node]) -> list[str]:
-        """Return a note if any of the nodes may have been removed. Their data stays until they are forgotten."""
+        """Return a note if any of the nodes may have been removed from Fuel. ConfigDB keeps the data of such nodes."""
         node_ids = [node.id for node in nodes if node.id in inventory.missing_ids]
         if not node_ids:
             return []
@@ -292,6 +292,6 @@ def _read_hierarchy(path: Path) -> hierarchy.Hierarchy:
         raise SettingsError(f"cannot use {path}: {reason}", hint="give a node's hiera.yaml") from None
 
 
-def _mask(difference: Difference, masker: Masker) -> Difference:
+def _mask_difference(difference: Difference, masker: Masker) -> Difference:
     groups = tuple(replace(group, value=masker.mask(difference.path, group.value)) for group in difference.groups)
     return replace(difference, groups=groups)

@@ -67,12 +67,12 @@ def build_options(settings: Settings, environment_id: int, *, accept: str | None
 
 
 def check_source(session: Session, source: str | Path | None, options: RunOptions) -> None:
-    """Raise ``ConfigDBSyncError`` if a source has no files to write, or if its nodes cannot be listed."""
+    """Raise ``ConfigDBSyncError`` if a source cannot write to the nodes' files, or cannot list its nodes."""
     if source is None:
         source = find_last_source(session, options.environment)
     if not get_provider(source).supports_writes:
         raise SettingsError(
-            f"a sync from {source} writes to no node", hint="set `source` to mcollective or a directory"
+            f"a sync from {source} cannot change files on nodes", hint="set `source` to mcollective or a directory"
         )
     with open_source(session, source, options) as node_source:
         node_source.nodes.list_ids()
@@ -115,7 +115,7 @@ def open_run(
 
 
 class SyncJob:
-    """One sync, whose ``deadline`` starts on creation. If it hangs, another thread can still report on it."""
+    """One sync, whose ``deadline`` starts on creation. If the sync hangs, another thread can still get its report."""
 
     def __init__(self, session: Session, options: RunOptions) -> None:
         time_limit = session.settings.time_limit
@@ -165,6 +165,7 @@ class SyncJob:
         If too little time is left, the update is left to the next run.
         """
         stage, page_url = self._options.stage, self._session.settings.page_url
+        # The first task of a deployment also runs without page_url, to remove an obsolete link.
         is_due = stage is Stage.PRE or (stage is not None and page_url is not None)
         if not is_due or self.deadline.remaining_seconds < _LINK_UPDATE_SECONDS:
             return

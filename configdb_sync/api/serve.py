@@ -51,7 +51,7 @@ class ServiceOptions:
 
 @dataclass(frozen=True, kw_only=True)
 class ConfigDBServerOptions(ServiceOptions):
-    """The options of the ConfigDB server. ``body_limit`` is in MiB, and ``versions`` is per document."""
+    """The options of the ConfigDB server. ``body_limit`` is in MiB. ``versions`` are kept of each document."""
 
     listen: str = "127.0.0.1:8082"
     write_role: str = "admin"
@@ -75,7 +75,7 @@ def run_configdb_server(
         token_path = options.token_file or session.state.token_file
     metrics_token = None if options.metrics_token_file is None else read_token(options.metrics_token_file)
 
-    # Each worker calls these two after the fork.
+    # Each worker calls the next two functions after the fork.
     def create_access() -> Access:
         if options.auth == "none":
             return OpenAccess()
@@ -96,7 +96,7 @@ def run_configdb_server(
         database_url=session.configdb_database_url,
         roles=None if cloud is None else app.KeystoneRoles(options.write_role, options.read_role),
         unauthenticated=options.auth == "none",
-        limits=ServerLimits(max_body_bytes=options.body_limit << 20, max_versions=options.versions),
+        limits=ServerLimits(max_body_bytes=options.body_limit * 1024 * 1024, max_versions=options.versions),
         gauges=create_metrics_source,
     )
     app.serve(settings, lambda url: on_ready(url, token_path))

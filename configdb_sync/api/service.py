@@ -1,4 +1,4 @@
-"""The API as the tenant service and the status page use it: one shared client, and the caller as author (U35)."""
+"""The API for the tenant service and the status page. It shares one client, and records the caller as author (U35)."""
 
 from __future__ import annotations
 
@@ -85,12 +85,13 @@ class ServiceApi:
 
     def read_effective(self, address: DocumentAddress) -> Document:
         """Return a document's effective data, with only the values of sensitive rules masked."""
-        return self._read_effective(address)[1]
+        _, masked_document = self._read_plain_and_masked(address)
+        return masked_document
 
     def put_overrides(
         self, address: DocumentAddress, overrides: Document, *, author: str, run: str, check: Callable[[Document], None]
     ) -> None:
-        """Replace the raw overrides of a document. Rendered blocks stay, whether they are repeated or omitted.
+        """Replace the raw overrides of a document. Blocks that rules wrote stay, whether or not ``overrides`` has them.
 
         ``check`` receives what ``read_effective`` returns, and may raise to reject the write. Raises ``BusyError``
         while a sync holds the environment, and ``SettingsError`` for a masked value or a node that is gone.
@@ -104,17 +105,16 @@ class ServiceApi:
                 manager.inventory.resolve_levels(address.levels)
 
             def update(_: Document) -> dict[str, Json]:
-                effective, masked_document = self._read_effective(address)
+                effective, masked_document = self._read_plain_and_masked(address)
                 check(masked_document)
-                return _select_raw_blocks(
-                    overrides, effective, masked_document, rendered=documents.read(address, OVERRIDES)[1]
-                )
+                _raw_blocks, rendered_blocks = documents.read(address, OVERRIDES)
+                return _select_raw_blocks(overrides, effective, masked_document, rendered=rendered_blocks)
 
             result = documents.write([RawEdit(address, OVERRIDES, update)], build_request("tenant API PUT", None))
         for error in result.errors:
             _LOG.warning("environment %d: rendering is left to the next sync: %s", address.env, error)
 
-    def _read_effective(self, address: DocumentAddress) -> tuple[Document, Document]:
+    def _read_plain_and_masked(self, address: DocumentAddress) -> tuple[Document, Document]:
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
         return effective, self.load_masker(address.env, address.levels).mask_sensitive((), effective)
 
@@ -122,13 +122,18 @@ class ServiceApi:
 def _select_raw_blocks(
     body: Document, effective: Document, masked_document: Document, *, rendered: Document
 ) -> dict[str, Json]:
-    """Return the raw overrides in a request body that may be an edited copy of ``masked_document``."""
+    """Return the raw overrides in a request body, which may be an edited copy of ``masked_document``.
+
+    An unedited block gets its secrets back from ``effective``. Blocks that equal what the rules wrote (``rendered``)
+    are left out. Raises ``SettingsError`` if an edited block still contains a mask.
+    """
     raw_blocks = {}
     for key, submitted_block in body.items():
         block = effective[key] if is_json_equal(submitted_block, masked_document.get(key, ABSENT)) else submitted_block
         if contains_mask(dumps(block)):
             raise SettingsError(
-                f"the value of {format_key([key])} contains a mask instead of a secret", hint="give the secret"
+                f"the value of {format_key([key])} contains a mask instead of a secret",
+                hint="replace the mask with the real value",
             )
         if not is_json_equal(block, rendered.get(key, ABSENT)):
             raw_blocks[key] = block

@@ -58,14 +58,14 @@ class NodeSource:
 
 
 class Provider(ABC):
-    """One way to reach the nodes. Test its capabilities instead of asking which provider it is."""
+    """A means of reaching the nodes. Callers check the capability flags instead of the provider's class."""
 
     supports_writes: ClassVar[bool] = True
-    """It reads the nodes' own files, and can change them."""
+    """Whether it reads the nodes' own files, and can change them."""
     is_remote: ClassVar[bool] = False
-    """It contacts every node that it reads. That is slow, and it does not list a node that stays silent."""
+    """Whether it contacts every node that it reads. That is slow, and nodes that do not reply are not listed."""
     omits_departing_nodes: ClassVar[bool] = False
-    """It has no data for nodes that are about to be deleted, although Nailgun still lists them."""
+    """Whether it lacks data for nodes that are about to be deleted, although Nailgun still lists them."""
 
     @abstractmethod
     def open(
@@ -79,8 +79,8 @@ class Provider(ABC):
     ) -> Iterator[RemovalResult | NodeError]:
         """Run the program that removes the Hiera backend on the given nodes, or on all."""
 
-    def open_census(self, environment_id: int) -> Nodes | None:
-        """Return the nodes if a node's absence from their list shows that it is gone, else None."""
+    def open_complete_listing(self, environment_id: int) -> Nodes | None:
+        """Return the nodes if this provider lists every existing one, so that an unlisted node is gone. Else None."""
         del environment_id
         return None
 
@@ -133,7 +133,7 @@ class _NailgunProvider(Provider):
         if nailgun is None or roster is None:
             raise SettingsError("Nailgun's address is not set", hint="set `nailgun` to https://<master>:8443")
         nodes = NailgunNodes(nailgun, roster)
-        nodes.list_ids()
+        nodes.list_ids()  # Fail early if the nodes cannot be listed.
         yield NodeSource(nodes, roster, NailgunSource(nodes))
 
     def remove_backend(self, *_: object) -> NoReturn:
@@ -150,16 +150,16 @@ class _DirectoryProvider(Provider):
     ) -> Iterator[NodeSource]:
         roster = _fetch_roster(nailgun, options.environment)
         nodes = DirectoryNodes(self.root, env=options.environment, writable=session.settings.writable)
-        nodes.list_ids()
+        nodes.list_ids()  # Fail early if the directory cannot be listed.
         yield NodeSource(nodes if roster is None else SelectedNodes(nodes, roster, requested=options.nodes), roster)
 
     def remove_backend(
         self, _session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest
     ) -> Iterator[RemovalResult | NodeError]:
-        all_ids = self.open_census(request.environment).list_ids()
+        all_ids = self.open_complete_listing(request.environment).list_ids()
         return remove_in_trees(self.root, program, node_ids or all_ids, request)
 
-    def open_census(self, environment_id: int) -> Nodes:
+    def open_complete_listing(self, environment_id: int) -> Nodes:
         return DirectoryNodes(self.root, env=environment_id)
 
 
@@ -173,7 +173,7 @@ def get_provider(source: str | Path) -> Provider:
 
 
 def _parse_location(location: str) -> str | Path | None:
-    """Return the source whose nodes have the ``location`` that a run recorded, or None if there is none."""
+    """Convert the ``location`` that a run recorded back to a source. Return None if it is not recognized."""
     if location.startswith(DIRECTORY_LOCATION_PREFIX):
         return Path(location.removeprefix(DIRECTORY_LOCATION_PREFIX))
     return _SOURCES_BY_LOCATION.get(location)
@@ -263,7 +263,7 @@ def load_bus_settings(settings: Settings) -> BusSettings:
     # Deferred: it loads stomp.py.
     from configdb_sync.mcollective import transport
 
-    settings.get_file("mco_config")
+    settings.get_file("mco_config")  # Raises if the file is missing.
     limits = BusLimits(connect_timeout=settings.mco_connect_limit, attempts=settings.mco_attempts)
     # This is only a fallback: on a Fuel master, MCollective's settings include the identity.
     identity = re.sub(r"[^A-Za-z0-9_.-]", "-", socket.gethostname())[:200] or "localhost"

@@ -128,7 +128,7 @@ class _Service:
         else:
             SYSTEMD.run(step.value, self.unit)
         if step in {UnitStep.START, UnitStep.RESTART}:
-            # Compute it again, because the service may have created its token while starting.
+            # Recompute the fingerprint, because the service may have created its token file while starting.
             self._save_fingerprint(self._compute_fingerprint())
 
     def _get_desired_state(self) -> DesiredUnitState:
@@ -150,6 +150,7 @@ class _Service:
         )
 
     def _compute_fingerprint(self) -> str:
+        """Return a hash of the service's options and input files. If it changes, the service needs a restart."""
         state, settings = self.session.state, self.session.settings
         uses_login = self.options.get("auth") == "keystone" or settings.configdb == "catalog"
         config = {"options": dict(self.options), "login": dict(settings.login) if uses_login else {}}
@@ -172,7 +173,9 @@ class _Service:
         try:
             write_file_atomically(path, json.dumps(self._load_fingerprints() | {self.name: fingerprint}) + "\n")
         except OSError as error:
-            raise ServiceError(f"{path} cannot be written: {error.strerror}") from None
+            raise ServiceError(
+                f"{path} cannot be written: {error.strerror}", hint="check the state directory"
+            ) from None
 
 
 def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[_Service]:
@@ -185,7 +188,7 @@ def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[_Servic
         section = settings.services.get(name, {})
         is_enabled = section.get(ENABLED_KEY, False)
         if not isinstance(is_enabled, bool):
-            raise SettingsError(f"services.{name}.{ENABLED_KEY} is not valid", hint="use true or false")
+            raise SettingsError(f"services.{name}.{ENABLED_KEY} is not a boolean", hint="use true or false")
         options = {setting: getattr(settings, setting) for setting in definitions[name].setting_names}
         options.update(definitions[name].parse_options(section))
         services.append(_Service(name, session, is_enabled, options, _render_drop_ins(name, session, options)))

@@ -21,4 +21,5 @@ def validate_policy_file(path: Path) -> dict[str, str]:
     """Return the rules of a policy file. Raises ``SettingsError`` if the service would reject it."""
     from configdb_sync.policy import files, tenant_rules  # Deferred: it loads oslo.policy.
 
-    return files.read_policy_file(path, tenant_rules.build_default_rules())[0]
+    rules, _stamp = files.read_policy_file(path, tenant_rules.build_default_rules())
+    return rules

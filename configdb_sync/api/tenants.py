@@ -76,7 +76,7 @@ class Tenants:
     def create(
         self, tenant_id: str, metadata: Mapping[str, str] | None = None, *, updatable: bool = True
     ) -> TenantInfo:
-        """Create a tenant. Unless it is ``updatable``, its metadata can never be changed."""
+        """Create a tenant. With ``updatable=False``, its metadata can never be changed."""
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
             return _describe_tenant(registry.create(self._describe_change(), tenant_id, metadata, updatable=updatable))
@@ -101,7 +101,9 @@ class Tenants:
         ]
         return [change for change in changes if change.before != change.after]
 
-    def delete(self, tenant_id: str, *, retention: timedelta = timedelta(DEFAULT_RETENTION_DAYS)) -> TenantDeletion:
+    def delete(
+        self, tenant_id: str, *, retention: timedelta = timedelta(days=DEFAULT_RETENTION_DAYS)
+    ) -> TenantDeletion:
         """Mark a tenant for deletion. Its data sources stop syncing, and it can be recovered for ``retention``."""
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
@@ -124,10 +126,10 @@ class Tenants:
         data_sources: Sequence[str] = (),
         dry_run: bool = False,
     ) -> TenantTransfer:
-        """Move data sources, an environment, or everything a tenant owns to ``destination``: all of it or nothing.
+        """Move data sources, an environment, or everything a tenant owns to ``destination``, in one transaction.
 
-        Raises ``ConfigDBError`` if ConfigDB is unavailable beforehand. If it fails afterwards, the move is kept and the
-        result reports the failure.
+        Raises ``ConfigDBError`` if ConfigDB is unavailable before the move. If ConfigDB fails afterwards, the move is
+        kept and the result reports the failure.
         """
         paths = self._build_paths(tenant_id, environment, data_sources)
         validate_tenant_id(destination)
@@ -192,7 +194,7 @@ class Tenants:
         return [TenantAuditEntry(**{**vars(entry), "time": from_microseconds(entry.time)}) for entry in entries]
 
     def get_token(self, tenant_id: str) -> str:
-        """Return the token with which a tenant's users read it on a public endpoint without Keystone."""
+        """Return a tenant's token for the public endpoint. Its users need the token if there is no Keystone."""
         return derive_token(self._session.state.read_tenants_key(), validate_tenant_id(tenant_id))
 
     def _open_registry(self) -> closing[Registry]:
@@ -202,16 +204,18 @@ class Tenants:
         return build_change_info(self._session.clock, self._session.author, _ORIGIN)
 
     def _build_paths(self, tenant_id: str, environment: int | None, data_sources: Sequence[str]) -> list[ResourcePath]:
+        """Return the path of each data source or, if there are none, the path of the environment or the tenant."""
         if data_sources and environment is None:
             environment = self._get_default_environment()
         path = ResourcePath(validate_tenant_id(tenant_id), environment)
         return [replace(path, data_source=validate_data_source(name)) for name in dict.fromkeys(data_sources)] or [path]
 
     def _apply_outbox(self, registry: Registry, client: ConfigDBClient) -> list[OutboxResult]:
+        """Carry out the changes in ConfigDB that the registry has queued."""
         try:
             return Outbox(registry, lambda: client, self._session.clock).process()
         except BusyError:
-            return []  # The process that holds the outbox applies our entries too.
+            return []  # Another process is working through the queue, and will apply our entries too.
 
     # Defined last, because it hides the built-in type from the annotations below it.
     def list(self, *, recoverable: bool = False) -> Sequence[TenantInfo]:

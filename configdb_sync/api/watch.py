@@ -43,7 +43,7 @@ class EnvironmentCheck:
 
     @property
     def exit_code(self) -> ExitCode:
-        """The exit code of a failed sync, else that of the findings."""
+        """The exit code of the sync if it failed, else the exit code for the findings."""
         if self.sync_error is not None:
             return get_exit_code(self.sync_error)
         return (self.sync_report and self.sync_report.exit_code) or self.result.exit_code
@@ -102,10 +102,9 @@ class Watcher:
         return WatchReport(checks)
 
     def repeat(self, interval: timedelta | None, get_delay: Callable[[], float] | None = None) -> Iterator[WatchReport]:
-        """Yield a report after each ``interval``, forever, with any error in the report.
+        """Check the environments every ``interval``, forever, and yield each report. Errors are put in the report.
 
-        Without an interval, yield one report and raise errors.
-        ``get_delay`` returns the seconds to wait before a round.
+        Without an interval, check once and raise errors. ``get_delay`` returns the seconds to wait before a check.
         """
         clock = self.session.clock
         while True:

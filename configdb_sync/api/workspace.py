@@ -27,7 +27,7 @@ from configdb_sync.store.runs import RunStore
 class Workspace:
     """A state directory and the settings that go with it. Use it as a context manager.
 
-    ``state`` and ``settings`` have the names of the settings file. Like command-line options, they take
+    The keyword arguments are named as in the settings file. Like command-line options, they take
     precedence over ``CONFIGDB_SYNC_*`` variables and over ``settings_file`` (U3). ``author`` is recorded in the
     history and defaults to the local user. ``clock`` defaults to the system clock.
 
@@ -66,7 +66,7 @@ class Workspace:
 
     @property
     def history(self) -> History:
-        """The runs and changes of the ``env`` setting's environment, else of all. Any run can be shown by its ID."""
+        """The runs and changes of the environment in the ``env`` setting, else of all environments."""
         return History(None, self.session, lambda: self.environment().id)
 
     @property
@@ -143,7 +143,7 @@ class Workspace:
         if len(environment_ids) == 1:
             return environment_ids[0]
         listing = ", ".join(map(str, environment_ids))
-        reason = f"there are several: {listing}" if environment_ids else "none has been synced yet"
+        reason = f"there are several: {listing}" if environment_ids else "no environment has been synced yet"
         raise SettingsError(
             f"no environment was given, and {reason}",
             hint="give `env`, or set CONFIGDB_SYNC_ENV",

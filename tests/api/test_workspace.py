@@ -68,7 +68,7 @@ def test_invalid_arguments_change_nothing(workspace: Workspace, tmp_path: Path, 
 
 
 def test_default_environment_is_the_only_one(workspace: Workspace, tmp_path: Path) -> None:
-    with pytest.raises(SettingsError, match="none has been synced"):
+    with pytest.raises(SettingsError, match="no environment has been synced"):
         workspace.environment()
     workspace.environment(5, create_cloud(tmp_path, 5)).sync()
     assert workspace.environment().id == 5
@@ -86,23 +86,26 @@ def test_env_setting_selects_environment_and_plugin_settings(
     monkeypatch.setattr(session, "MASTER", Master(tmp_path))
     monkeypatch.setenv("CONFIGDB_SYNC_ENV", "7")
     with Workspace(product.state) as workspace:
-        environments = [workspace.environment(), workspace.environment(0)]
-    assert [(env.id, env.session.settings.tenant) for env in environments] == [(7, "blue"), (0, "admin")]
+        default_env, other_env = workspace.environment(), workspace.environment(0)
+    assert (default_env.id, default_env.session.settings.tenant) == (7, "blue")
+    assert (other_env.id, other_env.session.settings.tenant) == (0, "admin")
 
 
 @pytest.mark.parametrize(
-    ("history", "expected"),
+    ("past_sources", "expected_source"),
     [
         (["nailgun"], "nailgun"),
         (["directory:/a", "nodes", "nailgun"], "mcollective"),
         (["directory:/a", "nodes", "directory:/a"], Path("/a")),
     ],
 )
-def test_default_source_prefers_node_files(workspace: Workspace, history: list[str], expected: str | Path) -> None:
+def test_default_source_prefers_node_files(
+    workspace: Workspace, past_sources: list[str], expected_source: str | Path
+) -> None:
     with closing(workspace.session.open_database()) as database:
-        for source in history:
+        for source in past_sources:
             RunJournal(database, RunInfo(generate_run_id(), 5, source, "alice", "host", 1), FixedClock()).begin()
-    assert find_last_source(workspace.session, 5) == expected
+    assert find_last_source(workspace.session, 5) == expected_source
     with pytest.raises(SettingsError, match="no source"):
         workspace.environment(6).plan()
 
