@@ -20,7 +20,7 @@ def parse_argument(assignment: str, secret_hint: str) -> tuple[KeyPath, Untyped]
 
 
 def reject_secrets(key: KeyPath, value: Json, hint: str) -> None:
-    """Raise ``SettingsError`` if a value holds a secret. ``hint`` says how the command accepts one."""
+    """Raise ``SettingsError`` if a value holds a secret. ``hint`` says how to pass a secret instead."""
     for path, leaf in typed.iter_leaves(value, key):
         if is_secret_path(path) and not isinstance(leaf, bool | None):
             raise SettingsError(f"{format_key(path)} is a secret, and other users can see a command line", hint=hint)

@@ -34,7 +34,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import parse_key
 
-_USE_FILE_HINT = "give it with --value-file FILE, or --value-file - for standard input"
+_USE_FILE_HINT = "give the secret with --value-file FILE, or --value-file - for standard input"
 _MAX_VALUE_LENGTH = 60
 _KEY_HELP = 'A key: a.b, or a."b.c" if a segment contains a dot.'
 
@@ -199,6 +199,7 @@ def remove_override(env: Environment, *, keys: tuple[str, ...], **options: Any) 
 
 
 def _read_value(key: str | None, text: str | None, file: Path | None, type_name: str | None) -> Json:
+    """Return the value that --value or --value-file gives, converted to --type. Raises ``SettingsError``."""
     if text is not None and file is not None:
         raise SettingsError("--value cannot be combined with --value-file", hint="give only one of them")
     if type_name is None:

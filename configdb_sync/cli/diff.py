@@ -73,11 +73,14 @@ _DIFFERENCES = Table(
 )
 
 
-def _parse_environment_ids(_context: click.Context, _option: click.Parameter, lists: Sequence[str]) -> list[int]:
-    numbers = [number.strip() for text in lists for number in text.split(",")]
+def _parse_environment_ids(
+    _context: click.Context, _option: click.Parameter, option_values: Sequence[str]
+) -> list[int]:
+    numbers = [number.strip() for text in option_values for number in text.split(",")]
     if len(numbers) > 2 or not all(number.isascii() and number.isdigit() for number in numbers):
         raise SettingsError(
-            f"--env {','.join(lists)!r} is not one or two environment IDs", hint="for example: --env 1 or --env 1,2"
+            f"--env {','.join(option_values)!r} is not one or two environment IDs",
+            hint="for example: --env 1 or --env 1,2",
         )
     return [int(number) for number in numbers]
 
@@ -156,6 +159,7 @@ def diff(
 
 
 def _reject_options(options: Mapping[str, object], problem: str, *, hint: str) -> None:
+    """Raise ``SettingsError`` for the first of the options that was given."""
     for flag, value in options.items():
         if value is not None and value is not False:
             raise SettingsError(f"{flag} {problem}", hint=hint)

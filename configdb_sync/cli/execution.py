@@ -90,9 +90,10 @@ def _render(result: Plan | Report, output_format: str, *, brief: bool) -> Iterab
 
 @dataclass
 class DeploymentTask:
-    """The task of a Fuel deployment that runs the command. ``policy`` has its default until the settings are read.
+    """The task of a Fuel deployment that runs the command. ``policy`` is replaced once the settings are read.
 
-    However the run ends, the last line says what to do, and the exit code tells Fuel whether to continue.
+    However the run ends, the last line of the log tells the operator what to do, and the exit code tells Fuel whether
+    to continue.
     """
 
     stage: Stage
@@ -182,8 +183,8 @@ def sync(
 class Watchdog:
     """Ends the process if the enclosed block hangs. A run is safe to kill at any time, but must print its report.
 
-    After ``seconds`` (never, if None), another thread calls ``on_timeout``, gives ``cleanup`` a limited time because it
-    may hang too, and exits with the code that ``on_timeout`` returned.
+    After ``seconds`` (never, if None), another thread calls ``on_timeout`` and then ``cleanup``, and exits with the
+    code that ``on_timeout`` returned. ``cleanup`` gets only a limited time, because it may hang too.
     """
 
     def __init__(self, seconds: float | None, on_timeout: Callable[[], int], cleanup: Callable[[], None]) -> None:

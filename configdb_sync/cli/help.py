@@ -104,10 +104,10 @@ _COMMANDS_FOR_ALL_ENVIRONMENTS = frozenset({"status", "tenant"})
 
 
 def complete_suggestions(text: str, environment_id: int | None = None) -> str:
-    """Add the running command's --env and --from to the backticked commands in a text, if they take these options.
+    """Add the running command's --env and --from to each backticked command in a text that takes these options.
 
-    Without them, a suggested command would fail when there are several environments, or work on the wrong one.
-    A command that works on several environments passes the ``environment_id`` that the text is about.
+    Otherwise a suggested command would fail when there are several environments, or work on the wrong one. A command
+    that works on several environments passes the ``environment_id`` that the text is about.
     """
     context = click.get_current_context(silent=True)
     if context is None:
@@ -264,7 +264,8 @@ class LazyGroup(CommandGroup):
         return commands + click.Command.shell_complete(self, ctx, incomplete)
 
     def _load_command(self, name: str) -> click.Command:
-        module_name, _, attribute = self._entries[name][0].rpartition(".")
+        dotted_path, _short_help = self._entries[name]
+        module_name, _, attribute = dotted_path.rpartition(".")
         loaded_command: click.Command = getattr(importlib.import_module(f"configdb_sync.cli.{module_name}"), attribute)
         return loaded_command
 

@@ -44,9 +44,10 @@ from configdb_sync.errors import SettingsError
 
 
 def _with_history(*setting_names: str) -> Callable[[F], F]:
-    """Pass a ``History``, and a ``DocumentHistory`` or None.
+    """Add the options that select a history, and pass the command a ``History`` and a ``DocumentHistory``.
 
-    Unlike ``with_environment``, this does not ask ConfigDB for the default environment: runs do not need one.
+    The second argument is None without --data-source. Unlike ``with_environment``, this does not ask ConfigDB for the
+    default environment, so that runs can be listed while ConfigDB is unavailable.
     """
 
     def decorate(function: F) -> F:
@@ -66,7 +67,7 @@ def _with_history(*setting_names: str) -> Callable[[F], F]:
             **options: Any,
         ) -> Any:
             if data_source is None and (level is not None or values):
-                raise SettingsError("--level and --values need a data source", hint="name it with --data-source")
+                raise SettingsError("--level and --values need a data source", hint="add --data-source NAME")
             with Workspace.from_session(session) as workspace:
                 log = workspace.history if environment is None else workspace.environment(environment).history
                 document = None if data_source is None else log.document(data_source, level=level, values=values)

@@ -318,7 +318,7 @@ def _format_run_kind(run: StoredRun | RunRow) -> str:
 
 
 def _format_run(details: RunDetails) -> Iterator[str]:
-    """Yield a run's origin, followed by its report or, without one, the nodes that it completed."""
+    """Yield how a run was started, followed by its report or, without one, the nodes that it completed."""
     run = details.run
     yield f"Run {run.id}: {run.outcome}"
     yield sanitize_line(f"  {_format_run_kind(run)} of environment {run.environment} from {run.source}")

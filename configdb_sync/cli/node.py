@@ -182,7 +182,7 @@ def forget_nodes(
     """Remove the data of nodes that no longer exist.
 
     Changes nothing without --remove. A node is gone if it is neither in Nailgun nor in the directory of --from.
-    The original values of keys that were overridden in its files are kept, in case it comes back with those files.
+    The original values of overridden keys are kept, in case the node comes back with overrides in its files.
     """
     result = replace(env, source=source).nodes.forget(names or None, **options)
     if output_format == "text":
@@ -251,7 +251,7 @@ def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator
 def _format_removed_node(removed_node: RemovedNode) -> Iterator[str]:
     yield f"node {removed_node.node.id}{f' ({removed_node.node.fqdn})' if removed_node.node.fqdn else ''} is gone"
     for rule in removed_node.rules:
-        origin = f" (also remove it from the file {rule.manager})" if rule.manager else ""
+        origin = f" (also remove the rule from the file {rule.manager})" if rule.manager else ""
         yield f"  rule on {format_key(rule.key)} {rule.provenance}{origin}"
     for document in removed_node.documents:
         yield f"  {document.data_source}: values of {format_count(document.value_count, 'key')}"

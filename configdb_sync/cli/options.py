@@ -65,7 +65,7 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
         "mco_attempts": ("N", "Number of attempts to connect to each broker."),
     },
 }
-"""The help of each setting by heading: its metavar (None for a flag), its text, and what applies if it is unset."""
+"""Each setting's help, by heading: the metavar (None for a flag), the text, and optionally the default to show."""
 
 
 @dataclass(frozen=True)
@@ -76,7 +76,7 @@ class SettingOption:
     heading: str
     metavar: str | None
     text: str
-    unset: str | None = None
+    unset_text: str | None = None
 
     @property
     def flag(self) -> str:
@@ -88,7 +88,7 @@ class SettingOption:
         """The default as shown in the help, or None."""
         default = getattr(Settings, self.name)
         if default is None or default == () or default is False:
-            return self.unset
+            return self.unset_text
         return f"{default:g}" if isinstance(default, float) else format_setting(default).replace(",", ", ")
 
     def add_to(self, function: F) -> F:
@@ -261,9 +261,11 @@ def selection_options(function: F) -> F:
     return function
 
 
-def _split_names(_context: click.Context, option: click.Parameter, lists: tuple[str, ...]) -> tuple[str, ...] | None:
-    names = tuple(name.strip() for text in lists for name in text.split(",") if name.strip())
-    if lists and not names:
+def _split_names(
+    _context: click.Context, option: click.Parameter, option_values: tuple[str, ...]
+) -> tuple[str, ...] | None:
+    names = tuple(name.strip() for text in option_values for name in text.split(",") if name.strip())
+    if option_values and not names:
         # An empty shell variable must never select all nodes.
         raise SettingsError(f"{option.opts[0]} names no {option.name}", hint="pass at least one name")
     return names or None

@@ -49,6 +49,7 @@ _UNBREAKABLE_TEXT = re.compile(
     re.VERBOSE,
 )
 _SIGN_COLORS = {"+": "green", "-": "red", "~": "yellow"}
+_CHANGE_LINE = re.compile(r" {4}\s*(?P<sign>[-+~]) ")
 
 
 class FormatOption(click.Option):
@@ -134,9 +135,8 @@ def show_error(message: str) -> None:
 def show_lines(lines: Iterable[str], *, err: bool = False, color: bool = True) -> None:
     """Print each line as a message. On a terminal, indented lines that start with ``+``, ``-`` or ``~`` are colored."""
     for line in lines:
-        sign = line.lstrip()[:2]
-        line_color = _SIGN_COLORS.get(sign[:1]) if color and sign[1:] == " " and line.startswith("    ") else None
-        show_message(line, err=err, color=line_color)
+        match = _CHANGE_LINE.match(line) if color else None
+        show_message(line, err=err, color=_SIGN_COLORS[match["sign"]] if match else None)
 
 
 def show_escaped_lines(lines: Iterable[str], *, err: bool = False) -> None:
@@ -189,7 +189,10 @@ class LineProgress:
         self._total, self._done_count, self._last_step = nodes, 0, 0
 
     def on_node_done(self, node: str, problems: int, *, has_changes: bool) -> None:
-        """Print a line for every node with problems and, unless the run is idle so far, every tenth of the nodes."""
+        """Count a finished node. Print a line if it has problems, and another after each tenth of the nodes.
+
+        Nothing is printed until some node has had changes or problems.
+        """
         self._done_count += 1
         self._is_idle = self._is_idle and not problems and not has_changes
         if self._quiet or self._is_idle:
@@ -294,7 +297,7 @@ class GuardedStream(io.RawIOBase):
                 self._broken = True
                 if self._raise_errors and not isinstance(error, BrokenPipeError):
                     raise SettingsError(
-                        f"cannot write the output: {error.strerror}", hint="redirect it elsewhere"
+                        f"cannot write the output: {error.strerror}", hint="redirect the output to another file"
                     ) from None
         return len(data)
 

@@ -112,7 +112,9 @@ def _reject_sync_options() -> None:
     context = click.get_current_context()
     for option in context.command.params:
         if option.name in {"source", *_SYNC_SETTINGS} and context.params[option.name] is not None:
-            raise SettingsError(f"{option.opts[0]} has no effect without --sync", hint="add --sync, or omit it")
+            raise SettingsError(
+                f"{option.opts[0]} has no effect without --sync", hint=f"add --sync, or omit {option.opts[0]}"
+            )
 
 
 @override.command("set", example="configdb-sync override set debug=true --role compute --for 8h")

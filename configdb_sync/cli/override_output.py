@@ -34,7 +34,10 @@ def show_result(result: ChangeResult, *, dry_run: bool = False, syncing: bool = 
 
 
 def show_raw_result(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
-    """Print the changed keys of each document, then the effect on the nodes. ``verb`` is a past participle."""
+    """Print the changed keys of each document, then the effect on the nodes.
+
+    ``verb`` says what happened to the keys, such as "deleted".
+    """
     for document in result.documents:
         address, keys = document.address, format_names(map(format_key, document.changed_keys))
         outcome = f"{'would be ' if dry_run else ''}{verb}: {keys}" if keys else "nothing to do"
@@ -54,11 +57,13 @@ def show_raw_result(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
 
 
 def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> ExitCode:
-    """Print only the end of ``show_result``, for a change whose details have already been shown."""
+    """Print the errors or the next step after a change whose details have been shown. Return the exit code."""
     if result.errors:
         for error in result.errors:
             show_error(sanitize_line(replace_parameter_names(str(error))))
-        show_message("The change is stored, but not rendered for all nodes. The next sync retries.")
+        show_message(
+            "The change is stored, but some nodes' documents in ConfigDB were not updated. The next sync retries."
+        )
         return ExitCode.PARTIAL
     is_pending = any(node.state is State.PENDING for status in result.statuses for node in status.nodes.values())
     if dry_run:
@@ -103,7 +108,7 @@ def format_result(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANGES) -
 
 
 def format_adoption(result: AdoptionResult) -> Iterator[str]:
-    """Yield lines about what an adoption replaces, its rules and their effect, and what stays raw."""
+    """Yield lines about ``override adopt``: the raw overrides it replaces, the new rules, and what stays raw."""
     for address in result.adopted:
         yield f"Adopt {format_key([address.key])} {address.location}"
     if result.adopted and not result.rules.statuses:

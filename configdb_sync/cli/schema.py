@@ -30,7 +30,10 @@ def build_schema() -> dict[str, Any]:
             component["additionalProperties"] = False
     commands: dict[str, Any] = {}
     for (name, _), reference in zip(declarations, references, strict=True):
-        schema = _add_version(components[reference["$ref"].rpartition("/")[2]]) if "$ref" in reference else reference
+        schema = reference
+        if "$ref" in reference:
+            type_name = reference["$ref"].rpartition("/")[2]
+            schema = _add_version(components[type_name])
         commands.setdefault(name, {"anyOf": []})["anyOf"].append(schema)
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",

@@ -81,7 +81,7 @@ class TableOutput:
 
     @property
     def is_text(self) -> bool:
-        """Whether the user chose neither a shared format nor columns, so the command may print its own text."""
+        """Whether the user chose a text format and no columns, so the command may print its own text."""
         return self.format not in {"table", "csv", *DATA_FORMATS} and not self.columns
 
     def show(self, output: Any, *, rows: Iterable[Any] | None = None, empty_message: str | None = None) -> None:
@@ -207,7 +207,7 @@ def _compute_column_widths(
 
 
 def _get_usual_id_length(lengths: Sequence[int]) -> int:
-    """Return the width that holds nine in ten IDs of ordinary length, and at least a quarter of all."""
+    """Return the width that fits nine in ten IDs of ordinary length, but at least a quarter of all IDs."""
     ordinary_lengths = sorted(length for length in lengths if length <= _ORDINARY_ID_LENGTH)
     upper_decile = ordinary_lengths[len(ordinary_lengths) * 9 // 10] if ordinary_lengths else 0
     lower_quartile = sorted(lengths)[len(lengths) // 4] if lengths else 0

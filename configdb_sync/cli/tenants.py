@@ -209,8 +209,9 @@ def show_tenant(
         f" ({details.status_details})" if details.status_details else ""
     )
     fields |= {"Created": format_time(details.created_at), "Updated": format_time(details.updated_at)}
+    label_width = len("Environment: ")
     for label, value in fields.items():
-        show_message(sanitize_line(f"{label + ':':13}{value}"), indent=" " * 13)
+        show_message(sanitize_line(f"{label + ':':{label_width}}{value}"), indent=" " * label_width)
     if table:
         click.echo("\n".join(["", *table]))
 
@@ -331,7 +332,7 @@ def show_audit_trail(tenants: Tenants, *, tenant: str | None, limit: int, output
 
 @tenant_group.command("purge", example="configdb-sync tenant purge")
 @_with_tenants
-@click.option("--clock-is-right", is_flag=True, help="Purge even if no tenant has changed for a day.")
+@click.option("--clock-is-right", is_flag=True, help="Purge even if the clock seems to be ahead.")
 def purge(tenants: Tenants, *, clock_is_right: bool) -> None:
     """Permanently delete tenants whose retention period is over.
 

@@ -139,7 +139,7 @@ def watch(
         ),
         apply=options["apply"],
         notify=not options["no_notify"],
-        # The findings name the problems of a plan, and --apply plans both before and after its sync.
+        # Do not print problems twice: the findings list them, and --apply plans before and after its sync.
         create_plan_listener=partial(create_progress, show_problems=False),
         create_sync_listener=create_progress,
         on_run_id=set_log_run_id,
@@ -168,7 +168,7 @@ def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
     for check in report.checks:
         if check.sync_error is not None:
             _show_error(f"cannot sync environment {check.result.round.environment}: {check.sync_error}")
-    environments = [_build_environment(check) for check in report.checks]
+    environments = [_build_watched_environment(check) for check in report.checks]
     if output.is_text:
         lines = [line for environment in environments for line in _format_environment(environment)]
         show_lines(map(sanitize_line, lines or ["There are no environments yet."]))
@@ -181,7 +181,7 @@ def _show_error(message: str) -> None:
     show_error(replace_parameter_names(message))
 
 
-def _build_environment(check: EnvironmentCheck) -> WatchedEnvironment:
+def _build_watched_environment(check: EnvironmentCheck) -> WatchedEnvironment:
     watch_round, report = check.result.round, check.sync_report
     return WatchedEnvironment(
         environment=watch_round.environment,

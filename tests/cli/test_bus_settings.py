@@ -47,7 +47,7 @@ def test_unusable_tls_file_is_a_usage_error(
 
 
 @pytest.mark.parametrize(
-    ("flags", "flag"),
+    ("options", "faulty_option"),
     [
         (("--from", "mcollective", "--mco-config", "/nowhere/client.cfg"), "--mco-config"),
         (("--configdb", "https://127.0.0.1:1", "--configdb-ca", "/nowhere/ca"), "--configdb-ca"),
@@ -56,11 +56,11 @@ def test_unusable_tls_file_is_a_usage_error(
     ],
 )
 def test_missing_file_is_reported_with_its_option(
-    product: Product, tmp_path: Path, flags: tuple[str, ...], flag: str
+    product: Product, tmp_path: Path, options: tuple[str, ...], faulty_option: str
 ) -> None:
     (tmp_path / "trees/node-1/etc/hiera").mkdir(parents=True)
-    source = () if "--from" in flags else ("--from", tmp_path / "trees")
-    result = product("sync", "--env", 5, *source, *flags)
+    source = () if "--from" in options else ("--from", tmp_path / "trees")
+    result = product("sync", "--env", 5, *source, *options)
     assert result.code == ExitCode.USAGE, result.err
-    assert flag in result.err
+    assert faulty_option in result.err
     assert "/nowhere" in result.err

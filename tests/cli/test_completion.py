@@ -25,7 +25,7 @@ from tests.support import processes
 from tests.support.product import Product, create_product, snapshot
 from tests.support.trees import create_node_trees
 
-DOCUMENT = ("config", "get", "--env", "5", "-r", "globals")
+GET_GLOBALS = ("config", "get", "--env", "5", "-r", "globals")
 
 
 @pytest.fixture(scope="module")
@@ -64,9 +64,9 @@ def get_completions(product: Product, *words: str) -> list[str]:
         (("lookup", "--node", "node-2", "use"), ["use_syslog"]),
         (("config", "get", "-r", "rec"), []),
         (("config", "get", "--env", "5", "--data-source", "glo"), ["globals"]),
-        ((*DOCUMENT, "--level", ""), ["nodes=2", "nodes=10"]),
-        ((*DOCUMENT, "--level", "nodes=2", "--key", ""), ["use_syslog", "glance"]),
-        ((*DOCUMENT, "--level", "nodes=2", "--key", "glance."), ["glance.user_password", "glance.rates"]),
+        ((*GET_GLOBALS, "--level", ""), ["nodes=2", "nodes=10"]),
+        ((*GET_GLOBALS, "--level", "nodes=2", "--key", ""), ["use_syslog", "glance"]),
+        ((*GET_GLOBALS, "--level", "nodes=2", "--key", "glance."), ["glance.user_password", "glance.rates"]),
         (("config", "override", "--env", "5", "--key", "use"), ["use_syslog"]),
         (("lookup", "--env", "5", "--node", "2", "nova."), ["nova.debug", "nova.workers", "nova.db_password"]),
         (("find", "--env", "5", "use"), ["use_syslog"]),
@@ -115,11 +115,13 @@ def test_missing_state_is_neither_created_nor_reported(
 
 
 def test_completion_does_not_modify_the_state(cloud: Product) -> None:
-    before = snapshot(cloud.state)
-    get_completions(cloud, *DOCUMENT, "--level", "nodes=2", "--key", "")
-    assert {path: facts for path, facts in snapshot(cloud.state).items() if "-shm" not in path} == {
-        path: facts for path, facts in before.items() if "-shm" not in path
-    }
+    def snapshot_state() -> dict[str, Any]:
+        # Even a reader changes SQLite's shared-memory files.
+        return {path: details for path, details in snapshot(cloud.state).items() if "-shm" not in path}
+
+    before = snapshot_state()
+    get_completions(cloud, *GET_GLOBALS, "--level", "nodes=2", "--key", "")
+    assert snapshot_state() == before
 
 
 def test_outdated_database_is_not_upgraded(cloud: Product, tmp_path: Path) -> None:
@@ -127,7 +129,12 @@ def test_outdated_database_is_not_upgraded(cloud: Product, tmp_path: Path) -> No
     with contextlib.closing(sqlite3.connect(database_path)) as database:
         database.execute("CREATE TABLE older (x)")
     before = database_path.read_bytes()
-    assert get_completions(cloud, *DOCUMENT[:4], "--configdb-database", f"sqlite:///{database_path}", "-r", "") == []
+    assert (
+        get_completions(
+            cloud, "config", "get", "--env", "5", "--configdb-database", f"sqlite:///{database_path}", "-r", ""
+        )
+        == []
+    )
     assert database_path.read_bytes() == before
 
 
@@ -139,7 +146,7 @@ def test_hanging_or_unavailable_configdb_yields_nothing(cloud: Product, monkeypa
         released.wait(30)
 
     cloud.interceptor = hang
-    assert get_completions(cloud, *DOCUMENT, "--key", "") == []
+    assert get_completions(cloud, *GET_GLOBALS, "--key", "") == []
     released.set()
 
     def fail(_: HttpRequest) -> None:
@@ -147,7 +154,7 @@ def test_hanging_or_unavailable_configdb_yields_nothing(cloud: Product, monkeypa
 
     cloud.interceptor = fail
     monkeypatch.setattr(completion, "_TIMEOUT_SECONDS", 60)
-    assert get_completions(cloud, *DOCUMENT, "--key", "") == []
+    assert get_completions(cloud, *GET_GLOBALS, "--key", "") == []
     cloud.interceptor = None
 
 

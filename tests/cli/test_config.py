@@ -73,7 +73,7 @@ def test_override_and_remove_a_key(run: Run) -> None:
         run("config rm-override", "--key", "debug")
 
 
-def test_nested_override_pins_the_block_with_a_warning(run: Run) -> None:
+def test_nested_override_freezes_its_whole_block_with_a_warning(run: Run) -> None:
     result = run("config override", "--key", "block.x", "--value", "9", "--type", "int")
     assert "overridden: block." in result.stdout
     assert "frozen" in result.stderr
@@ -116,7 +116,7 @@ def test_override_above_the_nodes_warns_about_precedence(run: Run) -> None:
     assert run("config get", "--key", "region").stdout == "x\n"
 
 
-def test_del(run: Run) -> None:
+def test_del_removes_one_key_or_all_values(run: Run) -> None:
     assert "deleted: block.y" in run("config del", "--key", "block.y").stdout
     assert json.loads(run("config get", "--values", "--key", "block").stdout) == {"x": 1}
     with pytest.raises(SettingsError, match=r"no key block\.y"):

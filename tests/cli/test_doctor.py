@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
@@ -15,10 +16,16 @@ from tests.support.product import Product
 from tests.support.trees import create_node_trees
 
 
-def run_checks(product: Product, *arguments: object, code: ExitCode = ExitCode.OK) -> dict[str, tuple[str, str]]:
+class Check(NamedTuple):
+    result: str
+    message: str
+
+
+def run_checks(product: Product, *arguments: object, code: ExitCode = ExitCode.OK) -> dict[str, Check]:
+    """Run ``doctor``, assert its exit code, and return its checks by name."""
     result = product("doctor", *arguments, "--format", "json")
     assert result.code == code, result.out + result.err
-    return {check["name"]: (check["result"], check["message"]) for check in result.json["checks"]}
+    return {check["name"]: Check(check["result"], check["message"]) for check in result.json["checks"]}
 
 
 def test_default_settings_pass(product: Product) -> None:
@@ -97,9 +104,9 @@ def test_failed_checks_have_hints_and_do_not_stop_the_others(product: Product, m
 def test_unused_keystone_is_skipped(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
     """The plugin always names the master's Keystone, and an embedded ConfigDB needs no user."""
     monkeypatch.setenv("OS_AUTH_URL", "http://127.0.0.1:9/v3")
-    assert run_checks(product)["Keystone"][0] == "skipped"
+    assert run_checks(product)["Keystone"].result == "skipped"
     checks = run_checks(product, "--configdb", "catalog", code=ExitCode.USAGE)
-    assert checks["Keystone"] == ("failed", "the Keystone login is missing username and password")
+    assert checks["Keystone"] == Check("failed", "the Keystone login is missing username and password")
 
 
 def test_environment_is_looked_up_in_configdb_and_nailgun(product: Product, tmp_path: Path) -> None:
@@ -107,13 +114,15 @@ def test_environment_is_looked_up_in_configdb_and_nailgun(product: Product, tmp_
     nailgun.get_node("2")["online"] = False
     with serve_with_login(nailgun) as url:
         checks = run_checks(product, "--env", 5, "--nailgun", url)
-        assert "no environment 5 yet" in checks["ConfigDB"][1]
-        assert "Fuel 9.0" in checks["Nailgun"][1]
-        assert "2 of 3 nodes" in checks["Nailgun"][1]
+        assert "no environment 5 yet" in checks["ConfigDB"].message
+        assert "Fuel 9.0" in checks["Nailgun"].message
+        assert "2 of 3 nodes" in checks["Nailgun"].message
         trees = create_node_trees(tmp_path / "trees", "1")
         assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
-        assert "the levels nodes" in run_checks(product, "--env", 5, "--nailgun", url)["ConfigDB"][1]
-        assert run_checks(product, "--env", 6, "--nailgun", url, code=ExitCode.ENVIRONMENT)["Nailgun"][0] == "failed"
+        assert "the levels nodes" in run_checks(product, "--env", 5, "--nailgun", url)["ConfigDB"].message
+        assert (
+            run_checks(product, "--env", 6, "--nailgun", url, code=ExitCode.ENVIRONMENT)["Nailgun"].result == "failed"
+        )
 
 
 def test_state_directory_with_open_permissions_fails(product: Product) -> None:

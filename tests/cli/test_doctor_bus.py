@@ -77,13 +77,16 @@ class FastClock(SystemClock):
 
 @contextmanager
 def run_simulated_nodes(
-    laboratory: Laboratory, *node_ids: str, faults: str = "", ahead: float = 0, bare: str = ""
+    laboratory: Laboratory, *node_ids: str, faults: str = "", clock_offset: float = 0, undeployed_id: str = ""
 ) -> Iterator[None]:
-    """Add simulated nodes to the bus. The node ``bare`` has no /etc/hiera. Clocks are ``ahead`` seconds fast."""
-    trees = {name: Tree({} if name == bare else build_sample_tree(name, 5)) for name in node_ids}
+    """Add simulated nodes to the bus, with clocks that are ``clock_offset`` seconds fast.
+
+    The node with ``undeployed_id`` has no /etc/hiera. On exit, assert that no node's files were modified.
+    """
+    trees = {name: Tree({} if name == undeployed_id else build_sample_tree(name, 5)) for name in node_ids}
     nodes = SimulatedNodes(trees, laboratory.build_settings().signer, parse_faults(faults.split()))
     stop, ready = threading.Event(), threading.Event()
-    simulator = Simulator(laboratory.build_settings(), nodes, FastClock(seconds=ahead))
+    simulator = Simulator(laboratory.build_settings(), nodes, FastClock(seconds=clock_offset))
     thread = threading.Thread(target=simulator.run, args=(stop.is_set, ready.set))
     thread.start()
     try:
@@ -102,7 +105,7 @@ def test_working_broker_and_nodes_pass(doctor: Doctor) -> None:
     checks = doctor()
     port = doctor.laboratory.broker.stomp_port
     assert checks["broker"].startswith(f"ok: 127.0.0.1:{port} (without TLS)")
-    assert checks["nodes"] == "ok: 4 replied, both agents work, 4 settings files"
+    assert checks["nodes"] == "ok: 4 replied, the required agents work, 4 settings files"
     after = [sorted(path.name for path in node.hiera.iterdir()) for node in doctor.laboratory.nodes.values()]
     assert before == after
 
@@ -153,20 +156,22 @@ def test_failing_nodes_are_named(doctor: Doctor) -> None:
     with serve_with_login(nailgun) as url:
         with run_simulated_nodes(doctor.laboratory, "71", "72", "73"):
             checks = doctor("--env", 5, "--nailgun", url)
-            assert checks["nodes"] == "ok: 3 replied, both agents work, 6 settings files"
-        with run_simulated_nodes(doctor.laboratory, "71", "72", bare="72", faults="71=exit:42"):
+            assert checks["nodes"] == "ok: 3 replied, the required agents work, 6 settings files"
+        with run_simulated_nodes(doctor.laboratory, "71", "72", undeployed_id="72", faults="71=exit:42"):
             checks = doctor("--env", 5, "--nailgun", url, code=ExitCode.PARTIAL)
-    assert checks["nodes"].startswith("failed: 3 of 3 cannot be synced: node 71: the command could not be started")
+    assert checks["nodes"].startswith(
+        "failed: 3 of 3 nodes cannot be synced: node 71: the command could not be started"
+    )
     assert "node 72: /etc/hiera does not exist; node 73: no reply within" in checks["nodes"]
 
 
 def test_clock_skew_is_reported(doctor: Doctor) -> None:
-    with run_simulated_nodes(doctor.laboratory, "74", ahead=500):
+    with run_simulated_nodes(doctor.laboratory, "74", clock_offset=500):
         checks = doctor()
     assert "5 replied" in checks["nodes"]
     assert "clocks are off: node 74 by +" in checks["nodes"]
 
 
-def test_a_spare_node_is_not_a_failure(doctor: Doctor) -> None:
-    with run_simulated_nodes(doctor.laboratory, "75", bare="75"):
+def test_undeployed_node_is_not_a_failure(doctor: Doctor) -> None:
+    with run_simulated_nodes(doctor.laboratory, "75", undeployed_id="75"):
         assert doctor()["nodes"].endswith("1 not deployed yet")

@@ -48,7 +48,8 @@ def test_selected_nodes_must_reply(product: Product, monkeypatch: pytest.MonkeyP
         "10": "not-checked",
         "master": "not-checked",
     }
-    assert "60 s" in result.json["checks"][-1]["message"]
+    (nodes_check,) = [check for check in result.json["checks"] if check["name"] == "nodes"]
+    assert "60 s" in nodes_check["message"]
 
 
 @pytest.mark.parametrize("selection", ["--role=compute", "--node=node-3,node-9.example.com"])

@@ -61,6 +61,7 @@ class Document:
 
 
 def create_document(client: ConfigDBClient) -> int:
+    """Store ``VALUES`` for the node, without overrides, and return the ID of the resource definition."""
     environment = client.get_environment(ENV)
     if environment is None:
         component = client.create_component(f"admin/{ENV}", ["globals"])
@@ -116,7 +117,8 @@ def test_diff_compares_versions_and_masks_secrets(document: Document) -> None:
 def test_undo_and_restore_add_versions(document: Document) -> None:
     document.write_three_versions()
     result = document.run("history undo", "last")
-    assert ("reverted: debug." in result.out, result.err) == (True, "")
+    assert "reverted: debug." in result.out
+    assert result.err == ""
     assert document.read_overrides()["debug"] == 1
     assert "reverted: admin." in document.run("history undo", "--to", "1", "--reason", "too much").out
     assert document.read_overrides() == {"debug": 1}
@@ -216,7 +218,7 @@ def test_uploads_are_versions_of_their_run(product: Product, trees: Path) -> Non
     assert "CANARY" not in output
 
 
-def test_rendered_documents_have_versions(product: Product, trees: Path) -> None:
+def test_documents_written_by_rules_have_versions(product: Product, trees: Path) -> None:
     assert product("override", "set", "use_syslog=false", "--all").code == ExitCode.OK
     assert list_version_fields(product, "comment", "1", "globals") == [RENDER_COMMENT]
     create_node_trees(trees, "3")
@@ -235,7 +237,7 @@ def test_forgetting_a_node_can_be_undone(product: Product, trees: Path) -> None:
 
 
 @pytest.mark.usefixtures("trees")
-def test_records_have_no_versions(product: Product) -> None:
+def test_history_of_the_records_data_source_is_rejected(product: Product) -> None:
     result = product("history", "list", "-r", "records")
     assert result.code == ExitCode.USAGE
     assert "override rules" in result.err

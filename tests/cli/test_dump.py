@@ -18,8 +18,8 @@ from tests.support.trees import create_node_trees
 
 
 @pytest.fixture
-def other(tmp_path: Path) -> Run:
-    """A second, empty ConfigDB."""
+def destination(tmp_path: Path) -> Run:
+    """Runs commands on a second, empty ConfigDB."""
     return Run(tmp_path / "state", ("--configdb", "embedded", "--configdb-database", f"sqlite:///{tmp_path}/other.db"))
 
 
@@ -34,6 +34,7 @@ def dump_directory(run: Run, database: str, tmp_path: Path) -> Path:
 
 
 def read_documents(run: Run, env: str = "7") -> list[str]:
+    """Return the effective data, values and overrides of every data source at every level."""
     return [
         run.bare("config get", "--env", env, "-r", source, *level, *kind).stdout
         for source in ("globals", "override/plugins")
@@ -42,22 +43,28 @@ def read_documents(run: Run, env: str = "7") -> list[str]:
     ]
 
 
-def test_dump_round_trips(run: Run, other: Run, dump_directory: Path) -> None:
-    assert other.bare("admin load", str(dump_directory)).stdout == "environment 7: 4 documents written, 0 unchanged.\n"
-    assert read_documents(other) == read_documents(run)
-    assert other.bare("admin load", str(dump_directory)).stdout == "environment 7: 0 documents written, 4 unchanged.\n"
+def test_dump_round_trips(run: Run, destination: Run, dump_directory: Path) -> None:
+    assert (
+        destination.bare("admin load", str(dump_directory)).stdout
+        == "environment 7: 4 documents written, 0 unchanged.\n"
+    )
+    assert read_documents(destination) == read_documents(run)
+    assert (
+        destination.bare("admin load", str(dump_directory)).stdout
+        == "environment 7: 0 documents written, 4 unchanged.\n"
+    )
 
 
 @pytest.mark.usefixtures("dump_directory")
-def test_dump_and_load_count_the_same_documents(run: Run, other: Run, tmp_path: Path) -> None:
+def test_dump_and_load_count_the_same_documents(run: Run, destination: Run, tmp_path: Path) -> None:
     """Values and overrides are two documents, although they share a file."""
     directory = str(tmp_path / "second")
     assert ": 4 documents written" in run.bare("admin dump", "--env", "7", directory).stdout
-    assert ": 4 documents written" in other.bare("admin load", directory).stdout
+    assert ": 4 documents written" in destination.bare("admin load", directory).stdout
 
 
 def test_rules_are_loaded_as_rules(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """U32: without the ledgers, the rendered blocks would arrive as raw overrides."""
+    """U32: the dump records which blocks the rules wrote, so these do not turn into raw overrides."""
     assert product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == 0
     assert product("override", "set", "nova.debug=true", "--all", "--reason", "ticket 4711").code == 0
     assert product("admin", "dump", "--env", 5, tmp_path / "dump").code == 0
@@ -73,16 +80,16 @@ def test_dump_is_private(dump_directory: Path) -> None:
     assert all(path.name.isascii() for path in dump_directory.iterdir())
 
 
-def test_differing_documents_require_replace(run: Run, other: Run, dump_directory: Path) -> None:
-    other.bare("admin load", str(dump_directory))
-    other("config override", "-k", "debug", "-t", "int", "-v", "2")
-    other("config set", "-k", "debug", "-t", "int", "-v", "3")
-    before = read_documents(other)
+def test_differing_documents_require_replace(run: Run, destination: Run, dump_directory: Path) -> None:
+    destination.bare("admin load", str(dump_directory))
+    destination("config override", "-k", "debug", "-t", "int", "-v", "2")
+    destination("config set", "-k", "debug", "-t", "int", "-v", "3")
+    before = read_documents(destination)
     with pytest.raises(LoadConflictError, match=r"globals.*46"):
-        other.bare("admin load", str(dump_directory))
-    assert read_documents(other) == before
-    assert "2 documents written" in other.bare("admin load", "--replace", str(dump_directory)).stdout
-    assert read_documents(other) == read_documents(run)
+        destination.bare("admin load", str(dump_directory))
+    assert read_documents(destination) == before
+    assert "2 documents written" in destination.bare("admin load", "--replace", str(dump_directory)).stdout
+    assert read_documents(destination) == read_documents(run)
 
 
 def test_load_into_another_environment(run: Run, dump_directory: Path) -> None:
@@ -93,7 +100,7 @@ def test_load_into_another_environment(run: Run, dump_directory: Path) -> None:
 
 
 def test_round_trip_through_tuning_box_0_1_0(
-    run: Run, other: Run, dump_directory: Path, legacy_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    run: Run, destination: Run, dump_directory: Path, legacy_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """tuning-box 0.1.0 cannot list its levels, so they must be given."""
     # Accept "node 47" as a level value.
@@ -103,11 +110,11 @@ def test_round_trip_through_tuning_box_0_1_0(
     with pytest.raises(SettingsError, match="--level"):
         legacy.bare("admin dump", "--env", "7", str(tmp_path / "second"))
     legacy.bare("admin dump", "--env", "7", "--level", "nodes=46", "--level", "nodes=node 47", str(tmp_path / "second"))
-    other.bare("admin load", str(tmp_path / "second"))
-    assert read_documents(other) == read_documents(run)
+    destination.bare("admin load", str(tmp_path / "second"))
+    assert read_documents(destination) == read_documents(run)
 
 
-def test_nested_levels(run: Run, other: Run, tmp_path: Path) -> None:
+def test_nested_levels(run: Run, destination: Run, tmp_path: Path) -> None:
     """A document belongs to its innermost level, whatever path leads to it."""
     with connect_embedded(run.configdb[-1]) as client:
         component = client.create_component("c", ["s"])
@@ -116,26 +123,26 @@ def test_nested_levels(run: Run, other: Run, tmp_path: Path) -> None:
         client.put_values(9, (("cluster", "c1"),), definition_id, {"a": 1})
         client.put_overrides(9, (("cluster", "c2"), ("nodes", "3")), definition_id, {"a": 3})
     run.bare("admin dump", "--env", "9", str(tmp_path / "dump"))
-    other.bare("admin load", str(tmp_path / "dump"))
-    with connect_embedded(other.configdb[-1]) as client:
+    destination.bare("admin load", str(tmp_path / "dump"))
+    with connect_embedded(destination.configdb[-1]) as client:
         definition_id = client.list_components()[0].definitions[0].id
         assert client.get_effective(9, (("cluster", "c1"), ("nodes", "3")), definition_id) == {"a": 3}
         assert client.get_effective(9, (("cluster", "c1"),), definition_id) == {"a": 1}
 
 
-def test_invalid_requests_are_rejected(run: Run, other: Run, dump_directory: Path, tmp_path: Path) -> None:
+def test_invalid_requests_are_rejected(run: Run, destination: Run, dump_directory: Path, tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="dump"):
-        other.bare("admin load", str(tmp_path / "nothing"))
+        destination.bare("admin load", str(tmp_path / "nothing"))
     with pytest.raises(SettingsError, match="empty"):
         run.bare("admin dump", "--env", "7", str(dump_directory))
     with pytest.raises(NotFoundError, match="environment 99"):
         run.bare("admin dump", "--env", "99", str(tmp_path / "new"))
     with pytest.raises(SettingsError, match=r"tuning-box 0\.1\.0"):
         run.bare("admin dump", "--env", "7", "--level", "nodes=46", str(tmp_path / "new"))
-    with connect_embedded(other.configdb[-1]) as client:
+    with connect_embedded(destination.configdb[-1]) as client:
         client.create_environment(7, [], ["role"])
     with pytest.raises(EnvironmentMismatchError, match=r"role.*nodes"):
-        other.bare("admin load", str(dump_directory))
+        destination.bare("admin load", str(dump_directory))
 
 
 @pytest.mark.parametrize(
@@ -151,34 +158,34 @@ def test_invalid_requests_are_rejected(run: Run, other: Run, dump_directory: Pat
     ],
 )
 def test_invalid_document_is_detected_before_any_write(
-    other: Run, dump_directory: Path, change: dict[str, object]
+    destination: Run, dump_directory: Path, change: dict[str, object]
 ) -> None:
     file = next(path for path in sorted(dump_directory.iterdir()) if path.name != "environment.json")
     file.write_text(json.dumps({**json.loads(file.read_text()), **change}))
     with pytest.raises(InvalidDumpError):
-        other.bare("admin load", str(dump_directory))
-    with connect_embedded(other.configdb[-1]) as client:
+        destination.bare("admin load", str(dump_directory))
+    with connect_embedded(destination.configdb[-1]) as client:
         assert client.list_components() == []
 
 
 @pytest.mark.parametrize("text", ["{", "[]", "{}", '{"format": 3}', '{"format": 2, "environment": 1, "levels": [1]}'])
-def test_invalid_manifest_is_rejected(other: Run, dump_directory: Path, text: str) -> None:
+def test_invalid_manifest_is_rejected(destination: Run, dump_directory: Path, text: str) -> None:
     (dump_directory / "environment.json").write_text(text)
     with pytest.raises(InvalidDumpError):
-        other.bare("admin load", str(dump_directory))
+        destination.bare("admin load", str(dump_directory))
 
 
-def test_missing_and_foreign_files_are_named_before_any_write(other: Run, dump_directory: Path) -> None:
+def test_missing_and_foreign_files_are_named_before_any_write(destination: Run, dump_directory: Path) -> None:
     foreign_file = dump_directory / "foreign.json"
     foreign_file.write_text("{}")
     with pytest.raises(InvalidDumpError, match=foreign_file.name):
-        other.bare("admin load", str(dump_directory))
+        destination.bare("admin load", str(dump_directory))
     foreign_file.unlink()
     files = [*dump_directory.glob("root-*"), *dump_directory.glob("nodes-46-*")]
     for file in files:
         file.unlink()
     with pytest.raises(InvalidDumpError) as raised:
-        other.bare("admin load", str(dump_directory))
+        destination.bare("admin load", str(dump_directory))
     assert [file.name in raised.value.message for file in files] == [True, True]
-    with connect_embedded(other.configdb[-1]) as client:
+    with connect_embedded(destination.configdb[-1]) as client:
         assert client.list_components() == []

@@ -16,10 +16,11 @@ from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product, sna
 from tests.support.service import run_configdb_server
 from tests.support.trees import create_node_trees
 
-OVERRIDE = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "nova.user_password")
+DOCUMENT = ("--env", 5, "-r", "astute", "--level", "nodes=2")
+SECRET_KEY = (*DOCUMENT, "--key", "nova.user_password")
 CANARY = "canary-Passw0rd-in-no-file"
 TEXT_PREFIX = "sealed:"  # retired-name: ok
-SET_SECRET = ("config", "override", *SKIP_TYPO_CHECKS, *OVERRIDE, "--type", "str", "--value-file", "-")
+SET_SECRET = ("config", "override", *SKIP_TYPO_CHECKS, *SECRET_KEY, "--type", "str", "--value-file", "-")
 ENCRYPTED_COLUMNS: dict[str, dict[str, tuple[str, ...]]] = {
     "configdb-sync.sqlite": {
         "records": ("body",),
@@ -79,7 +80,7 @@ def find_unencrypted_columns(state: Path) -> list[str]:
 
 
 def run_override_lifecycle(product: Product, trees: Path) -> None:
-    """Upload the nodes, override a secret, sync it to a node, and remove it second_run."""
+    """Upload the nodes, override a secret, sync it to a node, and remove the override again."""
     sync = ("sync", "--env", 5, "--from", trees)
     original = snapshot_contents(trees)
     run_ok(product, *sync)
@@ -87,12 +88,12 @@ def run_override_lifecycle(product: Product, trees: Path) -> None:
     assert product("watch", "--env", 5, "--from", trees).code == ExitCode.DRIFT
     run_ok(product, *sync)
     assert CANARY.encode() in b"".join(path.read_bytes() for path in trees.rglob("*.yaml"))
-    assert run_ok(product, "config", "get", *OVERRIDE).strip() == CANARY
-    run_ok(product, "config", "rm-override", *OVERRIDE)
+    assert run_ok(product, "config", "get", *SECRET_KEY).strip() == CANARY
+    run_ok(product, "config", "rm-override", *SECRET_KEY)
     run_ok(product, *sync)
     assert snapshot_contents(trees) == original
     assert "0 documents uploaded, 0 files written" in run_ok(product, *sync, "--stage", "main")
-    run_ok(product, "history", "list", *OVERRIDE[:-2])
+    run_ok(product, "history", "list", *DOCUMENT)
     run_ok(product, "history", "list", "--env", 5)
 
 
@@ -108,7 +109,7 @@ def test_override_lifecycle_stores_nothing_in_clear_text(encrypted: Product, tre
     assert "(encrypted)" in run_ok(encrypted, "doctor")
 
 
-@pytest.mark.parametrize("plain", [False, True], ids=["embedded", "without-versions"])
+@pytest.mark.parametrize("mimics_tuning_box", [False, True], ids=["embedded", "without-versions"])
 @pytest.mark.parametrize("convert", [False, True], ids=["encrypted-from-the-start", "converted"])
 def test_rules_and_their_history_are_encrypted(
     product: Product,
@@ -117,10 +118,10 @@ def test_rules_and_their_history_are_encrypted(
     monkeypatch: pytest.MonkeyPatch,
     caplog: pytest.LogCaptureFixture,
     *,
-    plain: bool,
+    mimics_tuning_box: bool,
     convert: bool,
 ) -> None:
-    product.mimics_tuning_box = plain
+    product.mimics_tuning_box = mimics_tuning_box
     keyring.create_key_file(key_file)
     if not convert:
         monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
@@ -154,27 +155,30 @@ def test_local_version_history_is_encrypted(encrypted: Product, trees: Path) -> 
         assert connection.execute("SELECT count(*) FROM document_versions").fetchone()[0] > 3
         addresses = [address for (address,) in connection.execute("SELECT address FROM document_blobs")]
     assert addresses
+    # The prefix marks a keyed hash. A plain hash would let a reader confirm a guessed content.
     assert all(address.startswith("k") for address in addresses)
-    assert "3" in run_ok(encrypted, "history", "list", *OVERRIDE[:-2])
+    assert "3" in run_ok(encrypted, "history", "list", *DOCUMENT)
 
 
-@pytest.mark.parametrize("point", ["database-marked:1", "rows-converted:1", "rows-converted:4", "database-converted:1"])
+@pytest.mark.parametrize(
+    "kill_point", ["database-marked:1", "rows-converted:1", "rows-converted:4", "database-converted:1"]
+)
 def test_interrupted_conversion_can_be_resumed(
-    product: Product, key_file: Path, trees: Path, point: str, monkeypatch: pytest.MonkeyPatch
+    product: Product, key_file: Path, trees: Path, kill_point: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     run_ok(product, "sync", "--env", 5, "--from", trees)
     run_ok(product, *SET_SECRET, stdin=CANARY)
     overrides = run_ok(product, "override", "list", "--env", 5)
     keyring.create_key_file(key_file)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
-    process_id = processes.fork(lambda: product("admin", "encryption", "convert"), point)
+    process_id = processes.fork(lambda: product("admin", "encryption", "convert"), kill_point)
     assert processes.wait_for_child(process_id), "the conversion was not killed"
     # A partly converted database is fully usable.
     assert run_ok(product, "override", "list", "--env", 5) == overrides
     run_ok(product, "sync", "--env", 5, "--from", trees)
     run_ok(product, "admin", "encryption", "convert")
     assert find_unencrypted_columns(product.state) == []
-    run_ok(product, "config", "rm-override", *OVERRIDE)
+    run_ok(product, "config", "rm-override", *SECRET_KEY)
     assert "in clear" not in run_ok(product, "admin", "encryption", "list-keys")
 
 
@@ -193,7 +197,8 @@ def test_key_rotation_while_the_server_runs(encrypted: Product, key_file: Path, 
         run_ok(encrypted, "admin", "encryption", "add-key")
         assert send("PUT", json={"a": 2}).status_code == 204
         result = encrypted("admin", "encryption", "drop-key", old_key_id)
-        assert (result.code, "encryption convert" in result.err) == (ExitCode.USAGE, True)
+        assert result.code == ExitCode.USAGE
+        assert "encryption convert" in result.err
         run_ok(encrypted, "admin", "encryption", "convert")
         assert send("GET").json() == {"a": 2}
         run_ok(encrypted, "admin", "encryption", "drop-key", old_key_id)
@@ -211,7 +216,7 @@ def test_commands_name_the_missing_key(
     keyring.create_key_file(tmp_path / "other")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(tmp_path / "other"))
     commands: list[tuple[object, ...]] = [("sync", "--env", 5, "--from", trees), ("history", "list", "--env", 5)]
-    commands += [("config", "get", *OVERRIDE[:-2]), ("status", "--env", 5), ("admin", "encryption", "convert")]
+    commands += [("config", "get", *DOCUMENT), ("status", "--env", 5), ("admin", "encryption", "convert")]
     for command in commands:
         result = encrypted(*command)
         assert result.code == ExitCode.USAGE
@@ -275,20 +280,22 @@ def test_a_dump_is_encrypted_on_request(
 def test_commands_require_a_key_file(product: Product) -> None:
     for command in (("add-key",), ("convert",), ("drop-key", "ab12cd34")):
         result = product("admin", "encryption", *command)
-        assert (result.code, "create-key FILE" in result.err) == (ExitCode.USAGE, True)
+        assert result.code == ExitCode.USAGE
+        assert "create-key FILE" in result.err
     assert "No key file is set" in run_ok(product, "admin", "encryption", "list-keys")
 
 
 def test_create_key_prints_the_id_and_next_steps(product: Product, tmp_path: Path) -> None:
     command = ("admin", "encryption", "create-key", tmp_path / "keys")
-    first_run = product(*command, with_state=False)
-    assert first_run.code == ExitCode.OK, first_run.err
+    creation = product(*command, with_state=False)
+    assert creation.code == ExitCode.OK, creation.err
     (key,) = keyring.read_key_file(tmp_path / "keys")
-    assert key.id in first_run.out
-    assert "encryption convert" in first_run.out
-    assert key.text.decode() not in first_run.out
-    second_run = product(*command, with_state=False)
-    assert (second_run.code, "exists" in second_run.err) == (ExitCode.USAGE, True)
+    assert key.id in creation.out
+    assert "encryption convert" in creation.out
+    assert key.text.decode() not in creation.out
+    repetition = product(*command, with_state=False)
+    assert repetition.code == ExitCode.USAGE
+    assert "exists" in repetition.err
 
 
 def test_key_is_not_dropped_while_a_database_is_locked(
@@ -302,6 +309,7 @@ def test_key_is_not_dropped_while_a_database_is_locked(
     with closing(sqlite3.connect(encrypted.state / "configdb-sync.sqlite", isolation_level=None)) as connection:
         connection.execute("BEGIN IMMEDIATE")
         result = encrypted("admin", "encryption", "drop-key", old_key.id)
-    assert (result.code, "database" in result.err) == (ExitCode.USAGE, True)
+    assert result.code == ExitCode.USAGE
+    assert "database" in result.err
     assert len(keyring.read_key_file(key_file)) == 2
     run_ok(encrypted, "admin", "encryption", "drop-key", old_key.id)

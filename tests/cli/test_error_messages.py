@@ -1,6 +1,6 @@
 """Each error names the subject, the value (never a secret) and the fix, and changes nothing.
 
-A case consists of a shell command line, its exit code, and three parts of its error. ``TOP`` stands for a directory
+A case consists of a shell command line, its exit code, and three parts of its error. ``TMP`` stands for a directory
 that contains ``FILES`` and the example cloud.
 """
 
@@ -72,9 +72,9 @@ FILES: dict[str, tuple[str, int]] = {
     }.items()
 }
 
-RAW = "config override --env 1 --level nodes=2 -r globals"
-RULE = "override set debug=true --env 1 --node 2"
-TRUE = "--type bool --value true"
+RAW_OVERRIDE = "config override --env 1 --level nodes=2 -r globals"
+SET_RULE = "override set debug=true --env 1 --node 2"
+VALUE_TRUE = "--type bool --value true"
 SERVER = "CONFIGDB_SYNC_CONFIGDB=http://127.0.0.1:9"
 STATUS = "status --env 1"
 
@@ -82,45 +82,75 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     # Names of commands and options
     ("overide --env 1", USAGE, "command", "overide", "Did you mean 'override'?"),
     ("override exprt --env 1", USAGE, "command", "exprt", "Did you mean 'export'?"),
-    (f"{RAW} --kee debug {TRUE}", USAGE, "option", "--kee", "--key"),
+    (f"{RAW_OVERRIDE} --kee debug {VALUE_TRUE}", USAGE, "option", "--kee", "--key"),
     ("config get --env 1 --level nodes=2 -r globals --format xml", USAGE, "--format", "xml", "'yaml'"),
     ("lookup debug --env 1 --node 2 --merge deeper", USAGE, "--merge", "deeper", "'deep'"),
     ("plan --env 41", USAGE, "no source", "environment 41", "--from"),
-    ("sync --env 1 --from TOP/cloud --stage late", USAGE, "--stage", "late", "'post'"),
+    ("sync --env 1 --from TMP/cloud --stage late", USAGE, "--stage", "late", "'post'"),
     # Environments, levels, nodes
-    (f"config override --env one --level nodes=2 -r globals -k debug {TRUE}", USAGE, "--env", "'one'", "whole number"),
     (
-        f"config override --env 9 --level nodes=2 -r globals -k debug {TRUE}",
+        f"config override --env one --level nodes=2 -r globals -k debug {VALUE_TRUE}",
+        USAGE,
+        "--env",
+        "'one'",
+        "whole number",
+    ),
+    (
+        f"config override --env 9 --level nodes=2 -r globals -k debug {VALUE_TRUE}",
         USAGE,
         "environment",
         "9",
         "environments: 1",
     ),
-    (f"config override --env 9 --node 2 -k debug {TRUE}", USAGE, "environment", "9", "environments: 1"),
+    (f"config override --env 9 --node 2 -k debug {VALUE_TRUE}", USAGE, "environment", "9", "environments: 1"),
     ("config rm-override --env 9 --node 2 -r globals -k debug", USAGE, "environment", "9", "environments: 1"),
     ("config get --env 9 -r globals", USAGE, "environment", "9", "environments: 1"),
     ("lookup debug --env 9 --node 2", USAGE, "environment", "9", "environments: 1"),
     ("find debug --env 9", USAGE, "environment", "9", "environments: 1"),
     ("diff --env one", USAGE, "--env", "'one'", "--env 1,2"),
     ("diff --env 1,9", USAGE, "environment", "9", "environments: 1"),
-    ("admin dump --env 9 TOP/new", USAGE, "environment", "9", "environments: 1"),
+    ("admin dump --env 9 TMP/new", USAGE, "environment", "9", "environments: 1"),
     ("override export --env 9", USAGE, "environment", "9", "--env"),
     ("status --env 9", USAGE, "environment", "9", "`configdb-sync status`"),
     ("history show last --env 9", USAGE, "environment", "9", "environments: 1"),
-    ("plan --env 9 --from TOP/cloud", ENVIRONMENT, "environment 1 (fact deployment_id)", "not 9", "sync --env 1"),
+    ("plan --env 9 --from TMP/cloud", ENVIRONMENT, "environment 1 (fact deployment_id)", "not 9", "sync --env 1"),
     (
-        f"config override --env 1 --level node=2 -r globals -k debug {TRUE}",
+        f"config override --env 1 --level node=2 -r globals -k debug {VALUE_TRUE}",
         USAGE,
         "level",
         "node",
         "outermost first: nodes",
     ),
-    (f"config override --env 1 --level nodes -r globals -k debug {TRUE}", USAGE, "level", "'nodes'", "nodes=46"),
-    (f"config override --env 1 --level nodes=22 -r globals -k debug {TRUE}", USAGE, "node", "'22'", "did you mean 2?"),
-    (f"config override --env 1 --level nodes=node-22 -r globals -k debug {TRUE}", USAGE, "node", "'node-22'", "node-2"),
-    (f"config override --env 1 --node node-22 -k debug {TRUE}", USAGE, "node", "'node-22'", "did you mean node-2"),
-    (f"config override --env 1 --role computer -k debug {TRUE}", USAGE, "role", "'computer'", "did you mean compute?"),
-    (f"{RAW} --node 2 -k debug {TRUE}", USAGE, "--level", "--node", "only one"),
+    (f"config override --env 1 --level nodes -r globals -k debug {VALUE_TRUE}", USAGE, "level", "'nodes'", "nodes=46"),
+    (
+        f"config override --env 1 --level nodes=22 -r globals -k debug {VALUE_TRUE}",
+        USAGE,
+        "node",
+        "'22'",
+        "did you mean 2?",
+    ),
+    (
+        f"config override --env 1 --level nodes=node-22 -r globals -k debug {VALUE_TRUE}",
+        USAGE,
+        "node",
+        "'node-22'",
+        "node-2",
+    ),
+    (
+        f"config override --env 1 --node node-22 -k debug {VALUE_TRUE}",
+        USAGE,
+        "node",
+        "'node-22'",
+        "did you mean node-2",
+    ),
+    (
+        f"config override --env 1 --role computer -k debug {VALUE_TRUE}",
+        USAGE,
+        "role",
+        "'computer'",
+        "did you mean compute?",
+    ),
+    (f"{RAW_OVERRIDE} --node 2 -k debug {VALUE_TRUE}", USAGE, "--level", "--node", "only one"),
     ("config get --env 1 --level nodes=22 -r globals -k debug", USAGE, "node", "'22'", "did you mean 2?"),
     ("lookup debug --env 1 --node node-22", USAGE, "node", "'node-22'", "did you mean node-2"),
     ("find debug --env 1 --node 22", USAGE, "node", "'22'", "did you mean 2?"),
@@ -131,15 +161,21 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ("diff --old 0", USAGE, "--old", "versions", "--data-source"),
     ("diff -r globals --node 2", USAGE, "--node", "--data-source", "--level nodes="),
     ("diff -r globals --env 1,2", USAGE, "second environment", "--data-source", "omit"),
-    ("plan --env 1 --from TOP/cloud --node 22", USAGE, "node", "22", "did you mean 2?"),
+    ("plan --env 1 --from TMP/cloud --node 22", USAGE, "node", "22", "did you mean 2?"),
     # Data sources and keys
-    (f"config override --env 1 --level nodes=2 -r global -k debug {TRUE}", USAGE, "data source", "global", "globals?"),
+    (
+        f"config override --env 1 --level nodes=2 -r global -k debug {VALUE_TRUE}",
+        USAGE,
+        "data source",
+        "global",
+        "globals?",
+    ),
     ("history list --env 1 --level nodes=2 -r global", USAGE, "data source", "global", "did you mean globals?"),
     ("config set --env 1 -r globls -k x --type int -v 1", USAGE, "data source", "globls", "did you mean globals?"),
-    (f"{RAW[:-10]} {TRUE}", USAGE, "data source", "was given", "--data-source"),
-    (f"config override --env 1 --level nodes=2 -k debgu {TRUE}", USAGE, "key", "debgu", "did you mean debug?"),
-    (f"{RAW} -k debug. {TRUE}", USAGE, "key", "'debug.'", 'a."b.c"'),
-    (f"{RAW} -k '[\"a' {TRUE}", USAGE, "key", '["a', 'a."b.c"'),
+    (f"config override --env 1 --level nodes=2 {VALUE_TRUE}", USAGE, "data source", "was given", "--data-source"),
+    (f"config override --env 1 --level nodes=2 -k debgu {VALUE_TRUE}", USAGE, "key", "debgu", "did you mean debug?"),
+    (f"{RAW_OVERRIDE} -k debug. {VALUE_TRUE}", USAGE, "key", "'debug.'", 'a."b.c"'),
+    (f"{RAW_OVERRIDE} -k '[\"a' {VALUE_TRUE}", USAGE, "key", '["a', 'a."b.c"'),
     ("config get --env 1 --level nodes=2 -r globals -k debgu", USAGE, "key", "debgu", "did you mean debug?"),
     ("lookup debgu --env 1 --node 2", USAGE, "key", "debgu", "did you mean debug?"),
     ("diff --env 1 --key debgu", USAGE, "key", "debgu", "did you mean debug?"),
@@ -176,45 +212,45 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ),
     ("override unset debug --env 1 --all", USAGE, "rule", "debug", "override list"),
     # Values, types and times
-    (f"{RULE} --all", USAGE, "scope", "--all", "exactly one"),
-    (f"{RAW} -k debug --type boolean -v true", USAGE, "--type", "boolean", "'bool'"),
-    (f"{RAW} -k debug --type bool -v yes", USAGE, "bool", "'yes'", "true or false"),
-    (f"{RAW} -k max_pool_size --type int -v 1.5", USAGE, "int", "'1.5'", "such as 5"),
-    (f"{RAW} -k max_pool_size --type str -v many", USAGE, "max_pool_size", "string", "--change-type"),
-    (f"{RAW} -k debug --type json -v '{{a'", USAGE, "json", "'{a'", "quotes around strings"),
-    (f"{RAW} -k debug -v true", USAGE, "type of the value", "missing", "--type null|int"),
-    (f"{RAW} -k debug --type bool", USAGE, "value", "missing", "--value-file"),
-    (f"{RAW} -k debug --type bool --value-file TOP/none", USAGE, "value file", "TOP/none", "--value-file"),
-    (f"{RAW} -k db_password --type str -v {CANARY}", USAGE, "secret", "db_password", "--value-file"),
-    (f"{RAW} -k db_password --type int -v {CANARY}", USAGE, "int", "--value", "such as 5"),
-    (f"{RULE} --for '8 hours'", USAGE, "time span", "'8 hours'", "8h"),
-    (f"{RULE} --until yesterday", USAGE, "expiry", "'yesterday'", "2027-03-01"),
-    (f"{RULE} --until 2020-01-01", USAGE, "expiry", "2020-01-02 00:00 UTC is in the past", "later time"),
-    (f"{RULE} --until 2099-01-01 --for 8h", USAGE, "expiry", "duration", "one of them"),
-    (f"{RAW} --set debug", USAGE, "argument", "KEY=VALUE", "debug=true"),
-    (f"{RAW} --set db_password={CANARY}", USAGE, "secret", "db_password", "--value-file"),
+    (f"{SET_RULE} --all", USAGE, "scope", "--all", "exactly one"),
+    (f"{RAW_OVERRIDE} -k debug --type boolean -v true", USAGE, "--type", "boolean", "'bool'"),
+    (f"{RAW_OVERRIDE} -k debug --type bool -v yes", USAGE, "bool", "'yes'", "true or false"),
+    (f"{RAW_OVERRIDE} -k max_pool_size --type int -v 1.5", USAGE, "int", "'1.5'", "such as 5"),
+    (f"{RAW_OVERRIDE} -k max_pool_size --type str -v many", USAGE, "max_pool_size", "string", "--change-type"),
+    (f"{RAW_OVERRIDE} -k debug --type json -v '{{a'", USAGE, "json", "'{a'", "quotes around strings"),
+    (f"{RAW_OVERRIDE} -k debug -v true", USAGE, "type of the value", "missing", "--type null|int"),
+    (f"{RAW_OVERRIDE} -k debug --type bool", USAGE, "value", "missing", "--value-file"),
+    (f"{RAW_OVERRIDE} -k debug --type bool --value-file TMP/none", USAGE, "value file", "TMP/none", "--value-file"),
+    (f"{RAW_OVERRIDE} -k db_password --type str -v {CANARY}", USAGE, "secret", "db_password", "--value-file"),
+    (f"{RAW_OVERRIDE} -k db_password --type int -v {CANARY}", USAGE, "int", "--value", "such as 5"),
+    (f"{SET_RULE} --for '8 hours'", USAGE, "time span", "'8 hours'", "8h"),
+    (f"{SET_RULE} --until yesterday", USAGE, "expiry", "'yesterday'", "2027-03-01"),
+    (f"{SET_RULE} --until 2020-01-01", USAGE, "expiry", "2020-01-02 00:00 UTC is in the past", "later time"),
+    (f"{SET_RULE} --until 2099-01-01 --for 8h", USAGE, "expiry", "duration", "one of them"),
+    (f"{RAW_OVERRIDE} --set debug", USAGE, "argument", "KEY=VALUE", "debug=true"),
+    (f"{RAW_OVERRIDE} --set db_password={CANARY}", USAGE, "secret", "db_password", "--value-file"),
     ("override list --env 1 --expiring soon", USAGE, "time span", "'soon'", "7d"),
     # Files of overrides
-    ("override apply TOP/none.yaml", USAGE, "overrides file", "TOP/none.yaml", "check the path"),
-    ("override apply TOP/list.yaml", USAGE, "TOP/list.yaml", "got 'array'", "docs/reference/overrides.md"),
-    ("override apply TOP/broken.yaml", USAGE, "TOP/broken.yaml", "line 2", "docs/reference/overrides.md"),
-    ("override apply TOP/version.yaml", USAGE, "TOP/version.yaml", "version 1", "override export"),
-    ("override apply TOP/twice.yaml", USAGE, "twice", "debug for node 2", "one of them"),
-    ("override apply TOP/key-twice.yaml", USAGE, "TOP/key-twice.yaml", "duplicate key, line 3", ".md"),
-    ("override apply TOP/loop.yaml", USAGE, "TOP/loop.yaml", "aliases", "docs/reference/overrides.md"),
-    ("override apply TOP/field.yaml", USAGE, "overrides[0]", "untill", "docs/reference/overrides.md"),
-    ("override apply TOP/data-source.yaml", USAGE, "data source", "global", "did you mean globals?"),
-    ("override apply TOP/key.yaml", USAGE, "key", "debgu", "did you mean debug?"),
-    ("override apply TOP/node.yaml", USAGE, "node", "'22'", "did you mean 2?"),
-    ("override apply TOP/type.yaml", USAGE, "debug", "string", "--change-type"),
-    ("override apply TOP/variable.yaml", USAGE, "entry 1", "NOT_SET", "set it"),
-    ("override apply TOP/reference.yaml", USAGE, "value file", "TOP/none.txt", "relative path"),
-    ("override apply TOP/reference-type.yaml", USAGE, "entry 1", "int", "type"),
-    ("override apply TOP/secret.yaml", USAGE, "TOP/secret.txt", "mode 0644", "chmod 0600 TOP/secret.txt"),
-    ("override apply TOP/until.yaml", USAGE, "until", "'tomorrow'", "2027-03-01"),
-    ("override apply TOP/no-name.yaml", USAGE, "overrides file", "'name'", "docs/reference/overrides.md"),
-    ("override apply TOP/ok.yaml --env 2", USAGE, "environment 1", "not 2", "select that environment"),
-    ("override export --env 1 -o TOP/no/x.yaml", USAGE, "TOP/no/x.yaml", "No such file", "--output"),
+    ("override apply TMP/none.yaml", USAGE, "overrides file", "TMP/none.yaml", "check the path"),
+    ("override apply TMP/list.yaml", USAGE, "TMP/list.yaml", "got 'array'", "docs/reference/overrides.md"),
+    ("override apply TMP/broken.yaml", USAGE, "TMP/broken.yaml", "line 2", "docs/reference/overrides.md"),
+    ("override apply TMP/version.yaml", USAGE, "TMP/version.yaml", "version 1", "override export"),
+    ("override apply TMP/twice.yaml", USAGE, "twice", "debug for node 2", "one of them"),
+    ("override apply TMP/key-twice.yaml", USAGE, "TMP/key-twice.yaml", "duplicate key, line 3", ".md"),
+    ("override apply TMP/loop.yaml", USAGE, "TMP/loop.yaml", "aliases", "docs/reference/overrides.md"),
+    ("override apply TMP/field.yaml", USAGE, "overrides[0]", "untill", "docs/reference/overrides.md"),
+    ("override apply TMP/data-source.yaml", USAGE, "data source", "global", "did you mean globals?"),
+    ("override apply TMP/key.yaml", USAGE, "key", "debgu", "did you mean debug?"),
+    ("override apply TMP/node.yaml", USAGE, "node", "'22'", "did you mean 2?"),
+    ("override apply TMP/type.yaml", USAGE, "debug", "string", "--change-type"),
+    ("override apply TMP/variable.yaml", USAGE, "entry 1", "NOT_SET", "set the variable"),
+    ("override apply TMP/reference.yaml", USAGE, "value file", "TMP/none.txt", "relative path"),
+    ("override apply TMP/reference-type.yaml", USAGE, "entry 1", "int", "type"),
+    ("override apply TMP/secret.yaml", USAGE, "TMP/secret.txt", "mode 0644", "chmod 0600 TMP/secret.txt"),
+    ("override apply TMP/until.yaml", USAGE, "until", "'tomorrow'", "2027-03-01"),
+    ("override apply TMP/no-name.yaml", USAGE, "overrides file", "'name'", "docs/reference/overrides.md"),
+    ("override apply TMP/ok.yaml --env 2", USAGE, "environment 1", "not 2", "select that environment"),
+    ("override export --env 1 -o TMP/no/x.yaml", USAGE, "TMP/no/x.yaml", "No such file", "--output"),
     # Versions, runs, digests
     (
         "diff --env 1 --level nodes=2 -r globals --values --old 7",
@@ -240,7 +276,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ),
     ("history show abc", USAGE, "run", "'abc'", "`configdb-sync history list`"),
     ("approve xyz", USAGE, "digest", "'xyz'", "12 hexadecimal digits"),
-    ("sync --env 1 --from TOP/cloud --digest 123", ExitCode.CHANGED, "digest", "123", "`configdb-sync plan --env 1"),
+    ("sync --env 1 --from TMP/cloud --digest 123", ExitCode.CHANGED, "digest", "123", "`configdb-sync plan --env 1"),
     ("history undo 9", USAGE, "change", "9", "history list"),
     ("history undo last", USAGE, "change", "recorded", "history list"),
     ("history undo 1 --to 1", USAGE, "ID", "--to", "--data-source"),
@@ -248,46 +284,46 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ("history list -r globals --since 1d", USAGE, "--since", "versions", "--limit"),
     ("history list -r globals -c outcome", USAGE, "column", "'outcome'", "comment"),
     # Files and directories of other commands
-    ("plan --env 1 --from TOP/no", USAGE, "TOP/no", "No such file", "node-<id>/etc/hiera"),
-    ("node forget --env 1 --from TOP/no", USAGE, "TOP/no", "does not exist", "--from"),
+    ("plan --env 1 --from TMP/no", USAGE, "TMP/no", "No such file", "node-<id>/etc/hiera"),
+    ("node forget --env 1 --from TMP/no", USAGE, "TMP/no", "does not exist", "--from"),
     ("node forget --env 1 --remove-overrides", USAGE, "--remove-overrides", "needs", "--remove"),
-    ("lookup debug --env 1 --node 2 --hiera-yaml TOP/list.yaml", USAGE, "hiera.yaml", "TOP/list.yaml", "node's"),
-    ("plan --env 1 --from TOP/cloud --report TOP/x.xml", USAGE, "report", "x.xml", ".json, .md or .txt"),
-    ("plan --env 1 --from TOP/cloud --report TOP/no/x.txt", USAGE, "report", "TOP/no/x.txt", "--report"),
+    ("lookup debug --env 1 --node 2 --hiera-yaml TMP/list.yaml", USAGE, "hiera.yaml", "TMP/list.yaml", "node's"),
+    ("plan --env 1 --from TMP/cloud --report TMP/x.xml", USAGE, "report", "x.xml", ".json, .md or .txt"),
+    ("plan --env 1 --from TMP/cloud --report TMP/no/x.txt", USAGE, "report", "TMP/no/x.txt", "--report"),
     ("plan --env 1 --from nailgun", USAGE, "Nailgun's address", "not set", "--nailgun"),
-    ("plan --env 1 --from mcollective --mco-config TOP/client.cfg", USAGE, "TOP/client.cfg", "'activemq'", "rabbitmq"),
+    ("plan --env 1 --from mcollective --mco-config TMP/client.cfg", USAGE, "TMP/client.cfg", "'activemq'", "rabbitmq"),
     ("status --html /dev/null/x.html", USAGE, "cannot write", "/dev/null/x.html", "--html"),
-    ("admin dump --env 1 TOP/cloud", USAGE, "TOP/cloud", "is not empty", "new directory"),
-    ("admin load TOP/cloud", USAGE, "TOP/cloud", "environment.json", "`configdb-sync admin dump"),
-    ("admin load TOP/dump", USAGE, "TOP/dump/environment.json", "JSON", "`configdb-sync admin dump"),
-    ("admin backup TOP/ok.yaml", USAGE, "TOP/ok.yaml", "already exists", "another file"),
-    ("admin restore TOP/list.yaml", USAGE, "state", "configdb.sqlite", "--replace"),
-    ("admin restore TOP/list.yaml --replace", USAGE, "backup", "TOP/list.yaml", "another backup"),
-    ("admin restore TOP/backup-open.tgz --replace", USAGE, "backup", "mode 0644", "chmod 0600 TOP/backup-open.tgz"),
+    ("admin dump --env 1 TMP/cloud", USAGE, "TMP/cloud", "is not empty", "new directory"),
+    ("admin load TMP/cloud", USAGE, "TMP/cloud", "environment.json", "`configdb-sync admin dump"),
+    ("admin load TMP/dump", USAGE, "TMP/dump/environment.json", "JSON", "`configdb-sync admin dump"),
+    ("admin backup TMP/ok.yaml", USAGE, "TMP/ok.yaml", "already exists", "another file"),
+    ("admin restore TMP/list.yaml", USAGE, "state", "configdb.sqlite", "--replace"),
+    ("admin restore TMP/list.yaml --replace", USAGE, "backup", "TMP/list.yaml", "another backup"),
+    ("admin restore TMP/backup-open.tgz --replace", USAGE, "backup", "mode 0644", "chmod 0600 TMP/backup-open.tgz"),
     # Settings: options, variables, files
-    ("sync --env 1 --from TOP/cloud --parallel 0", USAGE, "--parallel", "'0'", "1 to 64"),
-    ("sync --env 1 --from TOP/cloud --unsafe-share 50%", USAGE, "--unsafe-share", "'50%'", "0 to 1"),
-    ("sync --env 1 --from TOP/cloud --time-limit 5m", USAGE, "--time-limit", "'5m'", "1 to 86400"),
-    ("sync --env 1 --from TOP/cloud --levels nodes", USAGE, "--levels", "'nodes'", "outermost first"),
-    ("sync --env 1 --from TOP/cloud --levels nodes=%{uid", USAGE, "levels", "nodes=%{uid", "nodes=%{uid}"),
-    ("sync --env 1 --from TOP/cloud --writable etc", USAGE, "--writable", "'etc'", "absolute path"),
+    ("sync --env 1 --from TMP/cloud --parallel 0", USAGE, "--parallel", "'0'", "1 to 64"),
+    ("sync --env 1 --from TMP/cloud --unsafe-share 50%", USAGE, "--unsafe-share", "'50%'", "0 to 1"),
+    ("sync --env 1 --from TMP/cloud --time-limit 5m", USAGE, "--time-limit", "'5m'", "1 to 86400"),
+    ("sync --env 1 --from TMP/cloud --levels nodes", USAGE, "--levels", "'nodes'", "outermost first"),
+    ("sync --env 1 --from TMP/cloud --levels nodes=%{uid", USAGE, "levels", "nodes=%{uid", "nodes=%{uid}"),
+    ("sync --env 1 --from TMP/cloud --writable etc", USAGE, "--writable", "'etc'", "absolute path"),
     ("doctor --configdb embeded", USAGE, "--configdb", "'embeded'", "embedded, catalog"),
     (f"doctor --configdb http://u:{CANARY}@h", USAGE, "--configdb", "not shown", "without credentials"),
     (f"{STATUS} --database mysql://u:{CANARY}@h/d", USAGE, "database", "mysql", "sqlite:// or postgresql://"),
-    (f"{STATUS} --configdb-database sqlite:///TOP/no-database", USAGE, "TOP/no-database", "not a database", "URL"),
-    (f"{STATUS} --key-file TOP/none", USAGE, "key file", "TOP/none", "encryption create-key"),
-    (f"{STATUS} --key-file TOP/key-file", USAGE, "key file", "line 1", "your copy"),
+    (f"{STATUS} --configdb-database sqlite:///TMP/no-database", USAGE, "TMP/no-database", "not a database", "URL"),
+    (f"{STATUS} --key-file TMP/none", USAGE, "key file", "TMP/none", "encryption create-key"),
+    (f"{STATUS} --key-file TMP/key-file", USAGE, "key file", "line 1", "your copy"),
     (f"{ENVIRON_PREFIX}TENNANT=a {STATUS}", USAGE, "variable", "TENNANT'", "did you mean CONFIGDB_SYNC_TENANT"),
     (f"CONFIGDB_SYNC_KEEP_VERSIONS=0 {STATUS}", USAGE, "CONFIGDB_SYNC_KEEP_VERSIONS", "'0'", "1 to 100000"),
-    (f"CONFIGDB_SYNC_SETTINGS=TOP/none {STATUS}", USAGE, "settings file", "TOP/none", "--settings"),
-    (f"{STATUS} --settings TOP/broken.yaml", USAGE, "TOP/broken.yaml", "line 2", "`name: value`"),
-    (f"{STATUS} --settings TOP/list.yaml", USAGE, "TOP/list.yaml", "not a mapping", "`name: value`"),
-    (f"{STATUS} --settings TOP/settings-open.yaml", USAGE, "TOP/settings-open.yaml", "mode 0644", "chmod 0600"),
-    (f"{STATUS} --settings TOP/settings-twice.yaml", USAGE, "settings-twice", "tenant twice, at line 2", "remove one"),
-    (f"{STATUS} --settings TOP/settings-unknown.yaml", USAGE, "unknown setting", "'paralel'", "did you mean parallel?"),
-    (f"{STATUS} --settings TOP/settings-value.yaml", USAGE, "settings-value", "'many'", "1 to 100000"),
-    (f"{STATUS} --settings TOP/settings-login.yaml", USAGE, "settings-login", "login", "password"),
-    (f"{STATUS} --state TOP/cloud", USAGE, "state directory", "TOP/cloud", "chmod 0700 TOP/cloud"),
+    (f"CONFIGDB_SYNC_SETTINGS=TMP/none {STATUS}", USAGE, "settings file", "TMP/none", "--settings"),
+    (f"{STATUS} --settings TMP/broken.yaml", USAGE, "TMP/broken.yaml", "line 2", "`name: value`"),
+    (f"{STATUS} --settings TMP/list.yaml", USAGE, "TMP/list.yaml", "not a mapping", "`name: value`"),
+    (f"{STATUS} --settings TMP/settings-open.yaml", USAGE, "TMP/settings-open.yaml", "mode 0644", "chmod 0600"),
+    (f"{STATUS} --settings TMP/settings-twice.yaml", USAGE, "settings-twice", "tenant twice, at line 2", "remove one"),
+    (f"{STATUS} --settings TMP/settings-unknown.yaml", USAGE, "unknown setting", "'paralel'", "did you mean parallel?"),
+    (f"{STATUS} --settings TMP/settings-value.yaml", USAGE, "settings-value", "'many'", "1 to 100000"),
+    (f"{STATUS} --settings TMP/settings-login.yaml", USAGE, "settings-login", "login", "password"),
+    (f"{STATUS} --state TMP/cloud", USAGE, "state directory", "TMP/cloud", "chmod 0700 TMP/cloud"),
     (f"{STATUS} --state /dev/null/x", USAGE, "state directory", "/dev/null/x", "--state DIR"),
     # Connecting to ConfigDB
     (
@@ -298,21 +334,21 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
         "server is running",
     ),
     (
-        f"{SERVER} config get --env 1 -r globals --configdb-token-file TOP/none",
+        f"{SERVER} config get --env 1 -r globals --configdb-token-file TMP/none",
         USAGE,
         "token_file",
-        "TOP/none",
+        "TMP/none",
         "a file",
     ),
     (
-        f"{SERVER} config get --env 1 -r globals --configdb-token-file TOP/token-open",
+        f"{SERVER} config get --env 1 -r globals --configdb-token-file TMP/token-open",
         USAGE,
         "token",
         "0644",
         "chmod 0600",
     ),
     (
-        f"{SERVER} config get --env 1 -r globals --configdb-token-file TOP/token-two-words",
+        f"{SERVER} config get --env 1 -r globals --configdb-token-file TMP/token-two-words",
         USAGE,
         "token",
         "two-words",
@@ -346,8 +382,8 @@ def synced_product(directory: Path) -> Iterator[Product]:
 
 
 def run(product: Product, directory: Path, line: str) -> Result:
-    """Run a case's command line. In the output, the directory is replaced with ``TOP``."""
-    words = shlex.split(line.replace("TOP", str(directory)))
+    """Run a case's command line. In the output, the directory is replaced with ``TMP``."""
+    words = shlex.split(line.replace("TMP", str(directory)))
     if "--state" in words:
         index = words.index("--state")
         product = dataclasses.replace(product, state=Path(words[index + 1]))
@@ -356,7 +392,7 @@ def run(product: Product, directory: Path, line: str) -> Result:
         while "=" in words[0]:
             patch.setenv(*words.pop(0).split("=", 1))
         result = product(*words, is_misspelled=line.startswith(("overide ", "override exprt ")))
-    return Result(result.code, result.out.replace(str(directory), "TOP"), result.err.replace(str(directory), "TOP"))
+    return Result(result.code, result.out.replace(str(directory), "TMP"), result.err.replace(str(directory), "TMP"))
 
 
 def assert_error(result: Result, code: ExitCode, parts: tuple[str, ...]) -> None:
@@ -423,7 +459,7 @@ def test_likely_typo_is_rejected(
     synced_product.pop_writes()
     for flag in ("", *sorted(other_flags)):
         assert_error(
-            run(synced_product, directory, f"config override --env 1 {options} {TRUE} {flag}"),
+            run(synced_product, directory, f"config override --env 1 {options} {VALUE_TRUE} {flag}"),
             USAGE,
             (subject, hint, bypass_flag),
         )
@@ -433,5 +469,5 @@ def test_likely_typo_is_rejected(
 def test_likely_typo_is_accepted_with_its_flag(product: Product, directory: Path) -> None:
     assert product("sync", "--env", 1, "--from", directory / "cloud").code == ExitCode.OK
     for options, bypass_flag, *_ in LIKELY_TYPOS:
-        result = run(product, directory, f"config override --env 1 {options} {TRUE} {bypass_flag}")
+        result = run(product, directory, f"config override --env 1 {options} {VALUE_TRUE} {bypass_flag}")
         assert result.code == ExitCode.OK, result.err

@@ -69,7 +69,8 @@ def cloud(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
         yield product
 
 
-def call(cloud: Product, name: str, *arguments: object) -> tuple[int, str]:
+def run_command(cloud: Product, name: str, *arguments: object) -> tuple[int, str]:
+    """Run a command of ``COMMANDS``, and return its exit code and the last line of its standard error."""
     directory = cloud.state.parent
     words = [str(directory / word) if word in {TREES, "FILE", "DIRECTORY"} else word for word in COMMANDS[name]]
     result = cloud(*name.split(), *words, *arguments)
@@ -89,19 +90,24 @@ def test_every_command_on_configdb_is_in_the_table() -> None:
 def test_common_mistakes_have_consistent_exit_codes(cloud: Product, name: str) -> None:
     env = ("--env", 5)
     missing = cloud.state.parent / "none"
-    assert call(cloud, name, *env, "--xyzzy")[0] == ExitCode.USAGE
-    assert call(cloud, name, "--env", "five")[0] == ExitCode.USAGE
-    code, message = call(cloud, name, *env, "--settings", missing)
-    assert (code, str(missing) in message) == (ExitCode.USAGE, True)
-    code, message = call(cloud, name, *env, "--configdb", "ftp://x")
-    assert (code, "--configdb" in message) == (ExitCode.USAGE, True)
+    for invalid_options in ((*env, "--xyzzy"), ("--env", "five")):
+        code, _ = run_command(cloud, name, *invalid_options)
+        assert code == ExitCode.USAGE
+    code, message = run_command(cloud, name, *env, "--settings", missing)
+    assert code == ExitCode.USAGE
+    assert str(missing) in message
+    code, message = run_command(cloud, name, *env, "--configdb", "ftp://x")
+    assert code == ExitCode.USAGE
+    assert "--configdb" in message
     if name not in ACCEPT_NEW_ENVIRONMENT:
-        code, message = call(cloud, name, "--env", 99)
-        assert (code, "environment 99" in message) == (ExitCode.USAGE, True)
+        code, message = run_command(cloud, name, "--env", 99)
+        assert code == ExitCode.USAGE
+        assert "environment 99" in message
     cloud.interceptor = refuse_connection
-    code, message = call(cloud, name, *env)
+    code, message = run_command(cloud, name, *env)
     cloud.interceptor = None
-    assert (code, "Connection refused" in message) == (ExitCode.CONFIGDB, True), message
+    assert code == ExitCode.CONFIGDB, message
+    assert "Connection refused" in message
 
 
 UNKNOWN_NAME_COMMANDS = [
@@ -137,12 +143,14 @@ UNKNOWN_NAME_COMMANDS = [
 def test_unknown_name_is_a_usage_error_that_quotes_it(cloud: Product, words: tuple[str, ...]) -> None:
     result = cloud(*words)
     assert result.code == ExitCode.USAGE
-    assert "none" in result.err.splitlines()[-1] or "77" in result.err.splitlines()[-1]
+    message = result.err.splitlines()[-1]
+    assert "none" in message or "77" in message
 
 
 @pytest.mark.parametrize("command", ["plan", "sync"])
-def test_a_run_refuses_an_unknown_node(cloud: Product, command: str) -> None:
+def test_plan_and_sync_reject_an_unknown_node(cloud: Product, command: str) -> None:
     cloud.pop_writes()
-    code, message = call(cloud, command, "--env", 5, "--node", "1,77")
-    assert (code, "77" in message) == (ExitCode.USAGE, True)
+    code, message = run_command(cloud, command, "--env", 5, "--node", "1,77")
+    assert code == ExitCode.USAGE
+    assert "77" in message
     assert cloud.pop_writes() == []

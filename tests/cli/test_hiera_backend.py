@@ -13,6 +13,7 @@ import pytest
 
 from configdb_sync.api import sources
 from configdb_sync.api.session import Session
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import BusError, ConfigDBSyncError, EnvironmentMismatchError, NailgunError
 from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply, ReplyCounts
 from configdb_sync.nailgun.model import NailgunNode
@@ -57,7 +58,15 @@ class FakeNailgun:
         if isinstance(self.node_ids_or_error, ConfigDBSyncError):
             raise self.node_ids_or_error
         return [
-            NailgunNode(node_id, f"node-{node_id}.x", "ready", True, False, (f"role-{node_id}",), f"Server {node_id}")
+            NailgunNode(
+                node_id,
+                f"node-{node_id}.x",
+                "ready",
+                online=True,
+                pending_deletion=False,
+                roles=(f"role-{node_id}",),
+                name=f"Server {node_id}",
+            )
             for node_id in self.node_ids_or_error
         ]
 
@@ -74,12 +83,14 @@ def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
     return create_product(tmp_path / "state", monkeypatch)
 
 
-def remove(product: Product, patch: pytest.MonkeyPatch, nailgun: FakeNailgun | None, *arguments: object) -> Result:
+def remove_backend(
+    product: Product, patch: pytest.MonkeyPatch, nailgun: FakeNailgun | None, *arguments: object
+) -> Result:
     patch.setattr(Session, "connect_nailgun", lambda session, **_: nailgun)
     return product("admin", "hiera-backend", "remove", "--env", 5, "--mco-timeout", 1, *arguments)
 
 
-def get_results(result: Result) -> dict[str, str]:
+def get_node_results(result: Result) -> dict[str, str]:
     return {node["node"]: node["result"] for node in result.json["nodes"]}
 
 
@@ -89,35 +100,38 @@ JSON = ("--format", "json")
 def test_default_covers_replying_nodes_and_those_in_nailgun(
     product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    without_nailgun = remove(product, monkeypatch, None, *JSON)
-    assert (without_nailgun.code, get_results(without_nailgun)) == (0, {"1": "removed", "2": "removed", "3": "skipped"})
+    without_nailgun = remove_backend(product, monkeypatch, None, *JSON)
+    assert without_nailgun.code == ExitCode.OK
+    assert get_node_results(without_nailgun) == {"1": "removed", "2": "removed", "3": "skipped"}
     # Node 2 was removed from Nailgun but still has the backend. Node 4 does not reply, and may have it.
-    with_nailgun = remove(product, monkeypatch, FakeNailgun((1, 4)), *JSON)
-    assert (with_nailgun.code, get_results(with_nailgun)) == (
-        3,
-        {"1": "removed", "2": "removed", "3": "skipped", "4": "failed"},
-    )
+    with_nailgun = remove_backend(product, monkeypatch, FakeNailgun((1, 4)), *JSON)
+    assert with_nailgun.code == ExitCode.PARTIAL
+    assert get_node_results(with_nailgun) == {"1": "removed", "2": "removed", "3": "skipped", "4": "failed"}
     assert "master" not in bus.called_ids
 
 
 def test_source_that_cannot_write_is_rejected(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
-    result = remove(product, monkeypatch, FakeNailgun((1,)), "--from", "nailgun")
-    assert (result.code, "cannot change files" in result.err) == (2, True)
+    result = remove_backend(product, monkeypatch, FakeNailgun((1,)), "--from", "nailgun")
+    assert result.code == ExitCode.USAGE
+    assert "cannot change files" in result.err
 
 
 def test_environment_deleted_from_nailgun_can_be_cleaned_up(
     product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    result = remove(product, monkeypatch, FakeNailgun(EnvironmentMismatchError("there is no environment 5")), *JSON)
-    assert (result.code, get_results(result)["2"]) == (0, "removed")
+    result = remove_backend(
+        product, monkeypatch, FakeNailgun(EnvironmentMismatchError("there is no environment 5")), *JSON
+    )
+    assert (result.code, get_node_results(result)["2"]) == (ExitCode.OK, "removed")
 
 
 def test_failing_nailgun_stops_the_command_unless_nodes_are_given(
     product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     failing_nailgun = FakeNailgun(NailgunError("unavailable"))
-    assert (remove(product, monkeypatch, failing_nailgun).code, bus.called_ids) == (8, [])
-    assert get_results(remove(product, monkeypatch, failing_nailgun, "--node", "2,1", *JSON)) == {
+    assert remove_backend(product, monkeypatch, failing_nailgun).code == ExitCode.NODES
+    assert bus.called_ids == []
+    assert get_node_results(remove_backend(product, monkeypatch, failing_nailgun, "--node", "2,1", *JSON)) == {
         "1": "removed",
         "2": "removed",
     }
@@ -127,15 +141,16 @@ def test_nodes_are_selected_by_any_name_or_role(
     product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for selection in ("--node=node-2.x", "--node=node-2", "--node=Server 2", "--role=role-2"):
-        result = remove(product, monkeypatch, FakeNailgun((1, 2)), selection, *JSON)
-        assert (result.code, get_results(result)) == (0, {"2": "removed"})
-    result = remove(product, monkeypatch, None, "--node", "node-9.x")
-    assert (result.code, "node-9.x" in result.err) == (2, True)
-    assert remove(product, monkeypatch, None, "--node", ",").code == 2
-    foreign = remove(product, monkeypatch, None, "--node", "3")
-    assert foreign.code == 3
-    assert foreign.out.startswith("node 3: failed")
-    assert "environment 7" in foreign.out
+        result = remove_backend(product, monkeypatch, FakeNailgun((1, 2)), selection, *JSON)
+        assert (result.code, get_node_results(result)) == (ExitCode.OK, {"2": "removed"})
+    result = remove_backend(product, monkeypatch, None, "--node", "node-9.x")
+    assert result.code == ExitCode.USAGE
+    assert "node-9.x" in result.err
+    assert remove_backend(product, monkeypatch, None, "--node", ",").code == ExitCode.USAGE
+    node_of_other_environment = remove_backend(product, monkeypatch, None, "--node", "3")
+    assert node_of_other_environment.code == ExitCode.PARTIAL
+    assert node_of_other_environment.out.startswith("node 3: failed")
+    assert "environment 7" in node_of_other_environment.out
 
 
 def test_unavailable_bus_stops_the_command(product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -143,4 +158,4 @@ def test_unavailable_bus_stops_the_command(product: Product, bus: FakeBus, monke
         raise BusError("unavailable")
 
     monkeypatch.setattr(FakeBus, "discover", fail)
-    assert remove(product, monkeypatch, None).code == 8
+    assert remove_backend(product, monkeypatch, None).code == ExitCode.NODES

@@ -20,7 +20,7 @@ OPTIONS_WITH_SEVERAL_METAVARS = {
     "--from": {"mcollective|DIR|nailgun", "mcollective|DIR", "DIR"},  # the sources that each command supports
     "--since": {"DURATION", "TIME"},  # an age for runs, a point in time for the audit log
 }
-"""The exceptions, each with its reason."""
+"""The options whose kind of value depends on the command."""
 OPTIONS_BY_METAVAR = {
     "KEY": {"--key", "--remove", "--unset"},
     "NAME=VALUE": {"--level"},

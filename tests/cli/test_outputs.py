@@ -128,14 +128,14 @@ def test_shortened_values_are_complete_in_other_formats(cli: Product) -> None:
         assert LONG_TEXT in run(cli, "override list", *options).out
 
 
-def test_ids_in_the_history_table_can_be_shown(cli: Product) -> None:
+def test_history_show_accepts_every_id_in_the_history_table(cli: Product) -> None:
     for row in run(cli, "history list").out.splitlines()[1:]:
         run(cli, "history show", row.split()[0])
 
 
 @pytest.mark.parametrize("command", LIST_COMMANDS + OBJECT_COMMANDS)
 def test_json_matches_a_strict_schema(cli: Product, command: str) -> None:
-    # Product validates all JSON, so this only has to show that the schema does not accept just anything.
+    # ``Product`` already validates all JSON output. This shows that the schema also rejects wrong output.
     output = run(cli, command, "-f", "json").json
     assert output["version"] == OUTPUT_VERSION
     if not command.startswith("lookup"):  # Without --explain, it prints any value.

@@ -41,7 +41,7 @@ def list_rows(cloud: Cloud, *options: str) -> Any:
 
 
 @pytest.mark.parametrize(
-    ("scope", "workers"),
+    ("scope", "workers_per_node"),
     [
         ("--all", [4, 4]),
         ("--node node-1.example.com,'Server 2'", [4, 4]),
@@ -50,14 +50,14 @@ def list_rows(cloud: Cloud, *options: str) -> Any:
         ("--role primary-controller,compute", [4, 4]),
     ],
 )
-def test_set_and_unset_with_sync(cloud: Cloud, scope: str, workers: list[int]) -> None:
+def test_set_and_unset_with_sync(cloud: Cloud, scope: str, workers_per_node: list[int]) -> None:
     assert "workers: 2 -> 4" in run(cloud, f"set workers=4 {scope} --sync")
-    assert cloud.read_key("workers") == workers
+    assert cloud.read_key("workers") == workers_per_node
     assert "workers: 4 -> 2" in run(cloud, f"unset workers {scope} --sync --reason done")
     assert cloud.read_key("workers") == [2, 2]
 
 
-def test_types_removals_and_new_keys(cloud: Cloud) -> None:
+def test_set_converts_types_removes_keys_and_adds_new_ones(cloud: Cloud) -> None:
     run(cloud, "set release=1.10 'hosts=[a, b]' --remove nova.port --new-key --node 1")
     run(cloud, "set workers=auto --change-type --data-source globals --node 1 --sync")
     assert (cloud.read(1)["release"], cloud.read(1)["nova"]) == ("1.10", {"db_password": "old"})
@@ -89,7 +89,7 @@ def test_types_removals_and_new_keys(cloud: Cloud) -> None:
         ("set workers=4 --all --sync --dry-run", "--dry-run"),
         ("set workers=4 --all --from mcollective", "--sync"),
         ("set workers=4 --all --sync --from /nonexistent", "/nonexistent"),
-        ("set workers=4 --all --sync --from nailgun", "no node"),
+        ("set workers=4 --all --sync --from nailgun", "cannot change files"),
         ("unset workers --all --time-limit 60", "--sync"),
         ("unset workers --all", "no rule"),
         ("adopt", "--yes"),
@@ -160,7 +160,7 @@ def test_takeover_from_a_file_is_reported(cloud: Cloud, tmp_path: Path) -> None:
         ("set workers=5 --node 9 --new-node", "no known node"),
     ],
 )
-def test_no_effect_is_claimed_if_there_is_none(cloud: Cloud, command: str, state: str) -> None:
+def test_ineffective_rule_shows_its_state_but_no_changes_or_sync_hint(cloud: Cloud, command: str, state: str) -> None:
     cloud.put_overrides(2, "astute", {"workers": 8})
     assert SYNC_HINT in run(cloud, "set workers=4 --node 1")
     cloud.sync()
@@ -170,7 +170,9 @@ def test_no_effect_is_claimed_if_there_is_none(cloud: Cloud, command: str, state
     assert SYNC_HINT not in output
 
 
-def test_failure_to_render_exits_3(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failure_to_write_the_nodes_documents_is_a_partial_failure(
+    cloud: Cloud, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(OverrideStorage, "write_rendering", Mock(side_effect=ConfigDBError("unavailable")))
     assert "unavailable" in run(cloud, "set workers=4 --all", code=ExitCode.PARTIAL)
 

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 import yaml
@@ -41,6 +41,11 @@ def evaluate_condition(condition: str, variables: dict[str, str]) -> bool:
     return all(expand(first) == expand(second) for first, second in comparisons)
 
 
+class JobResult(NamedTuple):
+    code: int
+    output: str
+
+
 @dataclass
 class Runner:
     """Runs a pipeline's jobs, each in a fresh clone of the repository."""
@@ -48,7 +53,7 @@ class Runner:
     directory: Path
     url: str
 
-    def __call__(self, source: str, branch: str = "main") -> dict[str, tuple[int, str]]:
+    def __call__(self, trigger: str, branch: str = "main") -> dict[str, JobResult]:
         """Return the exit code and the output of each job that runs for this trigger and branch."""
         content = load_pipeline()
         checkout = self.directory / "checkout"
@@ -57,7 +62,7 @@ class Runner:
         # GitLab's runner creates file variables world-readable.
         (self.directory / "variable").write_text(TOKEN)
         (self.directory / "variable").chmod(0o644)
-        ci_variables = {"CI_PIPELINE_SOURCE": source, "CI_COMMIT_BRANCH": branch, "CI_DEFAULT_BRANCH": "main"}
+        ci_variables = {"CI_PIPELINE_SOURCE": trigger, "CI_COMMIT_BRANCH": branch, "CI_DEFAULT_BRANCH": "main"}
         ci_variables |= {"CI_COMMIT_SHA": self.git("-C", "checkout", "rev-parse", "HEAD")}
         ci_variables |= {"CONFIGDB_TOKEN": str(self.directory / "variable")}
         variables = content.pop("variables") | {"CONFIGDB_SYNC_CONFIGDB": self.url}
@@ -68,7 +73,7 @@ class Runner:
             if any(evaluate_condition(rule["if"], ci_variables) for rule in job["rules"]):
                 code, output = self._shell("\n".join([*setup_script, *job["script"]]), ci_variables)
                 is_allowed = code == job.get("allow_failure", {}).get("exit_codes")
-                results[name] = (0 if is_allowed else code, output)
+                results[name] = JobResult(0 if is_allowed else code, output)
         return results
 
     def _shell(self, script: str, variables: dict[str, str]) -> tuple[int, str]:
@@ -122,18 +127,20 @@ def test_pipeline_previews_applies_prunes_and_detects_drift(runner: Runner) -> N
     runner.commit(text)
     code, output = runner("merge_request_event", branch="")["difference"]
     assert (code, output.count("Set ")) == (ExitCode.OK, 3), output
-    assert runner("schedule")["drift"][0] == ExitCode.DRIFT
+    assert runner("schedule")["drift"].code == ExitCode.DRIFT
     assert runner("push", branch="feature") == {}
-    assert runner("push")["apply"][0] == ExitCode.OK
-    assert runner("schedule")["drift"][0] == ExitCode.OK
+    assert runner("push")["apply"].code == ExitCode.OK
+    assert runner("schedule")["drift"].code == ExitCode.OK
 
     master = runner.directory / "master"
     assert processes.run(master, "override", "set", "kombu_compression=bz2", "--all").returncode == ExitCode.OK
     code, output = runner("schedule")["drift"]
-    assert (code, '"bz2" -> "gzip"' in output) == (ExitCode.DRIFT, True), output
-    assert runner("push")["apply"][0] == ExitCode.USAGE
+    assert code == ExitCode.DRIFT, output
+    assert '"bz2" -> "gzip"' in output
+    assert runner("push")["apply"].code == ExitCode.USAGE
 
     runner.commit(text[: text.index("- key: default_log_levels")].replace("gzip", "bz2"))
     code, output = runner("push")["apply"]
-    assert (code, "Unset default_log_levels.amqp" in output) == (ExitCode.OK, True), output
-    assert runner("schedule")["drift"][0] == ExitCode.OK
+    assert code == ExitCode.OK, output
+    assert "Unset default_log_levels.amqp" in output
+    assert runner("schedule")["drift"].code == ExitCode.OK

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import shutil
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 import yaml
 
 from configdb_sync.api import session
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.plugin.fuel_settings import Master
 from tests.nailgun.conftest import create_small_nailgun
 from tests.support.nailgun import Nailgun, serve_with_login
@@ -36,9 +37,14 @@ def write_plugin_settings(master: Path, **section: Any) -> None:
     (master / FILE).write_text(yaml.safe_dump(data))
 
 
-def get_settings(product: Product, *arguments: object) -> dict[str, tuple[str, str]]:
+class Setting(NamedTuple):
+    value: str
+    origin: str
+
+
+def get_settings(product: Product, *arguments: object) -> dict[str, Setting]:
     result = product("doctor", "--env", 5, "--format", "json", *arguments)
-    return {row["name"]: (row["value"], row["origin"]) for row in result.json["settings"]}
+    return {row["name"]: Setting(row["value"], row["origin"]) for row in result.json["settings"]}
 
 
 def test_plugin_settings_are_shown_with_their_origin(
@@ -52,7 +58,7 @@ def test_plugin_settings_are_shown_with_their_origin(
     assert settings["parallel"] == ("7", origin)
     assert settings["OS_USERNAME"] == ("lcm", origin)
     assert settings["OS_PASSWORD"] == ("(set, not shown)", origin)
-    assert settings["unsafe_share"][1].endswith("configdb-sync-0.1/environment_config.yaml")
+    assert settings["unsafe_share"].origin.endswith("configdb-sync-0.1/environment_config.yaml")
 
 
 def test_newer_ui_settings_apply_in_a_shell_but_not_during_a_deployment(
@@ -62,19 +68,20 @@ def test_newer_ui_settings_apply_in_a_shell_but_not_during_a_deployment(
     trees = create_node_trees(tmp_path / "trees", "1")
     nailgun = create_small_nailgun()
     nailgun.nodes = nailgun.nodes[:1]
-    nailgun.attributes = build_attributes(tenant="since", configdb="embedded")
+    nailgun.attributes = build_attributes(tenant="changed-in-ui", configdb="embedded")
     with serve_with_login(nailgun) as url:
         options = ("--nailgun", url, "--env", 5, "--from", trees)
-        assert get_settings(product, "--nailgun", url)["tenant"] == ("since", f"Nailgun {url} (configdb-sync)")
+        assert get_settings(product, "--nailgun", url)["tenant"] == ("changed-in-ui", f"Nailgun {url} (configdb-sync)")
         assert product("sync", *options, "--stage", "main").code == 0
     dump = product("admin", "dump", "--env", 5, tmp_path / "dump")
     assert dump.code == 0, dump.err
     text = "".join(path.read_text() for path in (tmp_path / "dump").rglob("*") if path.is_file())
     assert "deployed/5" in text
-    assert "since/5" not in text
+    assert "changed-in-ui/5" not in text
 
 
 def build_attributes(**values: str) -> dict[str, Any]:
+    """Return an environment's attributes as Nailgun reports them, with these settings of the enabled plugin."""
     fields = {name: {"type": "text", "label": name, "value": value, "weight": 1} for name, value in values.items()}
     version = fields | {"metadata": {"plugin_id": 1, "plugin_version": "0.1.0"}}
     metadata = {"class": "plugin", "enabled": True, "chosen_id": 1, "versions": [version]}
@@ -83,14 +90,14 @@ def build_attributes(**values: str) -> dict[str, Any]:
 
 def test_environment_file_applies_if_nailgun_is_unavailable(product: Product, master: Path) -> None:
     write_plugin_settings(master, tenant="deployed")
-    assert get_settings(product, "--nailgun", "http://127.0.0.1:9")["tenant"][0] == "deployed"
+    assert get_settings(product, "--nailgun", "http://127.0.0.1:9")["tenant"].value == "deployed"
 
 
 def test_environment_file_applies_if_nailgun_lacks_the_plugin(product: Product, master: Path) -> None:
     write_plugin_settings(master, tenant="deployed")
     nailgun: Nailgun = create_small_nailgun()
     with serve_with_login(nailgun) as url:
-        assert get_settings(product, "--nailgun", url)["tenant"][0] == "deployed"
+        assert get_settings(product, "--nailgun", url)["tenant"].value == "deployed"
 
 
 def test_defaults_apply_if_the_plugin_is_not_enabled(product: Product, master: Path) -> None:
@@ -102,5 +109,5 @@ def test_deployment_without_an_environment_file_uses_the_plugins_defaults(
     product: Product, master: Path, tmp_path: Path
 ) -> None:
     result = product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1"), "--stage", "main")
-    assert result.code == 2
+    assert result.code == ExitCode.USAGE
     assert "Keystone URL is not set" in result.out

@@ -107,10 +107,10 @@ def test_regions_are_independent_and_must_exist(product: Product, keystone: peer
 
 def test_disabled_service_and_endpoint_are_enabled(product: Product, keystone: peer.Keystone) -> None:
     register(product, "--interface", "public")
-    service = keystone.request("GET", "/services?type=config")["services"][0]["id"]
-    endpoint = keystone.request("GET", f"/endpoints?service_id={service}")["endpoints"][0]["id"]
-    keystone.request("PATCH", f"/services/{service}", {"service": {"enabled": False}})
-    keystone.request("PATCH", f"/endpoints/{endpoint}", {"endpoint": {"enabled": False}})
+    service_id = keystone.request("GET", "/services?type=config")["services"][0]["id"]
+    endpoint_id = keystone.request("GET", f"/endpoints?service_id={service_id}")["endpoints"][0]["id"]
+    keystone.request("PATCH", f"/services/{service_id}", {"service": {"enabled": False}})
+    keystone.request("PATCH", f"/endpoints/{endpoint_id}", {"endpoint": {"enabled": False}})
     assert register(product, "--interface", "public").out.count(": enabled") == 2
 
 
@@ -142,21 +142,22 @@ def test_password_change_requires_new_password_option(product: Product, keystone
 
 def test_invalid_request_changes_nothing(product: Product, keystone: peer.Keystone, tmp_path: Path) -> None:
     before = list_resources(keystone)
-    open_file = tmp_path / "open"
-    open_file.write_text("CANARY")
-    open_file.chmod(0o644)
+    world_readable_file = tmp_path / "open"
+    world_readable_file.write_text("CANARY")
+    world_readable_file.chmod(0o644)
     cases: dict[tuple[object, ...], tuple[ExitCode, str]] = {
         ("--user", "configdb", "--project", "admin"): (ExitCode.USAGE, "--password-file"),
         ("--user", "configdb", "--password-file", "-", "--project", "none"): (ExitCode.CONFIGDB, "no project 'none'"),
         (*USER, "--domain", "none"): (ExitCode.CONFIGDB, "no domain 'none'"),
         ("--password-file", "-"): (ExitCode.USAGE, "--user"),
-        ("--user", "configdb", "--password-file", open_file): (ExitCode.USAGE, "chmod 0600"),
+        ("--user", "configdb", "--password-file", world_readable_file): (ExitCode.USAGE, "chmod 0600"),
         ("--user", "configdb", "--password-file", tmp_path / "none"): (ExitCode.USAGE, "No such file"),
         ("--url", "https://u:CANARY@h"): (ExitCode.USAGE, "credentials"),
     }
     for arguments, (code, expected) in cases.items():
         result = register(product, *arguments)
-        assert (result.code, expected in result.err) == (code, True), (arguments, result.err)
+        assert result.code == code, (arguments, result.err)
+        assert expected in result.err
     assert register(product, *USER, password="a\nb").code == ExitCode.USAGE
     assert list_resources(keystone) == before
 
@@ -189,10 +190,10 @@ def test_v3_is_discovered_unless_url_names_another_version(
 def test_registration_works_through_the_masters_web_server(
     product: Product, keystone: peer.Keystone, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """F6: without its query string, a search returns other users and services, which must not be changed."""
+    """F6: if the query string were lost on the way, a search would return other users and services to overwrite."""
     authority = create_authority(tmp_path, "master")
-    pair = authority.sign("nginx", "IP:127.0.0.1")
-    with fuel_master.run_server(tmp_path / "nginx", keystone.url, keystone.url, pair) as master:
+    certificate_and_key = authority.sign("nginx", "IP:127.0.0.1")
+    with fuel_master.run_server(tmp_path / "nginx", keystone.url, keystone.url, certificate_and_key) as master:
         monkeypatch.setenv("OS_AUTH_URL", f"{master.https_url}/keystone/v3")
         monkeypatch.setenv("OS_CACERT", str(authority.certificate))
         result = register(product, *USER, "--new-password")

@@ -128,16 +128,16 @@ def test_new_password_or_certificate_restarts_the_service(machine: Machine, tmp_
     certificate, key = tmp_path / "cert.pem", tmp_path / "key.pem"
     certificate.write_text("1")
     key.write_text("CANARY-key")
-    text = f"""
+    settings_template = f"""
 services:
   tenants: {{enabled: true, auth: keystone, tls_cert: {certificate}, tls_key: {key}, usage_log: /srv/usage/u.log}}
 login: {{auth_url: "http://127.0.0.1:5000", username: lcm, password: CANARY-%s}}
 """
-    machine.write_settings(text % "one")
+    machine.write_settings(settings_template % "one")
     run("apply")
     assert '"/srv/usage"' in machine.read_drop_in(TENANTS)
     machine.pop_calls()
-    machine.write_settings(text % "two")
+    machine.write_settings(settings_template % "two")
     run("apply")
     assert machine.pop_calls() == [f"restart {TENANTS}"]
     certificate.write_text("2")
@@ -177,9 +177,9 @@ def test_failing_service_is_reported_and_does_not_stop_the_others(machine: Machi
     (machine.directory / "active" / TENANTS).rename(machine.directory / "activating" / TENANTS)
     machine.write_settings("")
     run("apply")
-    pop_calls = machine.pop_calls()
+    calls = machine.pop_calls()
     for unit in (CONFIGDB, TENANTS):
-        assert [line for line in pop_calls if line.endswith(unit)] == [
+        assert [line for line in calls if line.endswith(unit)] == [
             f"disable {unit}",
             f"stop {unit}",
             f"reset-failed {unit}",

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.status.render import html, single_file
 from tests.status_page.filled_environment import fill
 from tests.support.product import Product
@@ -45,7 +46,7 @@ def test_status_before_any_run(product: Product, tmp_path: Path) -> None:
     assert "No environments yet" in page.read_text()
 
 
-def test_table_and_json(cli: Product) -> None:
+def test_table_and_json_show_the_last_run(cli: Product) -> None:
     result = cli("status")
     headings, row = result.out.splitlines()
     assert headings.split() == ["env", "status", "last", "run", "outcome", "nodes", "findings"]
@@ -57,7 +58,8 @@ def test_table_and_json(cli: Product) -> None:
 
 def test_unknown_environment_is_an_error(cli: Product, tmp_path: Path) -> None:
     result = cli("status", "--env", 9, "--html", tmp_path / "status.html")
-    assert (result.code, "environment 9 has had no run" in result.err) == (2, True)
+    assert result.code == ExitCode.USAGE
+    assert "environment 9 has had no run" in result.err
     assert not (tmp_path / "status.html").exists()
 
 
@@ -80,7 +82,7 @@ def test_page_is_private_complete_and_masked(cli: Product, tmp_path: Path) -> No
 @pytest.mark.parametrize("name", ["no/such/directory.html", "."])
 def test_unwritable_page_is_an_error(cli: Product, tmp_path: Path, name: str) -> None:
     result = cli("status", "--html", tmp_path / name)
-    assert result.code == 2
+    assert result.code == ExitCode.USAGE
     assert "--html" in result.err
 
 
@@ -132,7 +134,8 @@ def test_history_is_limited_by_count_or_age(product: Product) -> None:
     assert len(product("history", "list", "--since", "9999w", "--limit", 3, "--format", "json").json["entries"]) == 3
     for options in (("--since", "soon"), ("--since", "7")):
         result = product("history", "list", *options)
-        assert (result.code, "--since" in result.err) == (2, True)
+        assert result.code == ExitCode.USAGE
+        assert "--since" in result.err
 
 
 def test_report_summarizes_recent_events(product: Product, tmp_path: Path) -> None:
@@ -141,12 +144,14 @@ def test_report_summarizes_recent_events(product: Product, tmp_path: Path) -> No
     assert product(*sync_command).code == 0
     set_command = ("override", "set", "--env", 1, "--node", "2")
     assert product(*set_command, "debug=true", "--for", "8h", "--reason", "ticket `4711`").code == 0
-    assert product(*set_command[:4], "--node", "3", "-r", "astute", "debug=true").code == 0
+    assert product("override", "set", "--env", 1, "--node", "3", "-r", "astute", "debug=true").code == 0
     assert product(*set_command, "--from-file", "nova.db_password=-", stdin="CANARY").code == 0
-    assert product("override", "unset", *set_command[2:], "nova.db_password").code == 0
-    assert product("watch", "--env", 1, "--from", cloud, "--no-notify").code == 10
+    assert product("override", "unset", "--env", 1, "--node", "2", "nova.db_password").code == 0
+    assert product("watch", "--env", 1, "--from", cloud, "--no-notify").code == ExitCode.DRIFT
     result = product("status", "--report", file)
-    assert (result.code, str(file) in result.err, stat.S_IMODE(file.stat().st_mode)) == (0, True, 0o600)
+    assert result.code == ExitCode.OK
+    assert str(file) in result.err
+    assert stat.S_IMODE(file.stat().st_mode) == 0o600
     text = file.read_text()
     sections = dict(re.findall(r"^### (.+)\n\n((?:- .*\n)+)", text, flags=re.MULTILINE))
     assert "1 run, 0 with problems; 0 files written on nodes." in text
@@ -161,9 +166,14 @@ def test_report_summarizes_recent_events(product: Product, tmp_path: Path) -> No
     resolved_section = file.read_text().partition("### Resolved findings")[2]
     assert resolved_section.count("- drift `node 2`") == 2
     assert "2 runs, 0 with problems; 3 files written on nodes." in file.read_text()
-    for options in (("--since", "7d"), ("--report", file, "--since", "soon"), ("--report", tmp_path / "no/file")):
+    for faulty_option, options in (
+        ("--since", ("--since", "7d")),
+        ("--since", ("--report", file, "--since", "soon")),
+        ("--report", ("--report", tmp_path / "no/file")),
+    ):
         result = product("status", *options)
-        assert (result.code, str(options[-2]) in result.err) == (2, True), result.err
+        assert result.code == ExitCode.USAGE, result.err
+        assert faulty_option in result.err
 
 
 def test_env_setting_selects_the_environment(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -61,7 +61,7 @@ PREPARATIONS = {
     "tenant recover": "tenant delete acme",
     "admin load": "admin dump {directory}/directory",
 }
-"""A command that creates the situation in which a suggestion is made, by the beginning of the suggestion."""
+"""For suggestions that start with these words, the command that must run first."""
 
 SUGGESTION = re.compile(
     r"""
@@ -102,7 +102,7 @@ def find_suggestions(text: str) -> Iterator[str]:
 
 
 def collect_suggestions() -> dict[str, str]:
-    """Return a file that contains it for each distinct suggestion."""
+    """Map each distinct suggested command line to the path of a file that contains it."""
     suggestions: dict[str, str] = {}
     for path in sorted(path for pattern in SOURCE_PATTERNS for path in ROOT.glob(pattern)):
         # The descriptions in the generated schema are docstrings.

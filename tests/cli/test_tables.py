@@ -71,7 +71,9 @@ def test_long_id_takes_space_from_its_own_row() -> None:
     ids = ["a", "b", "c" * 50, "d" * 70]
     lines = format_table(["id", "text"], [[row_id, "t" * 100] for row_id in ids], truncate=["text"])
     assert [line.split()[0] for line in lines[1:5]] == ids
-    assert [line.count("t") for line in lines[1:]] == [38, 38, 27, 0, 38]
+    text_lengths = [line.count("t") for line in lines[1:]]
+    # The third row has less room for its text, and the text of the fourth moves to a second line.
+    assert text_lengths == [38, 38, 27, 0, 38]
     assert max(map(len, lines)) == 80
 
 
@@ -79,8 +81,9 @@ def test_row_continues_on_a_second_line_if_its_ordinary_ids_do_not_fit() -> None
     cells = ["k" * 32, "v" * 20, "role compute", "pending", "2030-01-02 03:04", "r" * 30]
     lines = format_table(["key", "value", "for", "state", "expires", "reason"], [cells], truncate=["value", "reason"])
     assert max(map(len, lines)) <= 80
-    assert lines[1] == cells[0]
-    assert lines[2].index("pending") == lines[0].index("state")
+    heading_line, first_line, second_line = lines[:3]
+    assert first_line == "k" * 32
+    assert second_line.index("pending") == heading_line.index("state")
 
 
 @pytest.mark.parametrize("length", [60, 72, 73, 79, 80, 81, 200])
@@ -105,7 +108,7 @@ def test_table_without_truncatable_columns_fits_unless_told_otherwise() -> None:
 
 def test_truncation_counts_wide_characters_twice() -> None:
     _, line = format_table(["text"], [["界" * 100]], truncate=["text"])
-    assert line.count("界") == 39
+    assert line.count("界") == 39  # They take 78 of the 80 columns, which leaves room for the ellipsis.
 
 
 def test_table_shows_times_to_the_minute() -> None:
@@ -153,9 +156,9 @@ values = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, 
 def test_csv_round_trips(rows: list[tuple[Any, str]]) -> None:
     headings, *parsed_rows = csv.reader(io.StringIO(format_csv(["a", "b"], rows), newline=""))
     assert headings == ["a", "b"]
-    for row, (value, text) in zip(parsed_rows, rows, strict=True):
-        assert row[1].removeprefix("'") == text
+    for (value_cell, text_cell), (value, text) in zip(parsed_rows, rows, strict=True):
+        assert text_cell.removeprefix("'") == text
         if isinstance(value, (int, float)) and not isinstance(value, bool):
-            assert type(value)(row[0]) == value
+            assert type(value)(value_cell) == value
         else:
-            assert row[0][:1] not in tuple("=+-@\t\r\n")
+            assert not value_cell.startswith(tuple("=+-@\t\r\n"))

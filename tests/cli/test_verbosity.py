@@ -34,7 +34,9 @@ def test_quiet_keeps_results_and_errors(
     assert "11 of 11 nodes done" in result.err
     for words in ((flag, "plan", *source_options), ("plan", *source_options, flag), ("plan", flag, *source_options)):
         result = product(*words)
-        assert (result.code, result.err, "Digest of this plan" in result.out) == (ExitCode.OK, "", True)
+        assert result.code == ExitCode.OK
+        assert result.err == ""
+        assert "Digest of this plan" in result.out
     (tmp_path / "trees/node-7/etc/hiera/globals.yaml").write_text("[")
     result = product("plan", flag, *source_options)
     assert (result.code, result.err) == (ExitCode.PARTIAL, "")

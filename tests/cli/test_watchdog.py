@@ -23,20 +23,24 @@ with Watchdog(0.01, on_timeout, lambda: {cleanup}):
 print("finished")
 """
 HANG = "threading.Event().wait()"
+TIMEOUT_EXIT_CODE = 11
 
 
-def run_script(*, body: str = HANG, on_timeout: str = "return 11", cleanup: str = "None") -> tuple[int, str]:
+def run_script(
+    *, body: str = HANG, on_timeout: str = f"return {TIMEOUT_EXIT_CODE}", cleanup: str = "None"
+) -> tuple[int, str]:
+    """Run these snippets of code under a watchdog in a new process, and return its exit code and output."""
     script = SCRIPT.format(body=body, on_timeout=on_timeout, cleanup=cleanup)
     process = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False, timeout=60)
     return process.returncode, process.stdout
 
 
 def test_hung_process_reports_cleans_up_and_exits() -> None:
-    assert run_script(cleanup="print('cleanup', flush=True)") == (11, "report\ncleanup\n")
+    assert run_script(cleanup="print('cleanup', flush=True)") == (TIMEOUT_EXIT_CODE, "report\ncleanup\n")
 
 
 def test_hanging_cleanup_does_not_prevent_the_exit() -> None:
-    assert run_script(cleanup=HANG) == (11, "report\n")
+    assert run_script(cleanup=HANG) == (TIMEOUT_EXIT_CODE, "report\n")
 
 
 def test_failing_report_does_not_prevent_the_exit() -> None:
@@ -46,7 +50,7 @@ def test_failing_report_does_not_prevent_the_exit() -> None:
 
 def test_block_that_finishes_during_the_report_does_not_continue() -> None:
     """Otherwise a second report would be printed, with the exit code of a successful run."""
-    assert run_script(body="reporting.wait()") == (11, "report\n")
+    assert run_script(body="reporting.wait()") == (TIMEOUT_EXIT_CODE, "report\n")
 
 
 def test_block_that_finishes_in_time_is_not_interrupted() -> None:
@@ -54,7 +58,7 @@ def test_block_that_finishes_in_time_is_not_interrupted() -> None:
 
     def on_timeout() -> int:
         calls.append("on_timeout")
-        return 11
+        return TIMEOUT_EXIT_CODE
 
     for seconds in (3600, None):
         with Watchdog(seconds, on_timeout, lambda: calls.append("cleanup")):

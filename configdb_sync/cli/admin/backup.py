@@ -47,6 +47,7 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
 
 
 def _show_external_databases(manifest: BackupManifest, outcome: str, suggested_command: str) -> None:
+    """Explain how to back up or restore the databases on a server, which a backup file does not contain."""
     for name, url in manifest.external_databases.items():
         database = "state database" if name == STATE_DATABASE_NAME else "ConfigDB database"
-        show_message(f"The {database} at {url} was not {outcome}. Use `{suggested_command}` for it.")
+        show_message(f"The {database} at {url} was not {outcome}. For that database, use `{suggested_command}`.")

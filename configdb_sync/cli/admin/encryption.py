@@ -31,7 +31,7 @@ def create_key(file: Path) -> None:
     """
     key_id = api.create_key_file(file)
     show_message(f"Created {file.absolute()} with key {key_id}.")
-    show_message("Keep a copy in a safe place: backups do not include it, and it cannot be recovered.")
+    show_message("Keep a copy in a safe place: backups do not include the key, and a lost key cannot be recovered.")
     show_message(
         "Next, set key_file in the settings file, then run `configdb-sync admin services apply` and"
         " `configdb-sync admin encryption convert`."
@@ -96,4 +96,4 @@ def drop_key(session: Session, *, key_id: str) -> None:
     """
     api.drop_key(session, key_id)
     show_message(f"Removed key {key_id} from {session.settings.key_file}.")
-    show_message("Older backups and dumps may still need it, so keep your copy of the key.")
+    show_message("Older backups and dumps may still need this key, so keep your copy of it.")

@@ -41,4 +41,4 @@ def serve_configdb(session: Session, **options: Any) -> None:
 def _announce(url: str, token_path: Path | None) -> None:
     click.echo(f"ConfigDB listens on {url}")
     if token_path is not None:
-        click.echo(f"its token is in {token_path}")
+        click.echo(f"the access token is in {token_path}")

@@ -50,7 +50,7 @@ def _announce(urls: list[str], token_path: Path | None) -> None:
     admin_url, *public_urls = urls
     click.echo(f"the tenant admin API listens on {admin_url}")
     if token_path is not None:
-        click.echo(f"its token is in {token_path}")
+        click.echo(f"the admin token is in {token_path}")
     for url in public_urls:
         click.echo(f"the public endpoint listens on {url}")
     click.echo(f"the status page is at {admin_url}/status")
