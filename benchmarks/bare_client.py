@@ -1,4 +1,4 @@
-"""The floor for a sync: parse the files with ``CSafeLoader``, then replay the requests of a recorded sync.
+"""The baseline for a sync: parse the files with ``CSafeLoader``, then replay the requests of a recorded sync.
 
 Usage: ``python -m benchmarks.bare_client TREES REQUEST_LOG URL TOKEN_FILE CONNECTIONS``. ``recording.py`` writes the
 request log.
@@ -29,7 +29,8 @@ def main(trees: str, request_log: str, url: str, token_file: str, connections: s
     node_requests: dict[str, list[RecordedRequest]] = {}
     for line in Path(request_log).read_text().splitlines():
         request = json.loads(line)
-        node_id = request[1].partition("/nodes/")[2].partition("/")[0]
+        _method, request_path, _body = request
+        node_id = request_path.partition("/nodes/")[2].partition("/")[0]
         (node_requests.setdefault(node_id, []) if node_id else environment_requests).append(request)
 
     def send(batch: list[RecordedRequest]) -> None:

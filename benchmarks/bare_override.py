@@ -1,6 +1,6 @@
-"""The floor of ``override set debug=true --all``: for each node, read its values and rewrite one override document.
+"""The baseline for ``override set debug=true --all``: read each node's values and rewrite one override document.
 
-It validates nothing and keeps no ledger. Arguments: the state directory and the environment's ID.
+It does no validation or bookkeeping. Arguments: the state directory and the environment's ID.
 """
 
 from __future__ import annotations

@@ -23,7 +23,8 @@ def measure(full: bool) -> Iterator[Measurement]:
         kb_per_node = 1000 * (large.peak_mb - small.peak_mb) / (large_count - small_count)
         yield Measurement(f"{name}: memory per additional node", kb_per_node, "KB", maximum=120)
     name = f"first sync: peak memory, {large_count} nodes"
-    yield Measurement(name, large_syncs[0].peak_mb, "MB", maximum=200, summary=Summary.FIRST_SYNC_MEMORY)
+    first_sync, _idle_sync = large_syncs
+    yield Measurement(name, first_sync.peak_mb, "MB", maximum=200, summary=Summary.FIRST_SYNC_MEMORY)
 
 
 def _measure_syncs(node_count: int) -> tuple[Usage, Usage]:

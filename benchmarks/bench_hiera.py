@@ -158,6 +158,7 @@ def _count_data_sources(server: Server) -> int:
 
 
 def _measure_lookups(node: Node, proxy: LoggingProxy, data_source_count: int, rounds: int) -> Iterator[Measurement]:
+    """Yield the lookup times relative to the YAML backend, and the requests with a cold, warm and expired cache."""
     file_times = []
     times: dict[str, list[float]] = {"cold": [], "warm": []}
     request_counts = dict.fromkeys(times, 0)

@@ -58,7 +58,7 @@ def measure(full: bool) -> Iterator[Measurement]:
             detail=", ".join(f"{name} {figures[name]:.2f} s" for name in ("read", "round trip", "transfer")),
             summary=Summary.BUS,
         )
-        yield Measurement("peak memory of that read", figures["peak_mb"], "MB", 150, summary=Summary.BUS_MEMORY)
+        yield Measurement("peak memory of that read", figures["peak_mb"], "MB", maximum=150, summary=Summary.BUS_MEMORY)
 
         node_ids = _list_node_ids(node_count)
         silent_ids = node_ids[:: node_count // SILENT_NODE_COUNT]
@@ -72,6 +72,7 @@ def measure(full: bool) -> Iterator[Measurement]:
 
 
 def _measure_daemons(lab: Laboratory, trees: Path) -> Measurement:
+    """Compare reading the real MCollective daemons with running a trivial command on them."""
     for node_id, node in lab.nodes.items():
         # Dereference the link to /etc/astute.yaml, which would lead to this machine's file.
         subprocess.run(
@@ -134,7 +135,7 @@ def _print_read_figures(config: str, node_count: str) -> None:
     settings, node_ids = _load_settings(config), _list_node_ids(int(node_count))
     with BusRpc(settings) as bus:
         nodes = MCollectiveNodes(bus, env=1)
-        _read(nodes, node_ids)  # the simulator compresses its replies once; real nodes do so in parallel
+        _read(nodes, node_ids)  # Warm up: the simulator compresses each reply only once.
         figures = {"read": min(time_call(lambda: _read(nodes, node_ids)) for _ in range(ROUNDS))}
         figures["peak_mb"] = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
         figures["round trip"] = min(time_call(lambda: _ping(bus, node_ids)) for _ in range(ROUNDS))

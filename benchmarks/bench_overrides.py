@@ -49,12 +49,17 @@ def _measure(directory: Path, node_count: int) -> Iterator[Measurement]:
     )
     yield Measurement("additional requests", _count_requests(cloud) - _count_requests(baseline_cloud), "", maximum=5)
 
-    shutil.copytree(cloud / "state", directory / "floor")
-    floor = measure_command(sys.executable, "-m", "benchmarks.bare_override", directory / "floor", str(ENVIRONMENT_ID))
+    shutil.copytree(cloud / "state", directory / "bare")
+    bare_client = measure_command(
+        sys.executable, "-m", "benchmarks.bare_override", directory / "bare", str(ENVIRONMENT_ID)
+    )
     usages["override set --all"] = change = _run(cloud, "override", "set", "debug=true", "--all")
-    detail = f"{change.seconds:.1f} s and {floor.seconds:.1f} s"
-    yield Measurement("override set --all / bare client", change.seconds / floor.seconds, maximum=4, detail=detail)
-    usages |= {"override list": _run(cloud, "override", "list"), "an idle sync": pairs[0][0]}
+    detail = f"{change.seconds:.1f} s and {bare_client.seconds:.1f} s"
+    yield Measurement(
+        "override set --all / bare client", change.seconds / bare_client.seconds, maximum=4, detail=detail
+    )
+    idle_sync, _ = pairs[0]
+    usages |= {"override list": _run(cloud, "override", "list"), "an idle sync": idle_sync}
     for name, usage in usages.items():
         yield Measurement(f"peak memory of {name}", usage.peak_mb, "MB", maximum=200, detail=str(usage))
 

@@ -31,10 +31,18 @@ def measure(full: bool) -> Iterator[Measurement]:
         write_environment(trees, node_count, ENVIRONMENT_ID)
         paths = _list_files(trees)
         contents = (path.read_bytes() for path in paths)
-        yield _compare(f"all files of {node_count} nodes", contents, len(paths) // 72, 6, Summary.PARSING)
+        yield _compare_with_loader(
+            f"all files of {node_count} nodes",
+            contents,
+            sample_step=len(paths) // 72,
+            maximum=6,
+            summary=Summary.PARSING,
+        )
         astute_paths = [path for path in paths if path.name == "astute.yaml"]
         contents = (_change_leaf(path, index, node_count) for index, path in enumerate(astute_paths))
-        yield _compare("astute.yaml with one changed leaf per node", contents, node_count // 6, 15)
+        yield _compare_with_loader(
+            "astute.yaml with one changed leaf per node", contents, sample_step=node_count // 6, maximum=15
+        )
 
         peak_mb = _measure_peak_memory(trees)
         yield Measurement(f"peak memory, {node_count} nodes", peak_mb, "MB", maximum=100)
@@ -45,7 +53,9 @@ def measure(full: bool) -> Iterator[Measurement]:
             yield Measurement("growth of memory with twice the nodes", double_peak_mb / peak_mb, maximum=1.5)
     if data_directory := fixtures.find_data_directory():
         content = (data_directory / "clusters/env-37/node-121/etc/hiera/globals.yaml").read_bytes()
-        yield _compare("variants of a real globals.yaml", _generate_variants(content), VARIANT_COUNT // 6, 60)
+        yield _compare_with_loader(
+            "variants of a real globals.yaml", _generate_variants(content), sample_step=VARIANT_COUNT // 6, maximum=60
+        )
 
 
 def _list_files(trees: Path) -> list[Path]:
@@ -68,7 +78,7 @@ def _generate_variants(content: bytes) -> Iterator[bytes]:
         yield content[: leaf.start(1)] + b"changed%d" % index + content[leaf.end(1) :]
 
 
-def _compare(
+def _compare_with_loader(
     name: str, contents: Iterable[bytes], sample_step: int, maximum: float, summary: Summary | None = None
 ) -> Measurement:
     """Return our time for all files as a percentage of CSafeLoader's, which parses every ``sample_step``-th file."""

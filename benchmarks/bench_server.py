@@ -71,7 +71,13 @@ class Target:
     def build_puts(self, name: str) -> Workload:
         """Return requests that each change one key of a document."""
         body = build_document(DOCUMENT_BYTES[name])
-        return Workload(self._server.port, "PUT", self._list_paths(name, 1, NODE_COUNT), self._server.headers, body)
+        return Workload(
+            self._server.port,
+            "PUT",
+            self._list_paths(name, environment_id=1, node_count=NODE_COUNT),
+            self._server.headers,
+            body,
+        )
 
     def build_rewrites(self) -> Workload:
         """Return requests that each change every top-level key of a large document."""
@@ -127,9 +133,9 @@ def measure(full: bool) -> Iterator[Measurement]:
                 )
         label = "PUT that changes every key, rate / tuning-box"
         yield compare_rates(label, target.build_rewrites(), baseline.build_rewrites(), rounds)
-        target.upload("small", 2, LARGE_NODE_COUNT)
+        target.upload("small", environment_id=2, node_count=LARGE_NODE_COUNT)
         label = f"effective GET, rate with {NODE_COUNT} nodes / {LARGE_NODE_COUNT}"
-        large_gets = target.build_gets("small", 2, LARGE_NODE_COUNT)
+        large_gets = target.build_gets("small", environment_id=2, node_count=LARGE_NODE_COUNT)
         yield compare_rates(label, target.build_gets("small"), large_gets, rounds, maximum=1.3)
 
 

@@ -39,11 +39,11 @@ def measure(full: bool) -> Iterator[Measurement]:
             }
             for name, command in commands.items():
                 cpu_times[name].append(measure_command(*command).cpu_seconds)
-    floor = min(cpu_times["libraries"])
+    import_seconds = min(cpu_times["libraries"])
     for name, maximum in LIMITS.items():
         seconds = min(cpu_times[name])
-        detail = f"{seconds:.2f} s and {floor:.2f} s"
-        yield Measurement(f"{name} / importing the libraries", seconds / floor, maximum=maximum, detail=detail)
+        detail = f"{seconds:.2f} s and {import_seconds:.2f} s"
+        yield Measurement(f"{name} / importing the libraries", seconds / import_seconds, maximum=maximum, detail=detail)
 
 
 if __name__ == "__main__":

@@ -36,7 +36,7 @@ def measure(full: bool) -> Iterator[Measurement]:
             def time_response(path: str) -> float:
                 return time_call(partial(server.request, "GET", path))
 
-            yield _compare("response time", time_response, rounds=60 if full else 15, maximum=10)
+            yield _compare_page_sizes("response time", time_response, rounds=60 if full else 15, maximum=10)
 
             with browser.run_browser(Path(directory, "profile")) as driver:
                 driver.get(f"{server.url}/status")
@@ -48,10 +48,13 @@ def measure(full: bool) -> Iterator[Measurement]:
                     driver.get(server.url + path)
                     return float(driver.execute_async_script(FIRST_PAINT_SCRIPT)) / 1000
 
-                yield _compare("first paint", time_first_paint, rounds=5, maximum=None)
+                yield _compare_page_sizes("first paint", time_first_paint, rounds=5, maximum=None)
 
 
-def _compare(name: str, time_page: Callable[[str], float], rounds: int, maximum: float | None) -> Measurement:
+def _compare_page_sizes(
+    name: str, time_page: Callable[[str], float], rounds: int, maximum: float | None
+) -> Measurement:
+    """Return the median time for the large environment's page, relative to the small one's."""
     pairs = [
         [time_page(f"/status/environments/{node_count}") for node_count in (SMALL, LARGE)]
         for _ in range(WARMUP_ROUNDS + rounds)

@@ -58,7 +58,7 @@ def _measure_first_sync(directory: Path, node_count: int, rounds: int) -> Iterat
             usage = measure_command(*CLI, "sync", *_build_options(directory, f"sync-{round_number}"), *server.options)
         with run_configdb(directory / f"bare-{round_number}") as server:
             pairs.append((usage.seconds, _time_bare_client(directory / "trees", request_log, server)))
-    yield _compare(f"first sync of {node_count} nodes / bare client", pairs, 1.5, Summary.FIRST_SYNC)
+    yield _compare(f"first sync of {node_count} nodes / bare client", pairs, maximum=1.5, summary=Summary.FIRST_SYNC)
 
 
 def _measure_idle_sync(directory: Path, node_count: int, rounds: int) -> Iterator[Measurement]:
@@ -71,25 +71,27 @@ def _measure_idle_sync(directory: Path, node_count: int, rounds: int) -> Iterato
     for round_number in range(rounds):
         first_seconds, *idle_times = (time_sync(f"state-{round_number}") for _ in range(4))
         pairs.append((min(idle_times), first_seconds))
-    yield _compare(f"idle sync of {node_count} nodes / first sync", pairs, 0.14, Summary.IDLE_SYNC)
+    yield _compare(f"idle sync of {node_count} nodes / first sync", pairs, maximum=0.14, summary=Summary.IDLE_SYNC)
 
 
 def _measure_queries(directory: Path, node_count: int, rounds: int) -> Iterator[Measurement]:
     options = _build_options(directory, "state")
     sync, plan = measure_command(*CLI, "sync", *options), measure_command(*CLI, "plan", *options)
-    yield Measurement(f"peak memory, first sync of {node_count} nodes", sync.peak_mb, "MB", 100, detail=str(sync))
-    yield Measurement(f"peak memory, plan of {node_count} nodes", plan.peak_mb, "MB", 100)
+    yield Measurement(
+        f"peak memory, first sync of {node_count} nodes", sync.peak_mb, "MB", maximum=100, detail=str(sync)
+    )
+    yield Measurement(f"peak memory, plan of {node_count} nodes", plan.peak_mb, "MB", maximum=100)
     loader_seconds = _estimate_loader_seconds(directory / "trees")
     detail = f"{plan.seconds:.1f} s and {loader_seconds:.0f} s"
     yield Measurement(
-        "idle plan / parsing with CSafeLoader", 100 * plan.seconds / loader_seconds, "%", 8, detail=detail
+        "idle plan / parsing with CSafeLoader", 100 * plan.seconds / loader_seconds, "%", maximum=8, detail=detail
     )
     for query in (("find", "*_password"), ("diff", "--key", "debug")):
         command = (*CLI, *query, "--state", str(directory / "state"))
         pairs = [
             (measure_command(*command).seconds, measure_command(*CLI, "plan", *options).seconds) for _ in range(rounds)
         ]
-        yield _compare(f"{query[0]} over {node_count} nodes / idle plan", pairs, 2)
+        yield _compare(f"{query[0]} over {node_count} nodes / idle plan", pairs, maximum=2)
 
 
 def _estimate_loader_seconds(trees: Path) -> float:
@@ -107,15 +109,17 @@ def _measure_tuning_box(directory: Path, node_count: int, _rounds: int) -> Itera
         with run_tuning_box(cluster.create("recording"), directory) as server:
             options = (*_build_options(directory, "recording"), *server.options)
             first_requests, idle_requests = _record_sync(first_log, *options), _record_sync(idle_log, *options)
-        uploads = [request for request in first_requests if request[0] == "PUT" and "/nodes/" in request[1]]
-        yield Measurement("requests to tuning-box, first sync", len(first_requests), "", 2 * len(uploads) + 10)
+        uploads = [(path, body) for method, path, body in first_requests if method == "PUT" and "/nodes/" in path]
+        yield Measurement("requests to tuning-box, first sync", len(first_requests), "", maximum=2 * len(uploads) + 10)
         document_paths = {path.partition("?")[0] for _, path, _ in idle_requests if "/nodes/" in path}
-        yield Measurement("requests to tuning-box, idle sync", len(idle_requests), "", len(document_paths) + 10)
+        yield Measurement("requests to tuning-box, idle sync", len(idle_requests), "", maximum=len(document_paths) + 10)
 
-        # The floor creates the environment, and sends one PUT and one GET per document.
-        minimal_requests: list[object] = [request for request in first_requests if request[0] == "POST"]
-        for upload in uploads:
-            minimal_requests += [upload, ["GET", f"{upload[1]}?effective", None]]
+        # The bare client creates the environment, and sends one PUT and one GET per document.
+        minimal_requests: list[object] = [
+            [method, path, body] for method, path, body in first_requests if method == "POST"
+        ]
+        for path, body in uploads:
+            minimal_requests += [["PUT", path, body], ["GET", f"{path}?effective", None]]
         first_log.write_text("".join(json.dumps(request) + "\n" for request in minimal_requests))
         with (
             run_tuning_box(cluster.create("bare"), directory) as bare_server,
@@ -124,13 +128,13 @@ def _measure_tuning_box(directory: Path, node_count: int, _rounds: int) -> Itera
             command = (*CLI, "sync", *_build_options(directory, "state"), *server.options)
             for name, request_log in (("first", first_log), ("idle", idle_log)):
                 pair = measure_command(*command).seconds, _time_bare_client(no_trees, request_log, bare_server)
-                yield _compare(f"{name} sync of {node_count} nodes to tuning-box / bare client", [pair], 2)
+                yield _compare(f"{name} sync of {node_count} nodes to tuning-box / bare client", [pair], maximum=2)
 
 
 def _compare(
     name: str, pairs: list[tuple[float, float]], maximum: float, summary: Summary | None = None
 ) -> Measurement:
-    """Return the median ratio of pairs of seconds."""
+    """Return the median ratio of ``(seconds, baseline seconds)`` pairs."""
     ratio = statistics.median(seconds / baseline for seconds, baseline in pairs)
     seconds, baseline = (statistics.median(times) for times in zip(*pairs, strict=True))
     return Measurement(name, ratio, maximum=maximum, detail=f"{seconds:.2f} s and {baseline:.2f} s", summary=summary)

@@ -66,7 +66,8 @@ def _create_change() -> ChangeInfo:
 
 def _format_tenant_id(number: int) -> str:
     """Return a 60-character ID. Consecutive numbers give IDs that sort far apart."""
-    return f"{number * 2654435761 % 2**32:010d}-{number:09d}".ljust(60, "t")
+    scrambled_number = number * 2654435761 % 2**32  # Knuth's multiplicative hash
+    return f"{scrambled_number:010d}-{number:09d}".ljust(60, "t")
 
 
 def _insert_tenants(database_url: str, count: int) -> None:
@@ -100,7 +101,7 @@ def _compare_with_keystone(
             Workload(server.port, "GET", [f"/v1.0/{_format_tenant_id(number)}" for number in range(100)], headers),
             Workload(keystone_port, "GET", [f"/v3/projects/{projects[0]['id']}"], headers),
         ]
-        measure_rates(workloads, seconds=1, rounds=2)
+        measure_rates(workloads, seconds=1, rounds=2)  # warm-up
         rates = measure_rates(workloads, seconds=0.3, rounds=30 if full else 10)
     rate, keystone_rate = (statistics.median(samples) for samples in rates)
     detail = f"{rate:.0f} and {keystone_rate:.0f} requests/s"
@@ -133,6 +134,7 @@ def _measure_scaling(directory: Path, create_database: Callable[[str], str], cou
     os.sync()  # otherwise the first writes would wait for the inserted rows
 
     def send(name: str, server: Server, tenant_count: int, number: int) -> None:
+        # Multiplying by a prime spreads the requests over all tenants.
         tenant, other_tenant = (_format_tenant_id(index * 7919 % tenant_count) for index in (number, number + 1))
         targets = {
             "GET": f"/v1.0/{tenant}",
@@ -145,9 +147,9 @@ def _measure_scaling(directory: Path, create_database: Callable[[str], str], cou
     with _serve(directory, small_url) as small_server, _serve(directory, large_url) as large_server:
         for name in ("GET", "PUT", "list", "move action"):
             calls = [partial(send, name, small_server, SMALL_TENANT_COUNT), partial(send, name, large_server, count)]
-            small, large = _time_alternately(calls, 200)
-            for statistic, index, maximum in (("median", 0, 1.5), ("99th percentile", 1, 3)):
-                yield _compare(f"{name}, {statistic}, {count} tenants / 1000", large[index], small[index], maximum)
+            (small_median, small_tail), (large_median, large_tail) = _time_alternately(calls, count=200)
+            yield _compare(f"{name}, median, {count} tenants / 1000", large_median, small_median, maximum=1.5)
+            yield _compare(f"{name}, 99th percentile, {count} tenants / 1000", large_tail, small_tail, maximum=3)
 
 
 def _measure_moves(directory: Path, database_url: str) -> Iterator[Measurement]:
@@ -182,7 +184,7 @@ def _measure_moves(directory: Path, database_url: str) -> Iterator[Measurement]:
         (small, _), (large, _) = _time_alternately(
             [partial(get_move_action, count) for count in DATA_SOURCE_COUNTS], 100
         )
-    yield _compare("move action, 10,000 data sources / 10", large, small, 3)
+    yield _compare("move action, 10,000 data sources / 10", large, small, maximum=3)
 
 
 def _compare(name: str, seconds: float, baseline: float, maximum: float) -> Measurement:

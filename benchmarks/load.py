@@ -36,6 +36,7 @@ class Workload:
     def generate_requests(self) -> Iterator[bytes]:
         """Yield serialized requests forever."""
         heads = itertools.cycle([self._serialize_head(path) for path in self.paths])
+        # Start from the time, so that a later measurement does not send bodies that the server already has.
         numbers = itertools.count(int(time.time() * 1000) % 10**8 * 10)
         for head, number in zip(heads, numbers, strict=True):
             yield head + self.body.replace(COUNTER.encode(), b"%09d" % (number % 10**9))
@@ -98,6 +99,8 @@ class _Connection:
 
 
 def _run_slice(port: int, requests: Iterator[bytes], seconds: float) -> float:
+    """Keep ``CONNECTIONS`` requests in flight for ``seconds``, and return the responses per second."""
+
     def connect() -> None:
         connection = _Connection(port)
         connection.send(next(requests))

@@ -3,7 +3,7 @@
 A module ``bench_<name>.py`` defines ``measure(full)``, which yields measurements, and ends with
 ``if __name__ == "__main__": main(measure)``. ``full`` selects the sizes that the limits apply to.
 
-A limit on time is always a ratio to a peer or a floor from the same run, so that it holds on any machine.
+A limit on time is always a ratio to another server or a baseline from the same run, so that it holds on any machine.
 """
 
 from __future__ import annotations
@@ -60,6 +60,6 @@ def main(measure: Callable[[bool], Iterable[Measurement]]) -> None:
 
 
 def require(skip_reason: str | None) -> None:
-    """Exit with an error if a peer is missing, so that a check never passes without measuring."""
+    """Exit with an error if a required program is missing, so that a check never passes without measuring."""
     if skip_reason:
         sys.exit(f"cannot measure: {skip_reason}")

@@ -223,8 +223,8 @@ def _build_certificate() -> str:
     return "\n".join(["-----BEGIN CERTIFICATE-----", *lines, "-----END CERTIFICATE-----", ""])
 
 
-def _build_vip(node_id: int) -> dict[str, Any]:
-    address = _format_address("management", 40_000 + node_id)
+def _build_vip(index: int) -> dict[str, Any]:
+    address = _format_address("management", 40_000 + index)
     return {"ipaddr": address, "is_user_defined": False, "namespace": "haproxy", "network_role": "mgmt/vip"}
 
 
@@ -254,7 +254,7 @@ def _build_cluster(node_count: int, environment_id: int) -> dict[str, Any]:
             "dns_list": ["8.8.8.8", "8.8.4.4"],
             "metadata": {"label": "Host OS DNS Servers", "weight": 20},
         },
-        "external_ntp": {"ntp_list": [f"{node_id}.fuel.pool.ntp.org" for node_id in range(3)]},
+        "external_ntp": {"ntp_list": [f"{index}.fuel.pool.ntp.org" for index in range(3)]},
         "fail_if_error": False,
         "fuel_version": "9.0",
         "kernel_params": {"kernel": "console=tty0 net.ifnames=1 biosdevname=0 rootdelay=90 nomodeset"},
@@ -263,7 +263,7 @@ def _build_cluster(node_count: int, environment_id: int) -> dict[str, Any]:
         "master_ip": "10.20.0.2",
         "network_metadata": {
             "nodes": {f"node-{node_id}": _build_node_metadata(node_id) for node_id in range(1, node_count + 1)},
-            "vips": {name: _build_vip(node_id) for node_id, name in enumerate(vips)},
+            "vips": {name: _build_vip(index) for index, name in enumerate(vips)},
         },
         "nodes": _build_node_list(node_count),
         "openstack_version": "mitaka-9.0",
@@ -313,7 +313,7 @@ def _build_cluster(node_count: int, environment_id: int) -> dict[str, Any]:
 
 
 def _build_package_list() -> str:
-    return "".join(f"package-{_hash('package', node_id)[:8]}\n" for node_id in range(60))
+    return "".join(f"package-{_hash('package', index)[:8]}\n" for index in range(60))
 
 
 def _build_neutron_settings() -> dict[str, Any]:

@@ -75,7 +75,7 @@ def test_limits_are_inclusive(value: float, expected: bool) -> None:
     assert Measurement("rate", value, minimum=1, maximum=2).is_within_limit == expected
 
 
-def test_readme_shows_the_summary_of_at_most_twelve_rows() -> None:
+def test_summary_has_at_most_twelve_rows_and_all_are_in_the_readme() -> None:
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
     assert len(Summary) <= 12
     assert [row for row in Summary if row.value not in readme] == []

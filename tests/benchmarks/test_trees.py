@@ -11,18 +11,21 @@ from configdb_sync.hiera.documents import HieraReader
 
 
 def test_astute_yaml_grows_with_the_node_count() -> None:
-    small_size, large_size = (len(build_astute_yaml(nodes, 2, 5).encode()) for nodes in (3, 40))
+    small_size, large_size = (len(build_astute_yaml(count, node_id=2, environment_id=5).encode()) for count in (3, 40))
+    bytes_per_node = (large_size - small_size) / (40 - 3)
     assert 22_000 < small_size < 30_000
-    assert 2_000 < (large_size - small_size) / 37 < 2_500
+    assert 2_000 < bytes_per_node < 2_500
 
 
 def test_generation_is_deterministic() -> None:
-    assert build_astute_yaml(3, 2, 5) == build_astute_yaml(3, 2, 5) != build_astute_yaml(3, 1, 5)
+    content = build_astute_yaml(node_count=3, node_id=2, environment_id=5)
+    assert content == build_astute_yaml(node_count=3, node_id=2, environment_id=5)
+    assert content != build_astute_yaml(node_count=3, node_id=1, environment_id=5)
 
 
 @pytest.mark.parametrize("layout", ["fuel9", "fuel10"])
 def test_every_file_is_readable_and_names_its_node(tmp_path: Path, layout: Layout) -> None:
-    write_environment(tmp_path, 3, 5, layout=layout)
+    write_environment(tmp_path, node_count=3, environment_id=5, layout=layout)
     reader = HieraReader()
     facts: dict[str, object] = {}
     files = sorted((tmp_path / "node-2/etc/hiera").rglob("*.yaml"))
@@ -38,7 +41,7 @@ def test_every_file_is_readable_and_names_its_node(tmp_path: Path, layout: Layou
 
 def test_nodes_differ_only_in_node_specific_keys(tmp_path: Path) -> None:
     reader = HieraReader()
-    first, second = (reader.read(build_astute_yaml(3, number, 5).encode()) for number in (1, 2))
+    first, second = (reader.read(build_astute_yaml(3, node_id, 5).encode()) for node_id in (1, 2))
     differing_keys = {key for key, digest in first.key_digests.items() if second.key_digests[key] != digest}
     assert {"network_scheme", "node_volumes", "uid", "fqdn", "role"} <= differing_keys
     assert "network_metadata" not in differing_keys
