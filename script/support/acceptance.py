@@ -212,8 +212,11 @@ def find_differing_keys(left: Mapping[str, Any], right: Mapping[str, Any]) -> li
     return sorted(changed | (left.keys() ^ right.keys()))
 
 
-def compare(master: Master, nodes: Sequence[JSONObject], overrides: Mapping[int, str]) -> None:
-    """Raise ``CheckError`` unless all files equal ConfigDB's effective data and have ``overrides``, by node ID."""
+def check_nodes_match_configdb(master: Master, nodes: Sequence[JSONObject], overrides: Mapping[int, str]) -> None:
+    """Raise ``CheckError`` unless all files equal ConfigDB's effective data.
+
+    ``overrides`` maps node IDs to the expected value of ``OVERRIDE_KEY``. Other nodes must not have that key.
+    """
     problems = []
     file_count = 0
     for node in nodes:
@@ -279,7 +282,7 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
     is_enabled = nailgun.get_plugin_section(env)["metadata"]["enabled"]
     nodes = nailgun.list_nodes(env)
     if all(node["pending_deletion"] for node in nodes):
-        raise CheckError(f"environment {env} has no nodes to deploy; add some first")
+        raise CheckError(f"environment {env} has no nodes to deploy; add nodes in the Fuel UI first")
 
     click.echo(f"In environment {env} ({cluster['name']}, {len(nodes)} nodes) on {address.hostname}, this check will:")
     if not is_enabled:
@@ -292,10 +295,10 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
     if not is_enabled:
         nailgun.enable_plugin(env)
     nodes = nailgun.deploy(env, timeout)
-    compare(master, nodes, {})
+    check_nodes_match_configdb(master, nodes, {})
     with set_override(master, nodes[-1]) as value:
-        compare(master, nailgun.deploy(env, timeout), {nodes[-1]["id"]: value})
-    compare(master, nodes, {})
+        check_nodes_match_configdb(master, nailgun.deploy(env, timeout), {nodes[-1]["id"]: value})
+    check_nodes_match_configdb(master, nodes, {})
     click.echo("PASSED")
 
 

@@ -98,7 +98,7 @@ def _read_sbom_versions(directory: Path) -> Iterator[tuple[str, str]]:
 
 
 def _describe_shared_objects(paths: Iterable[Path], versions: Mapping[str, str]) -> Iterator[BillEntry]:
-    """Yield the entries for files such as ``libpq-e9b5c9ac.so.5.18``. ``versions`` are by source package."""
+    """Yield the entries for files such as ``libpq-e9b5c9ac.so.5.18``. ``versions`` maps source packages to versions."""
     paths_by_library: dict[str, list[Path]] = {}
     for path in sorted(paths):
         name = re.sub(r"-[0-9a-f]{8}$", "", path.name.partition(".so")[0])

@@ -91,12 +91,12 @@ def get_python(directory: Path) -> Path:
     return directory / "bin/python"
 
 
-def is_usable() -> bool:
+def is_venv_usable() -> bool:
     return get_python(VENV).exists() and run([get_python(VENV), "-c", ""], quiet=True)
 
 
 def is_up_to_date(kind: str) -> bool:
-    return all(is_stamp_current(name, value) for name, value in compute_stamps(kind).items()) and is_usable()
+    return all(is_stamp_current(name, value) for name, value in compute_stamps(kind).items()) and is_venv_usable()
 
 
 def remove(directory: Path) -> None:
@@ -120,9 +120,9 @@ def require_writable() -> None:
             ) from None
 
 
-def require_certificates(base: str) -> None:
+def require_certificates(base_python: str) -> None:
     """Install the CA bundle that Debian's pip needs, or raise ``BootstrapError``."""
-    if CERTIFICATES.exists() or not debian.is_system_python(base):
+    if CERTIFICATES.exists() or not debian.is_system_python(base_python):
         return
     if os.geteuid() == 0:
         debian.install(["ca-certificates"])
@@ -132,29 +132,33 @@ def require_certificates(base: str) -> None:
         )
 
 
-def create_venv(base: str, directory: Path) -> None:
+def create_venv(base_python: str, directory: Path) -> None:
     """Create an empty virtual environment, without pip if ensurepip is missing. Raises ``BootstrapError``."""
     remove(directory)
-    venv = [base, "-m", "venv", "--prompt", VENV.name]
-    if not run([base, "-c", "import ensurepip"], quiet=True) and debian.is_system_python(base) and os.geteuid() == 0:
+    venv = [base_python, "-m", "venv", "--prompt", VENV.name]
+    if (
+        not run([base_python, "-c", "import ensurepip"], quiet=True)
+        and debian.is_system_python(base_python)
+        and os.geteuid() == 0
+    ):
         debian.install([f"python{sys.version_info.major}.{sys.version_info.minor}-venv"])
-    if run([base, "-c", "import ensurepip"], quiet=True) and run([*venv, directory]):
+    if run([base_python, "-c", "import ensurepip"], quiet=True) and run([*venv, directory]):
         return
     if not run([*venv, "--without-pip", "--clear", directory]):
-        raise BootstrapError(f"{base} -m venv failed; install Python's venv module (Debian: python3-venv)")
+        raise BootstrapError(f"{base_python} -m venv failed; install Python's venv module (Debian: python3-venv)")
 
 
-def find_pip(base: str, directory: Path) -> list[str | Path]:
+def find_pip(base_python: str, directory: Path) -> list[str | Path]:
     """Return the pip command for a virtual environment. Falls back to the base Python's pip, then to Debian's wheel."""
     python = get_python(directory)
     if run([python, "-m", "pip", "--version"], quiet=True):
         return [python, "-m", "pip"]
-    if run([base, "-m", "pip", "--python", python, "--version"], quiet=True):
-        return [base, "-m", "pip", "--python", python]
+    if run([base_python, "-m", "pip", "--python", python, "--version"], quiet=True):
+        return [base_python, "-m", "pip", "--python", python]
     wheel = debian.find_pip_wheel(CACHE)
     if wheel is None:
         raise BootstrapError(
-            f"no pip for {base}; install it or Python's ensurepip (Debian: apt-get install python3-venv)"
+            f"no pip for {base_python}; install pip or Python's ensurepip (Debian: apt-get install python3-venv)"
         )
     if not run([python, wheel / "pip", "install", "-qq", "--no-index", wheel]):
         raise BootstrapError(f"cannot install {wheel}")
@@ -181,9 +185,9 @@ def install_locked_packages(directory: Path, kind: str) -> None:
             raise BootstrapError("pip could not install the packages; check the network and pip's index settings")
 
 
-def install_packages(directory: Path, kind: str, *, packages: bool) -> None:
-    """Install the project, and with ``packages`` its dependencies. Raises ``BootstrapError``."""
-    if packages:
+def install_packages(directory: Path, kind: str, *, with_dependencies: bool) -> None:
+    """Install the project, and optionally its dependencies. Raises ``BootstrapError``."""
+    if with_dependencies:
         install_locked_packages(directory, kind)
     if not run_pip_install(directory, "--no-build-isolation", "--no-index", "--editable", ROOT):
         raise BootstrapError("pip could not install the project itself")
@@ -207,17 +211,17 @@ def bootstrap(kind: str) -> None:
     if is_up_to_date(kind):
         return
     digests = compute_stamps(kind)
-    is_reusable = is_stamp_current("base", digests["base"]) and is_usable()
-    base = get_base_python()
-    require_certificates(base)
+    is_reusable = is_stamp_current("base", digests["base"]) and is_venv_usable()
+    base_python = get_base_python()
+    require_certificates(base_python)
     installed_kinds = [name for name in LOCKS if name in digests and (VENV / f"stamp-{name}").exists()]
     if is_reusable and all(is_stamp_current(name, digests[name]) for name in installed_kinds):
-        install_packages(VENV, kind, packages=not is_stamp_current(kind, digests[kind]))
+        install_packages(VENV, kind, with_dependencies=not is_stamp_current(kind, digests[kind]))
         write_stamps(VENV, digests)
         return
-    log(f"creating .venv with {base} (Python {sys.version.split()[0]})")
-    create_venv(base, NEW_VENV)
-    install_packages(NEW_VENV, kind, packages=True)
+    log(f"creating .venv with {base_python} (Python {sys.version.split()[0]})")
+    create_venv(base_python, NEW_VENV)
+    install_packages(NEW_VENV, kind, with_dependencies=True)
     write_stamps(NEW_VENV, digests)
     replace_venv()
 

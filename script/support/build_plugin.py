@@ -69,7 +69,7 @@ def stage(destination: Path) -> None:
         if not path.is_symlink():
             # The modes must not depend on the checkout's umask.
             mode = path.stat().st_mode
-            path.chmod(0o755 if path.is_dir() or mode & 0o100 else 0o644)
+            path.chmod(0o755 if path.is_dir() or mode & stat.S_IXUSR else 0o644)
 
 
 def run_fpb(action: str, directory: Path, **environ: str) -> None:
@@ -128,11 +128,11 @@ def check_rpm(rpm: Path) -> Iterator[str]:
     yield from check_requirements(query(rpm, "--requires"))
     compressor = query(rpm, "--queryformat", "%{PAYLOADCOMPRESSOR}")
     if compressor not in (["gzip"], ["xz"]):
-        yield f"its payload is compressed by {compressor}, which CentOS 7's rpm cannot read"
+        yield f"the payload is compressed by {compressor}, which CentOS 7's rpm cannot read"
     capabilities = [line for line in query(rpm, "--provides") if not line.startswith("configdb-sync-")]
-    yield from (f"it claims to provide {line}" for line in capabilities)
+    yield from (f"the RPM claims to provide {line}" for line in capabilities)
     modes = query(rpm, "--queryformat", "[%{FILEMODES:octal} %{FILENAMES}\n]")
-    yield from (f"it has the mode {line}" for line in modes if not has_safe_mode(int(line.split(" ")[0], 8)))
+    yield from (f"a file has an unsafe mode: {line}" for line in modes if not has_safe_mode(int(line.split(" ")[0], 8)))
     owners = set(query(rpm, "--queryformat", "[%{FILEUSERNAME}:%{FILEGROUPNAME}\n]"))
     if owners != {"root:root"}:
         print(f"warning: the packaged files belong to {', '.join(owners)}; build as root to fix this", file=sys.stderr)
@@ -143,7 +143,7 @@ def check_requirements(requirements: Iterable[str]) -> Iterator[str]:
     for line in requirements:
         name = line.split(" ")[0]
         if name not in RPM_FEATURES and name != "/bin/sh":
-            yield f"it requires {line}"
+            yield f"the RPM requires {line}, which a Fuel master may lack"
 
 
 def has_safe_mode(mode: int) -> bool:

@@ -91,6 +91,7 @@ def _find_vague_python_names(tree: ast.Module) -> Iterator[tuple[int, str]]:
 
 
 def _needs_verb(function: ast.FunctionDef) -> bool:
+    """Return whether a function is named like a value, such as ``parsed``, although it is no property or fixture."""
     return bool(_NOUN_OR_PARTICIPLE.fullmatch(function.name.strip("_"))) and not any(
         _ATTRIBUTE_DECORATOR.search(ast.unparse(decorator)) for decorator in function.decorator_list
     )

@@ -17,7 +17,7 @@ import textwrap
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from rich.console import Console
 from rich.text import Text
@@ -78,6 +78,12 @@ class Choice:
     @property
     def text(self) -> str:
         return json.dumps(self.value)
+
+
+class BooleanSetting(NamedTuple):
+    key: str
+    data_source: str
+    value: bool
 
 
 class Session:
@@ -192,7 +198,7 @@ def copy_nodes(source: Path, destination: Path) -> list[str]:
 
 
 def read_node(session: Session, node_id: str) -> NodeSnapshot:
-    """Read a node's files as a run does, following absolute and flattened links. Raises ``NodeError``."""
+    """Read a node's files and resolve its links, as a sync does. Raises ``NodeError``."""
     (node,) = DirectoryNodes(session.nodes, env=None).read([node_id])
     if isinstance(node, NodeError):
         raise node
@@ -217,12 +223,13 @@ def choose_override(session: Session, environment: str, node_ids: list[str]) -> 
     # Hiera reads globals first, so its keys hide those in the base files.
     paths = [path for path in ("globals.yaml", *detect_layout(files).base_files) if path in files]
     candidates = [
-        (key, path.removesuffix(".yaml"), value)
+        BooleanSetting(key, path.removesuffix(".yaml"), value)
         for path in paths
         for key, value in HieraReader().read(files[path].content).values.items()
         if isinstance(value, bool)
     ]
-    for key, data_source, value in sorted(candidates, key=lambda candidate: candidate[0] not in PREFERRED_KEYS):
+    candidates.sort(key=lambda candidate: candidate.key not in PREFERRED_KEYS)
+    for key, data_source, value in candidates:
         if _find_data_source(session, environment, node, key) == data_source:
             return Choice(environment, node, key, not value)
     raise DemoError(f"node {node} has no boolean setting for the demo to override")
@@ -250,7 +257,8 @@ def show_lookup(session: Session, choice: Choice) -> None:
 
 def prepare_hiera(directory: Path, node: NodeSnapshot, facts: NodeFacts) -> None:
     """Write what Hiera needs to ``directory``: the node's files and its hierarchy, or Fuel's if it has none."""
-    # Hiera gets plain copies: it would follow an absolute link to this machine's /etc, and a flattened one not at all.
+    # Hiera gets plain copies. It would follow an absolute link to this machine's /etc, and would not recognize a link
+    # that a copy tool has turned into a text file.
     datadir = directory / "hiera"
     for path, file in node.files.items():
         (datadir / path).parent.mkdir(parents=True, exist_ok=True)
@@ -269,7 +277,7 @@ def run(session: Session, source: Path) -> None:
     node_ids = copy_nodes(source, session.nodes)
     environment = str(read_facts(read_node(session, node_ids[0])).environment)
     options = ("--env", environment, "--from", NODES)
-    start = read_files(session.nodes)
+    original_files = read_files(session.nodes)
     source_name = source.relative_to(ROOT) if source.is_relative_to(ROOT) else source
     session.explain(
         INTRODUCTION.format(source=source_name, count=f"{len(node_ids)} nodes" if len(node_ids) > 1 else "1 node")
@@ -301,7 +309,7 @@ def run(session: Session, source: Path) -> None:
     session.explain("It writes only the files that hold the setting, and changes only this setting in them.")
     session.run_command("configdb-sync", "sync", *options)
     session.explain("These lines changed in the files:")
-    session.print_changes(start)
+    session.print_changes(original_files)
     session.explain("Now Puppet reads the override:")
     show_lookup(session, choice)
 
@@ -310,13 +318,13 @@ def run(session: Session, source: Path) -> None:
     session.explain("The third run restores the node's own value:")
     session.run_command("configdb-sync", "sync", *options)
 
-    end = read_files(session.nodes)
+    final_files = read_files(session.nodes)
     session.explain(
-        f"Checksum of the {len(start)} files and links at the start: {compute_checksum(start)[:16]}, "
-        f"and of the {len(end)} now: {compute_checksum(end)[:16]}."
+        f"Checksum of the {len(original_files)} files and links at the start: {compute_checksum(original_files)[:16]}, "
+        f"and of the {len(final_files)} now: {compute_checksum(final_files)[:16]}."
     )
-    if end != start:
-        session.print_changes(start)
+    if final_files != original_files:
+        session.print_changes(original_files)
         raise DemoError("the files differ from what they were at the start")
     session.explain("All files are byte for byte the same as at the start.")
 

@@ -47,6 +47,7 @@ def wrap_commands(directory: Path) -> Path:
 
 
 def _find_original(program: str, directory: Path) -> str | None:
+    """Return the path of a program, ignoring the wrappers in ``directory``."""
     path = [entry for entry in os.environ.get("PATH", os.defpath).split(os.pathsep) if Path(entry) != directory]
     return shutil.which(program, path=os.pathsep.join(path))
 

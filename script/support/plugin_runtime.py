@@ -145,11 +145,11 @@ def filter_lock(lock: str, version: str) -> str:
     entries = re.split(r"(?<!\\)\n", lock)
     applicable_entries = []
     for entry in entries:
-        condition = re.match(r"([^#;\\\n]+?) *; *([^\\\n]+?)(?= *\\?(?:\n|$))", entry)
+        condition = re.match(r"(?P<requirement>[^#;\\\n]+?) *; *(?P<marker>[^\\\n]+?)(?= *\\?(?:\n|$))", entry)
         if condition is None:
             applicable_entries.append(entry)
-        elif Marker(condition[2]).evaluate({"python_version": version, "python_full_version": f"{version}.99"}):
-            applicable_entries.append(condition[1] + entry[condition.end() :])
+        elif Marker(condition["marker"]).evaluate({"python_version": version, "python_full_version": f"{version}.99"}):
+            applicable_entries.append(condition["requirement"] + entry[condition.end() :])
     return "\n".join(applicable_entries)
 
 
@@ -171,7 +171,7 @@ def _unpack_wheel(wheel: Path, target: Path) -> None:
             if directory.endswith(".data"):
                 # Scripts and headers are not needed. Libraries would have to be moved, which is not implemented.
                 if inner.split("/")[0] in {"purelib", "platlib"}:
-                    raise BuildError(f"{wheel.name} has libraries in {directory}")
+                    raise BuildError(f"{wheel.name} has libraries in {directory}, which this build cannot unpack")
                 continue
             if "/tests/" not in member.filename:
                 file.extract(member, target)
@@ -180,9 +180,7 @@ def _unpack_wheel(wheel: Path, target: Path) -> None:
 def describe_sizes(root: Path, names: Iterable[str]) -> str:
     """Return the number of files and the size of each named directory."""
     sizes_by_name = ((name, [path.lstat().st_size for path in (root / name).rglob("*")]) for name in names)
-    return ", ".join(
-        f"{name}: {len(listing)} files, {sum(listing) / 1e6:.0f} MB" for name, listing in sizes_by_name if listing
-    )
+    return ", ".join(f"{name}: {len(sizes)} files, {sum(sizes) / 1e6:.0f} MB" for name, sizes in sizes_by_name if sizes)
 
 
 def main() -> int:

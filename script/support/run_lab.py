@@ -1,4 +1,4 @@
-"""Installs RabbitMQ and MCollective, then runs the laboratory. Standard library only."""
+"""Install RabbitMQ and MCollective, then start the test nodes of ``tests.lab``. Standard library only."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Installs the peers of the selected tests, then runs pytest and the linters in parallel. Standard library only."""
+"""Install the programs that the selected tests need, then run pytest and the linters. Standard library only."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ PYTEST = (sys.executable, "-m", "pytest")
 
 
 def list_required_peers(pytest_arguments: Sequence[str]) -> list[str]:
-    """Collect the selected tests and return the names of their peers.
+    """Collect the selected tests and return the names of the external programs (peers) that they need.
 
     This also compiles the test modules once for all workers. Collection errors are left to the real run to report.
     """
