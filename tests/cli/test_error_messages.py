@@ -235,7 +235,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ("override apply TMP/list.yaml", USAGE, "TMP/list.yaml", "got 'array'", "docs/reference/overrides.md"),
     ("override apply TMP/broken.yaml", USAGE, "TMP/broken.yaml", "line 2", "docs/reference/overrides.md"),
     ("override apply TMP/version.yaml", USAGE, "TMP/version.yaml", "version 1", "override export"),
-    ("override apply TMP/twice.yaml", USAGE, "twice", "debug for node 2", "one of them"),
+    ("override apply TMP/twice.yaml", USAGE, "twice", "debug for node 2", "remove one"),
     ("override apply TMP/key-twice.yaml", USAGE, "TMP/key-twice.yaml", "duplicate key, line 3", ".md"),
     ("override apply TMP/loop.yaml", USAGE, "TMP/loop.yaml", "aliases", "docs/reference/overrides.md"),
     ("override apply TMP/field.yaml", USAGE, "overrides[0]", "untill", "docs/reference/overrides.md"),
@@ -440,7 +440,7 @@ def test_rejected_login_suggests_checking_the_token(
 LIKELY_TYPOS = [
     ("--level nodes=2 -r globals -k debgu", "--new-key", "key debgu in globals", "did you mean debug?"),
     ("--level nodes=2 -r astute -k keystone.admin_tokn", "--new-key", "keystone.admin_tokn", "keystone.admin_token"),
-    ("--level nodes=2 -r globals -k libvirt_type", "--new-key", "libvirt_type", "astute has it"),
+    ("--level nodes=2 -r globals -k libvirt_type", "--new-key", "libvirt_type", "astute has the key"),
     ("--level nodes=2 -r globals -k max_pool_size", "--change-type", "number", "boolean"),
     ("--level nodes=2 -r globals -k cinder_rate_limits", "--change-type", "mapping", "boolean"),
     ("-r globals -k apache_ports", "--change-type", "list", "boolean"),
