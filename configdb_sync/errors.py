@@ -160,6 +160,10 @@ class ConflictError(ConfigDBError):
     """The object already exists, was changed concurrently, or is invalid (409). Only a GET can show which."""
 
 
+class ConcurrentChangeError(ConflictError):
+    """Another client changed the same data at the same time. Trying again usually succeeds."""
+
+
 class PreconditionError(ConfigDBError):
     """The document no longer has the ETag that was sent (412)."""
 

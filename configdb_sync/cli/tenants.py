@@ -28,7 +28,7 @@ from configdb_sync.cli.output import F, output_option, show_error, show_json, sh
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import sanitize_line
-from configdb_sync.errors import SettingsError
+from configdb_sync.errors import ConfigDBError
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.sync.render.wording import format_count
@@ -428,13 +428,13 @@ def _show_transfer(transfer: TenantTransfer) -> None:
 
 
 def _show_configdb_changes(results: Sequence[OutboxResult], *, verbose: bool = True) -> None:
-    """Print the actions taken in ConfigDB if ``verbose``. Raises ``SettingsError`` if any of them failed."""
+    """Print the actions taken in ConfigDB if ``verbose``. Raises ``ConfigDBError`` if any of them failed."""
     for result in results if verbose else ():
         for action in result.actions:
             show_message(sanitize_line(f"Environment {result.environment}: {action}"))
     for result in results:
         if result.failure is not None:
-            raise SettingsError(
+            raise ConfigDBError(
                 f"the change is saved, but environment {result.environment} in ConfigDB was not updated:"
                 f" {result.failure}",
                 hint="run `configdb-sync tenant repair` when ConfigDB is available",

@@ -26,12 +26,13 @@ class ExitCode(IntEnum):
 
 
 _EXIT_CODES: tuple[tuple[type[errors.ConfigDBSyncError], ExitCode], ...] = (
+    (errors.BusyError, ExitCode.BUSY),
+    (errors.ConcurrentChangeError, ExitCode.BUSY),
     (errors.SettingsError, ExitCode.USAGE),
     (errors.StateError, ExitCode.USAGE),
     (errors.UnknownNameError, ExitCode.USAGE),
     (errors.EnvironmentMismatchError, ExitCode.ENVIRONMENT),
     (errors.UnsafeError, ExitCode.UNSAFE),
-    (errors.BusyError, ExitCode.BUSY),
     (errors.BusError, ExitCode.NODES),
     (errors.NailgunError, ExitCode.NODES),
     (errors.OutOfTimeError, ExitCode.OUT_OF_TIME),

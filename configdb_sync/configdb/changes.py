@@ -15,7 +15,13 @@ from configdb_sync.configdb.model import (
     DocumentEdit,
     StoredEnvironment,
 )
-from configdb_sync.errors import ConfigDBSyncError, ConflictError, PreconditionError, SettingsError, UnknownNameError
+from configdb_sync.errors import (
+    ConcurrentChangeError,
+    ConfigDBSyncError,
+    PreconditionError,
+    SettingsError,
+    UnknownNameError,
+)
 
 _MAX_WRITE_ATTEMPTS = 60
 
@@ -124,7 +130,7 @@ def rewrite(
             continue
         client.notify_observer(change)
         return change
-    raise ConflictError(
+    raise ConcurrentChangeError(
         f"other clients keep changing the {kind} of {address.data_source} at {address.level_text}; nothing was written",
         hint="run the command again",
     )

@@ -32,6 +32,7 @@ from configdb_sync.configdb.model import (
     StoredEnvironment,
 )
 from configdb_sync.errors import (
+    ConcurrentChangeError,
     ConfigDBError,
     ConflictError,
     ConnectionLostError,
@@ -217,7 +218,7 @@ class ConfigDBClient:
         )
         has_same_components = set(environment.components) == set(components)
         if environment.id != env or not has_same_components or not self.has_levels(environment, levels):
-            raise ConflictError(
+            raise ConcurrentChangeError(
                 f"environment {env} already exists with components {list(environment.components)} and levels "
                 f"{list(environment.levels)}, not {list(components)} and {list(levels)}",
                 hint="another run created it at the same time; try again",
@@ -422,7 +423,7 @@ class ConfigDBClient:
                 self._connection.call(ApiCall("PATCH", api_paths.build_environment_path(env), json_bodies.encode(body)))
             except (ConnectionLostError, ConflictError):
                 continue
-        raise ConflictError(f"cannot {action}: other clients keep changing the environment")
+        raise ConcurrentChangeError(f"cannot {action}: other clients keep changing the environment")
 
     def _put(
         self,

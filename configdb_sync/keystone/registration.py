@@ -10,7 +10,7 @@ from keystoneauth1.exceptions import Unauthorized
 from keystoneauth1.identity import v3
 from keystoneauth1.plugin import AUTH_INTERFACE
 
-from configdb_sync.errors import AccessError, NotFoundError, SettingsError, UnexpectedResponseError
+from configdb_sync.errors import AccessError, SettingsError, UnexpectedResponseError
 from configdb_sync.http import urls
 from configdb_sync.keystone.clouds import SERVICE_TYPE, Domain
 from configdb_sync.keystone.login import Login, choose_version_url
@@ -136,7 +136,7 @@ def _choose_region(api: KeystoneApi, requested_id: str | None) -> str:
     if requested_id is None and len(region_ids) != 1:
         raise SettingsError("no region was specified", hint=f"pass `region`; {choices}")
     if requested_id is not None and requested_id not in region_ids:
-        raise NotFoundError(
+        raise SettingsError(
             f"Keystone {api.display_url} has no region {requested_id!r}",
             hint=f"{choices}; create one with `openstack region create`",
         )
@@ -175,7 +175,7 @@ def _get_one_or_none(api: KeystoneApi, description: str, resources: list[Keyston
 def _get_by_name(api: KeystoneApi, kind: str, name: str, **filters: str) -> KeystoneObject:
     resources = api.search(f"{kind}s", name=name, **filters)
     if not resources:
-        raise NotFoundError(
+        raise SettingsError(
             f"Keystone {api.display_url} has no {kind} {name!r}",
             hint=f"choose another with `{kind}`, or create it with `openstack {kind} create`",
         )

@@ -13,7 +13,7 @@ from functools import partial
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, hash_value, is_json_equal
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.model import OVERRIDES
-from configdb_sync.errors import ConfigDBSyncError, ConflictError, PlanChangedError
+from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, PlanChangedError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.inventory.nodes import Node
@@ -163,7 +163,7 @@ class Adoption:
             for raw in self.manager.storage.read_raw_overrides(levels):
                 if raw.address in addresses:
                     subject = f"{format_key([raw.address.key])} {raw.address.location}"
-                    raise ConflictError(f"someone else changed {subject} at the same time", hint=_RETRY_HINT)
+                    raise ConcurrentChangeError(f"someone else changed {subject} at the same time", hint=_RETRY_HINT)
 
 
 def _find_undone_plan(planner: BlockPlanner, history: Sequence[Change]) -> BlockPlan | None:

@@ -12,7 +12,7 @@ from configdb_sync.common import failpoints
 from configdb_sync.common.jsonvalues import ABSENT, Document, find_changed_paths, is_json_equal
 from configdb_sync.common.masking import Masker, is_secret_path
 from configdb_sync.configdb.model import OVERRIDES
-from configdb_sync.errors import ConfigDBSyncError, ConflictError
+from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
 from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
@@ -148,7 +148,9 @@ class OverrideManager:
                 failpoints.hit("rules-written")
                 request.before_render()
                 return replace(result, errors=self._write_nodes(adopted_data, new_rule_set, keys))
-        raise ConflictError("the override rules kept changing concurrently, so nothing was stored", hint="try again")
+        raise ConcurrentChangeError(
+            "the override rules kept changing concurrently, so nothing was stored", hint="try again"
+        )
 
     def render_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> tuple[ConfigDBSyncError, ...]:
         """Render the current rules, as needed after values or raw overrides change. Return the failures."""

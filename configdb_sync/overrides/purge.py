@@ -11,7 +11,7 @@ from dataclasses import replace
 from datetime import datetime
 
 from configdb_sync.common.names import PURGE_COMMENT, RECORDS_DATA_SOURCE
-from configdb_sync.errors import ConflictError
+from configdb_sync.errors import ConcurrentChangeError
 from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.inventory.storage import load_inventory
 from configdb_sync.overrides.rendering import find_target_sources
@@ -49,7 +49,7 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
     if not storage.write_rules(
         new_rule_set.apply(change, len(new_rule_set.history) + 1), document, etag, PURGE_COMMENT
     ):
-        raise ConflictError("the override rules changed during the purge", hint="try again")
+        raise ConcurrentChangeError("the override rules changed during the purge", hint="try again")
     return len(current.rules) - len(new_rule_set.rules)
 
 

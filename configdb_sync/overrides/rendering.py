@@ -16,7 +16,7 @@ from itertools import combinations
 from typing import TypeAlias
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
-from configdb_sync.errors import ConflictError
+from configdb_sync.errors import ConcurrentChangeError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import is_caller_specific
 from configdb_sync.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
@@ -67,7 +67,7 @@ class Rendering:
         old, new = self.data.rendered.get(source, {}), self.overrides.get(source, {})
         for key in {**old, **new}:
             if not any(is_json_equal(document.get(key, ABSENT), expected.get(key, ABSENT)) for expected in (old, new)):
-                raise ConflictError(
+                raise ConcurrentChangeError(
                     f"someone else changed the override of {format_key([key])} at the same time",
                     hint="run `configdb-sync sync` again",
                 )

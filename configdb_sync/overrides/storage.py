@@ -22,7 +22,13 @@ from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.document_cache import DocumentCache
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
-from configdb_sync.errors import ConflictError, NodeError, PreconditionError, SettingsError, UnknownNameError
+from configdb_sync.errors import (
+    ConcurrentChangeError,
+    NodeError,
+    PreconditionError,
+    SettingsError,
+    UnknownNameError,
+)
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.inventory.keys import get_value
@@ -170,7 +176,7 @@ class OverrideStorage:
             if raw.address.levels == levels
         }
         if blocks != data.ledger.blocks or self._filter_stored(levels, raw_blocks) != raw_blocks:
-            raise ConflictError(
+            raise ConcurrentChangeError(
                 "someone else rendered the node's overrides at the same time", hint="run `configdb-sync sync`"
             )
 

@@ -23,7 +23,7 @@ from configdb_sync.common.names import (
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.document_cache import DocumentCache
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, OverrideSummary
-from configdb_sync.errors import ConfigDBSyncError, ConflictError, SettingsError
+from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, SettingsError
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.inventory.storage import remove_from_index
 from configdb_sync.nodes.node_files import NAILGUN_LOCATION
@@ -305,7 +305,9 @@ class NodeCollector:
     def _clear_document(self, levels: LevelPath, document: StaleDocument, kind: str) -> None:
         def clear(stored: Document) -> dict[str, Json]:
             if hash_document(stored) != document.digests[kind]:
-                raise ConflictError(f"the {kind} were changed concurrently and were not removed", hint="run again")
+                raise ConcurrentChangeError(
+                    f"the {kind} were changed concurrently and were not removed", hint="run again"
+                )
             return _keep_keys(stored, document.retained_keys if kind == VALUES else ())
 
         self._manager.check_writable(document.data_source)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from configdb_sync.errors import SettingsError, StateError
+from configdb_sync.errors import BusyError, SettingsError, StateError
 
 
 class TenantError(SettingsError):
@@ -58,7 +58,7 @@ class ConcurrentPurgeError(TenantError):
     """The tenant was purged during the operation. A retry will succeed."""
 
 
-class ResourceBusyError(TenantError):
+class ResourceBusyError(TenantError, BusyError):
     """A data source cannot be moved while a run is processing it (T8)."""
 
 

@@ -6,9 +6,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.errors import ConnectionLostError
+from configdb_sync.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.configdb.dump import LoadConflictError
+from configdb_sync.errors import ConcurrentChangeError, ConnectionLostError
 from configdb_sync.http.transport import HttpRequest, HttpResponse
+from configdb_sync.tenants.errors import ResourceBusyError
 from tests.cli.test_help import LEAVES
 from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product
 from tests.support.trees import create_node_trees
@@ -154,3 +156,9 @@ def test_plan_and_sync_reject_an_unknown_node(cloud: Product, command: str) -> N
     assert code == ExitCode.USAGE
     assert "77" in message
     assert cloud.pop_writes() == []
+
+
+def test_conflicts_are_not_reported_as_an_outage() -> None:
+    assert get_exit_code(LoadConflictError("differs", hint="replace it")) is ExitCode.USAGE
+    assert get_exit_code(ConcurrentChangeError("changed")) is ExitCode.BUSY
+    assert get_exit_code(ResourceBusyError("a run is in progress", hint="wait")) is ExitCode.BUSY

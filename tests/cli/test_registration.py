@@ -147,8 +147,8 @@ def test_invalid_request_changes_nothing(product: Product, keystone: peer.Keysto
     world_readable_file.chmod(0o644)
     cases: dict[tuple[object, ...], tuple[ExitCode, str]] = {
         ("--user", "configdb", "--project", "admin"): (ExitCode.USAGE, "--password-file"),
-        ("--user", "configdb", "--password-file", "-", "--project", "none"): (ExitCode.CONFIGDB, "no project 'none'"),
-        (*USER, "--domain", "none"): (ExitCode.CONFIGDB, "no domain 'none'"),
+        ("--user", "configdb", "--password-file", "-", "--project", "none"): (ExitCode.USAGE, "no project 'none'"),
+        (*USER, "--domain", "none"): (ExitCode.USAGE, "no domain 'none'"),
         ("--password-file", "-"): (ExitCode.USAGE, "--user"),
         ("--user", "configdb", "--password-file", world_readable_file): (ExitCode.USAGE, "chmod 0600"),
         ("--user", "configdb", "--password-file", tmp_path / "none"): (ExitCode.USAGE, "No such file"),

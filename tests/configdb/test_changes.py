@@ -11,7 +11,7 @@ from configdb_sync.configdb import changes, edits
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import open_client
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress, DocumentEdit
-from configdb_sync.errors import ConflictError, ConnectionLostError, SettingsError
+from configdb_sync.errors import ConcurrentChangeError, ConnectionLostError, SettingsError
 from configdb_sync.http.session import RetryPolicy
 from tests.configdb.support import NODE, FakeTransport, fake_timing, json_response
 
@@ -85,7 +85,7 @@ def test_write_with_lost_response_is_recognized() -> None:
 
 def test_endless_conflicts_raise_an_error() -> None:
     transport, client = create_client(*[json_response(200, "{}", etag='"1"'), json_response(412, "{}")] * 200)
-    with pytest.raises(ConflictError, match="nothing was written"):
+    with pytest.raises(ConcurrentChangeError, match="nothing was written"):
         set_override(client, ADDRESS, ("a",), 2)
     assert len(transport.requests) < 200
 
