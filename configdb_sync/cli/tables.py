@@ -24,6 +24,7 @@ from configdb_sync.hiera.keys import format_key
 _COLUMN_GAP = "  "
 _ORDINARY_ID_LENGTH = 32
 _READABLE_COLUMN_WIDTH = 20
+_TIGHT_COLUMN_WIDTH = 16
 _MIN_COLUMN_WIDTH = 8
 _CSV_ESCAPED_PREFIXES = ("=", "+", "-", "@", "\t", "\r", "\n", "'")
 """Characters that start a spreadsheet formula, and the apostrophe that escapes them."""
@@ -145,9 +146,9 @@ def format_table(
     """Return a heading line and one line per row.
 
     The columns named in ``truncate`` are shortened, the widest first, until the table fits the terminal. Other cells
-    are IDs and are never shortened. An unusually long ID takes space from the rest of its row instead of widening all
-    rows. If that leaves too little, the row continues on a second line, as in the output of ``df``. An ID
-    that is too long even for that gets a line to itself. It is never split, so that it can be copied.
+    are IDs and are never shortened. Every cell starts under its heading, so after an ID that is wider than its column,
+    the row continues on a second line, as in the output of ``df``. An ID that would not fit the terminal there gets a
+    line to itself. It is never split, so that it can be copied.
 
     Without ``fit``, the table is a regular grid of any width.
     """
@@ -161,30 +162,19 @@ def format_table(
     column_lengths = [[cell_len(cells[index]) for cells in text_rows] for index in range(len(headings))]
     column_widths = _compute_column_widths(headings, column_lengths, is_truncatable, max_total)
 
-    def join_cells(cells: Sequence[str], widths: Sequence[int]) -> str:
-        return _COLUMN_GAP.join(
-            set_cell_size(text, width) if cell_len(text) <= width else f"{set_cell_size(text, width - 1)}…"
-            for text, width in zip(cells, widths, strict=True)
-        ).rstrip()
-
-    def format_row(cells: list[str]) -> list[str]:
-        min_widths = [
-            min(cell_len(text), width, _READABLE_COLUMN_WIDTH) if may_truncate else cell_len(text)
-            for text, width, may_truncate in zip(cells, column_widths, is_truncatable, strict=True)
-        ]
-        widths = _fit_widths(list(map(max, column_widths, min_widths)), min_widths, max_total)
-        overflowing_columns = [index for index, width in enumerate(widths) if width > column_widths[index]]
-        if sum(widths) <= max_total or not overflowing_columns:
-            return [join_cells(cells, widths)]
-        id_column = overflowing_columns[0]
-        split = id_column + 1
-        lines = [join_cells(cells[:split], widths[:split])]
-        if cell_len(lines[0]) > max_width:
-            margin = " " * min(len(_COLUMN_GAP), max_width - cell_len(cells[id_column]))
-            lines = [join_cells(cells[:id_column], column_widths[:id_column]), margin + cells[id_column]]
-        if any(cells[split:]):
-            lines += format_row([""] * split + cells[split:])
-        return [line for line in lines if line]
+    def format_row(cells: Sequence[str]) -> list[str]:
+        lines = [""]
+        offset = 0
+        for cell, width, may_truncate in zip(cells, column_widths, is_truncatable, strict=True):
+            text = f"{set_cell_size(cell, width - 1)}…" if may_truncate and cell_len(cell) > width else cell
+            if cell_len(text) > max(width, max_width - offset):
+                lines += [" " * min(offset, len(_COLUMN_GAP), max_width - cell_len(text)) + text, ""]
+            elif text:
+                if lines[-1] and cell_len(lines[-1] + _COLUMN_GAP) > offset:
+                    lines.append("")
+                lines[-1] += " " * (offset - cell_len(lines[-1])) + text
+            offset += width + len(_COLUMN_GAP)
+        return [line.rstrip() for line in lines if line] or [""]
 
     return [line for cells in (list(headings), *text_rows) for line in format_row(cells)]
 
@@ -194,6 +184,13 @@ def _compute_column_widths(
 ) -> list[int]:
     """Return the width of each column, given the lengths of its cells."""
     widths = [max([len(heading), *lengths]) for heading, lengths in zip(headings, column_lengths, strict=True)]
+    # Prefer one line per row, even if that makes the other columns a little tight.
+    min_widths = [
+        max(len(heading), _TIGHT_COLUMN_WIDTH) if may_truncate else width
+        for heading, width, may_truncate in zip(headings, widths, is_truncatable, strict=True)
+    ]
+    if sum(single_line_widths := _fit_widths(widths, min_widths, max_total)) <= max_total:
+        return single_line_widths
     # Long IDs overflow their column before the other columns become too narrow to read.
     usual_lengths = [_get_usual_id_length(lengths) for lengths in column_lengths]
     for truncated_width in (_READABLE_COLUMN_WIDTH, _MIN_COLUMN_WIDTH):
@@ -202,8 +199,9 @@ def _compute_column_widths(
             for heading, usual_length, may_truncate in zip(headings, usual_lengths, is_truncatable, strict=True)
         ]
         widths = _fit_widths(widths, min_widths, max_total)
-    # If the table is still too wide, IDs of ordinary length overflow too.
-    return _fit_widths(widths, [max(len(heading), _MIN_COLUMN_WIDTH) for heading in headings], max_total)
+    # If the table is still too wide, IDs of ordinary length overflow too, unless even that would not make it fit.
+    narrowest_widths = _fit_widths(widths, [max(len(heading), _MIN_COLUMN_WIDTH) for heading in headings], max_total)
+    return narrowest_widths if sum(narrowest_widths) <= max_total else widths
 
 
 def _get_usual_id_length(lengths: Sequence[int]) -> int:

@@ -67,14 +67,38 @@ def test_only_truncatable_columns_are_shortened() -> None:
     assert format_table(["id"], [["i" * 500]]) == ["id", "i" * 500]
 
 
-def test_long_id_takes_space_from_its_own_row() -> None:
+def test_row_continues_under_its_heading_after_a_long_id() -> None:
     ids = ["a", "b", "c" * 50, "d" * 70]
-    lines = format_table(["id", "text"], [[row_id, "t" * 100] for row_id in ids], truncate=["text"])
-    assert [line.split()[0] for line in lines[1:5]] == ids
-    text_lengths = [line.count("t") for line in lines[1:]]
-    # The third row has less room for its text, and the text of the fourth moves to a second line.
-    assert text_lengths == [38, 38, 27, 0, 38]
+    heading, *lines = format_table(["id", "text"], [[row_id, "t" * 100] for row_id in ids], truncate=["text"])
+    assert [line.split()[0] for line in lines if not line.startswith(" ")] == ids
+    assert [line.index("t") for line in lines if "t" in line] == [heading.index("text")] * 4
     assert max(map(len, lines)) == 80
+
+
+@pytest.mark.parametrize("columns", [40, 60, 80])
+@pytest.mark.parametrize("key_length", [30, 42, 50])
+def test_cells_start_under_their_headings(monkeypatch: pytest.MonkeyPatch, columns: int, key_length: int) -> None:
+    monkeypatch.setenv("COLUMNS", str(columns))
+    headings = ["source", "key", "nodes", "value"]
+    rows = [["S" * 4, "K" * key_length, "N" * 8, "V" * 19]] * 3 + [["S" * 7, "K" * 15, "N" * 8, "V" * 19]] * 7
+    heading, *lines = format_table(headings, rows, truncate=["nodes", "value"])
+    for name in headings:
+        letter = name[0].upper()
+        assert {line.index(letter) for line in lines if letter in line and set(line) != {" ", "K"}} == {
+            heading.index(name)
+        }
+
+
+def test_slightly_too_wide_table_keeps_one_line_per_row() -> None:
+    rows = [["node", "k" * 42, "19,20,21", "v" * 19], *[["cluster", "k", "19,20,21", "v" * 19]] * 4]
+    assert len(format_table(["source", "key", "nodes", "value"], rows, truncate=["value"])) == 6
+
+
+def test_table_that_cannot_fit_stays_a_grid(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", "40")
+    headings = ["env", "status", "last run", "outcome", "nodes", "findings"]
+    rows = [["7", "ACTIVE", "2030-01-02 03:04", "OK", "3", "0"]]
+    assert format_table(headings, rows) == format_table(headings, rows, fit=False)
 
 
 def test_row_continues_on_a_second_line_if_its_ordinary_ids_do_not_fit() -> None:
