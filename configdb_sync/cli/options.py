@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import math
 import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -200,6 +201,17 @@ class _WholeNumber(click.IntRange):
     """An integer range with a friendlier name in error messages."""
 
     name = "whole number"
+
+
+class FiniteRange(click.FloatRange):
+    """A range of numbers. Unlike ``click.FloatRange``, it rejects ``nan`` and ``inf``."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Return the number, or fail with a usage error."""
+        number = super().convert(value, param, ctx)
+        if not math.isfinite(number):
+            self.fail(f"{value} is not a finite number.", param, ctx)
+        return number
 
 
 def env_option(

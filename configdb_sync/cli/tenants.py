@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import re
 import shlex
 from collections.abc import Callable, Sequence
 from datetime import timedelta
@@ -23,7 +22,7 @@ from configdb_sync.api.tenant_operations import (
 )
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup
-from configdb_sync.cli.options import CONNECTION_SETTINGS, target_option, with_session
+from configdb_sync.cli.options import CONNECTION_SETTINGS, FiniteRange, target_option, with_session
 from configdb_sync.cli.output import F, output_option, show_error, show_json, show_message
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
@@ -46,7 +45,6 @@ from configdb_sync.tenants.results import (
 from configdb_sync.tenants.usage import TenantUsage, UsageReport
 
 _MAX_RETENTION_DAYS = 36500
-_TIME_PREFIX = re.compile(r"\d{4}(-\d\d(-\d\d(T\d\d(:\d\d(:\d\d(\.\d+)?)?)?)?)?)?")
 
 _TENANTS = Table(
     "tenants",
@@ -80,7 +78,12 @@ _AUDIT_ENTRIES = Table(
     default_columns=("time", "actor", "action", "tenant", "path"),
     truncate=("actor", "path"),
 )
-_USAGE = Table("tenants", TenantUsage, default_columns=TenantUsage.__struct_fields__)
+_USAGE = Table(
+    "tenants",
+    TenantUsage,
+    default_columns=TenantUsage.__struct_fields__,
+    formatters={"tenant": lambda usage: usage.tenant or "(no tenant)"},
+)
 
 
 class TenantList(msgspec.Struct):
@@ -142,13 +145,6 @@ def _parse_metadata(_context: click.Context, _option: click.Parameter, pairs: tu
         if metadata.setdefault(key, value) != value:
             raise click.BadParameter(f"the key {key!r} has two different values")
     return metadata
-
-
-def _parse_time_prefix(_context: click.Context, _option: click.Parameter, value: str | None) -> str | None:
-    prefix = None if value is None else value.removesuffix("Z")
-    if prefix is not None and not _TIME_PREFIX.fullmatch(prefix):
-        raise click.BadParameter(f"{value!r} is not a time such as 2026-11, 2026-11-30 or 2026-11-30T12:00")
-    return prefix
 
 
 _tenant_argument = click.argument("tenant", shell_complete=completion.complete_tenants)
@@ -249,7 +245,7 @@ def set_metadata(tenants: Tenants, *, tenant: str, metadata: dict[str, str], uns
 @_tenant_argument
 @click.option(
     "--retention",
-    type=click.FloatRange(0, _MAX_RETENTION_DAYS),
+    type=FiniteRange(0, _MAX_RETENTION_DAYS),
     default=DEFAULT_RETENTION_DAYS,
     show_default=True,
     metavar="DAYS",
@@ -384,14 +380,15 @@ def check_proxy(*, url: str) -> None:
 
 @tenant_group.command("usage", example="configdb-sync tenant usage usage.log usage.log.1 --since 2026-11")
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
-@click.option("--since", metavar="TIME", callback=_parse_time_prefix, help="Start in UTC, such as 2026-11.")
-@click.option("--until", metavar="TIME", callback=_parse_time_prefix, help="End in UTC, which is not included.")
+@click.option("--since", metavar="TIME", help="Start in UTC, such as 2026-11.")
+@click.option("--until", metavar="TIME", help="End in UTC, which is not included.")
 @table_options(UsageReport, _USAGE)
 def show_usage(*, files: tuple[Path, ...], since: str | None, until: str | None, output: TableOutput) -> ExitCode:
     """Sum the usage log by tenant, for chargeback.
 
     FILES are written by `serve tenants --usage-log`; include the rotated ones. If they contain lines that are not usage
-    records, those are skipped and the exit code is 3.
+    records, those are skipped and the exit code is 3. The row "(no tenant)" sums the requests whose URL names no
+    valid tenant ID, such as health checks.
     """
     report = summarize_usage(files, since, until)
     output.show(report, empty_message="There were no requests in this period.")

@@ -17,7 +17,8 @@ from configdb_sync.errors import SettingsError
 _MAX_RESPONSE_BYTES = 65536
 _TIMEOUT_SECONDS = 10.0
 _LONGEST_TENANT_ID = quote("\U0001f600" * MAX_TENANT_ID_LENGTH)
-_LONGEST_TARGET = f"/v1.0/{_LONGEST_TENANT_ID}/action/move?dest={_LONGEST_TENANT_ID}"
+# The first ID is one character too long, so that the service does not count the probe as some tenant's usage.
+_LONGEST_TARGET = f"/v1.0/{_LONGEST_TENANT_ID}x/action/move?dest={_LONGEST_TENANT_ID}"
 _COMPRESSION_PROBLEM = "a proxy compresses responses, which changes their ETags and breaks conditional moves"
 
 
@@ -37,7 +38,7 @@ _PROBES = (
     Probe("/v1.0/../healthz", frozenset({404}), "a server or proxy resolves dots"),
     Probe("//healthz", frozenset({404}), "a server or proxy merges slashes"),
     Probe("/v1.0//healthz", frozenset({400}), "a server or proxy merges slashes"),
-    Probe(_LONGEST_TARGET, frozenset({401, 404}), "a server or proxy rejects a request line with two long tenant IDs"),
+    Probe(_LONGEST_TARGET, frozenset({400}), "a server or proxy rejects a request line with two long tenant IDs"),
 )
 
 

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import logging
 import os
+import re
 from collections.abc import Iterable
+from contextlib import suppress
+from datetime import datetime
 from logging.handlers import WatchedFileHandler
 from pathlib import Path
 from typing import TextIO
@@ -15,6 +18,8 @@ from configdb_sync.common.private_files import find_path_risk
 from configdb_sync.errors import SettingsError
 
 _LOG = logging.getLogger(__name__)
+_TIME_PREFIX = re.compile(r"\d{4}(-\d\d(-\d\d(T\d\d(:\d\d(:\d\d(\.\d{1,6})?)?)?)?)?)?", re.ASCII)
+_EARLIEST_TIME = "0001-01-01T00:00:00.000000"
 
 
 class UsageRecord(msgspec.Struct, kw_only=True):
@@ -98,8 +103,14 @@ def log_usage(record: UsageRecord) -> None:
 def summarize_usage(paths: Iterable[Path], since: str | None = None, until: str | None = None) -> UsageReport:
     """Sum the records with ``since <= time < until``. Both are ISO 8601 times in UTC, or prefixes such as ``2026-11``.
 
-    Raises ``SettingsError`` if a file cannot be read.
+    Raises ``SettingsError`` if a time is invalid, the period is empty, or a file cannot be read.
     """
+    start = None if since is None else _complete_time(since, "since")
+    end = None if until is None else _complete_time(until, "until")
+    if start is not None and end is not None and start >= end:
+        raise SettingsError(
+            f"`since` {since} is not before `until` {until}", hint="give a later `until`; the period excludes its end"
+        )
     totals: dict[str | None, TenantUsage] = {}
     invalid_lines = 0
     for path in paths:
@@ -109,10 +120,21 @@ def summarize_usage(paths: Iterable[Path], since: str | None = None, until: str 
             except (msgspec.DecodeError, UnicodeError, RecursionError):
                 invalid_lines += 1
                 continue
-            if (since is None or since <= record.time) and (until is None or record.time < until):
+            if (start is None or start <= record.time) and (end is None or record.time < end):
                 totals.setdefault(record.tenant, TenantUsage(record.tenant)).add(record)
     tenants = sorted(totals.values(), key=lambda usage: (-usage.requests, usage.tenant is None, usage.tenant or ""))
     return UsageReport(tenants, invalid_lines)
+
+
+def _complete_time(text: str, name: str) -> str:
+    """Return the first moment of a prefix such as ``2026-11``, in a form that sorts with the times in the log."""
+    prefix = text.removesuffix("Z")
+    if _TIME_PREFIX.fullmatch(prefix):
+        with suppress(ValueError):
+            return datetime.fromisoformat(prefix + _EARLIEST_TIME[len(prefix) :]).isoformat(timespec="microseconds")
+    raise SettingsError(
+        f"`{name}` {text!r} is not a valid time", hint="use a form such as 2026-11, 2026-11-30 or 2026-11-30T12:00"
+    )
 
 
 def _read_lines(path: Path) -> Iterable[bytes]:

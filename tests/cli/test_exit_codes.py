@@ -162,3 +162,8 @@ def test_conflicts_are_not_reported_as_an_outage() -> None:
     assert get_exit_code(LoadConflictError("differs", hint="replace it")) is ExitCode.USAGE
     assert get_exit_code(ConcurrentChangeError("changed")) is ExitCode.BUSY
     assert get_exit_code(ResourceBusyError("a run is in progress", hint="wait")) is ExitCode.BUSY
+
+
+def test_retention_must_be_a_finite_number(cloud: Product) -> None:
+    result = cloud("tenant", "delete", "admin", "--retention", "nan")
+    assert (result.code, "--retention" in result.err) == (ExitCode.USAGE, True)

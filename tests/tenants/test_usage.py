@@ -94,3 +94,23 @@ def test_command_reports_bad_input(log_path: Path) -> None:
     result = run_cli_command("tenant", "usage", log_path)
     assert result.code == ExitCode.PARTIAL
     assert "1 invalid line" in result.err
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        ("--since", "2026-13"),
+        ("--until", "2026-02-30"),
+        ("--until", "2026-11-01T25"),
+        ("--since", "2027-01", "--until", "2026-12"),
+        ("--since", "2026-11", "--until", "2026-11-01"),
+    ],
+    ids=" ".join,
+)
+def test_invalid_or_empty_period_is_a_usage_error(log_path: Path, options: tuple[str, ...]) -> None:
+    result = run_cli_command("tenant", "usage", log_path, *options)
+    assert (result.code, options[0] in result.err) == (ExitCode.USAGE, True)
+
+
+def test_requests_without_a_tenant_are_labeled(log_path: Path) -> None:
+    assert run_cli_command("tenant", "usage", log_path).out.splitlines()[-1].startswith("(no tenant) ")

@@ -8,9 +8,9 @@ from typing import Any
 import click
 
 from configdb_sync.api.serve import ServiceOptions
-from configdb_sync.cli.options import F, file_option
+from configdb_sync.cli.options import F, FiniteRange, file_option
 
-NON_NEGATIVE = click.FloatRange(0)
+NON_NEGATIVE = FiniteRange(0)
 
 
 def field_option(
