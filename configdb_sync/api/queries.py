@@ -23,7 +23,7 @@ from configdb_sync.hiera.layers import LayerBuilder, NodeSettings, PuppetCaller
 from configdb_sync.hiera.lookup import HieraLookupError, MergeStrategy
 from configdb_sync.inventory.discovery import select_in_source
 from configdb_sync.inventory.keys import is_overlapping, suggest_keys
-from configdb_sync.inventory.nodes import Inventory, Node
+from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries import comparison, explanation
@@ -198,7 +198,10 @@ class Queries:
     def _open(self) -> Iterator[_StoredNodes]:
         with self.session.open_client() as client:
             inventory = self.session.load_inventory(client, self.environment_id)
-            nodes = inventory.select(*self.selection)
+            try:
+                nodes = inventory.select(*self.selection)
+            except UnknownNodeError as error:
+                raise replace(error, message=f"{error.message} in environment {self.environment_id}") from None
             yield _StoredNodes(
                 client,
                 changes.require_environment(client, self.environment_id),

@@ -204,6 +204,12 @@ def test_diff_of_environments_compares_their_values(cli: Product) -> None:
     assert "same values" in cli("diff", "--env", "5,6", "--key", "list").out
 
 
+def test_diff_of_environments_names_the_one_that_lacks_a_role(cli: Product) -> None:
+    add_second_environment(cli, GLOBALS)
+    result = cli("diff", "--env", "6,5", "--role", "none")
+    assert (result.code, "'none' in environment 6" in result.err) == (ExitCode.USAGE, True)
+
+
 def test_diff_of_fuel9_and_fuel10_ignores_which_base_file_has_a_key(cli: Product, tmp_path: Path) -> None:
     write_node(tmp_path / "fuel10", "9", GLOBALS, environment_id=6)
     hiera = tmp_path / "fuel10/node-9/etc/hiera"
