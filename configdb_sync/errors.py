@@ -9,6 +9,21 @@ from __future__ import annotations
 import dataclasses
 from dataclasses import dataclass, field
 
+_PHASE_DESCRIPTIONS: dict[str | None, str] = {
+    "handshake": "during the handshake",
+    "login": "while logging in",
+    "subscribe": "while subscribing",
+    "call": "during a call",
+    "discovery": "during discovery",
+    "read": "while reading",
+    "render": "while rendering",
+    "move": "while moving overrides",
+    "upload": "while uploading",
+    "verify": "while verifying",
+    "write": "while writing",
+}
+"""How a message names a phase. ``connect`` is left out, because those messages already start with "cannot connect"."""
+
 
 @dataclass(eq=False)
 class ConfigDBSyncError(Exception):
@@ -28,17 +43,17 @@ class ConfigDBSyncError(Exception):
     request_id: str | None = None
 
     def __str__(self) -> str:
-        context = ", ".join(
-            f"{name} {value}"
-            for name, value in (
-                ("node", self.node),
-                ("file", self.file),
-                ("data source", self.data_source if self.file is None else None),
-                ("while", self.phase),
-                ("request", self.request_id),
-            )
-            if value is not None
-        )
+        subjects = {
+            "node": self.node,
+            "file": self.file,
+            "data source": self.data_source if self.file is None else None,
+        }
+        parts = [f"{name} {value}" for name, value in subjects.items() if value is not None]
+        if self.phase in _PHASE_DESCRIPTIONS:
+            parts.append(_PHASE_DESCRIPTIONS[self.phase])
+        if self.request_id is not None:
+            parts.append(f"request {self.request_id}")
+        context = ", ".join(parts)
         text = f"{context}: {self.message}" if context else self.message
         return f"{text} ({self.hint})" if self.hint else text
 

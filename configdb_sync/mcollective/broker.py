@@ -9,6 +9,7 @@ import ssl
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 
 from configdb_sync.common import tls_errors
 from configdb_sync.common.clock import Clock, generate_message_id
@@ -298,7 +299,7 @@ class BrokerPool:
             raise error_type(_append_attempt_count(failure.message, attempts), hint=failure.hint, phase=failure.phase)
         raise BrokerUnreachableError(
             _append_attempt_count(
-                "; ".join(f"{failure.message} ({failure.phase})" for failure in failures.values()), attempts
+                "; ".join(str(replace(failure, hint=None)) for failure in failures.values()), attempts
             ),
             hint=_UNREACHABLE_HINT,
             phase="connect",

@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.errors import BusError, NodeFileError
 from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.settings.loader import ENVIRON_PREFIX
 from tests.support.product import Product, Result, create_product
@@ -471,3 +472,8 @@ def test_likely_typo_is_accepted_with_its_flag(product: Product, directory: Path
     for options, bypass_flag, *_ in LIKELY_TYPOS:
         result = run(product, directory, f"config override --env 1 {options} {VALUE_TRUE} {bypass_flag}")
         assert result.code == ExitCode.OK, result.err
+
+
+def test_phase_reads_as_english() -> None:
+    assert str(BusError("cannot connect", phase="connect")) == "cannot connect"
+    assert str(NodeFileError("disk full", node="1", phase="write")) == "node 1, while writing: disk full"
