@@ -45,7 +45,7 @@ _all_keys_option = click.option("--all-keys", "--yes", is_flag=True, help="All k
 def _value_options(function: F) -> F:
     options = [
         click.option("--value", "-v", metavar="TEXT", help="The value. Not for secrets: other users can see it."),
-        file_option("--value-file", text="File that contains the value; - is standard input.", stdin=True),
+        file_option("--value-file", text="File that contains the value; - is standard input.", allow_dash=True),
         click.option("--type", "-t", "type_name", type=click.Choice(typed.TYPES), help="Type of the value."),
         click.option("--new-key", is_flag=True, help="Accept a key that no node of the level has."),
         click.option("--new-node", is_flag=True, help="Accept a node that has not been synced yet."),

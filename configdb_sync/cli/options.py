@@ -228,9 +228,22 @@ def data_source_option(text: str = "The data source.", *, required: bool = False
     return target_option("--data-source", "--resource", "-r", required=required, metavar="NAME", help=text)
 
 
-def file_option(*names: str, text: str, stdin: bool = False, required: bool = False) -> Callable[[F], F]:
-    """Return an option that takes a file path. With ``stdin``, ``-`` means standard input."""
-    path_type = click.Path(dir_okay=False, allow_dash=True, path_type=Path) if stdin else click.Path(path_type=Path)
+class NamedPath(click.Path):
+    """A path that must not be ``-``, which users expect to mean a standard stream rather than a file of that name."""
+
+    def __init__(self, *, file_okay: bool = True, dir_okay: bool = True) -> None:
+        super().__init__(file_okay=file_okay, dir_okay=dir_okay, path_type=Path)
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Return the path, or fail with a usage error."""
+        if value == "-":
+            self.fail("- (standard input or output) is not supported here; give a path.", param, ctx)
+        return super().convert(value, param, ctx)
+
+
+def file_option(*names: str, text: str, allow_dash: bool = False, required: bool = False) -> Callable[[F], F]:
+    """Return an option that takes a file path. With ``allow_dash``, ``-`` means standard input or output."""
+    path_type = click.Path(dir_okay=False, allow_dash=True, path_type=Path) if allow_dash else NamedPath()
     return click.option(*names, type=path_type, metavar="FILE", required=required, help=text)
 
 

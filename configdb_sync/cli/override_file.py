@@ -66,7 +66,9 @@ class ApplyOutput(msgspec.Struct):
 
 @click.command("export", cls=DocumentedCommand, example="configdb-sync override export --name cloud -o cloud.yaml")
 @with_environment(*READ_SETTINGS)
-@file_option("--output", "-o", "output", text="Write this file, with mode 0600.  [default: standard output]")
+@file_option(
+    "--output", "-o", "output", text="Write this file, with mode 0600.  [default: standard output]", allow_dash=True
+)
 @click.option("--name", metavar="NAME", help="The name that identifies the file's rules.  [default: a random name]")
 @click.option("--with-secrets", is_flag=True, help="Write secrets in clear text.")
 def export_overrides(env: Environment, *, output: Path | None, name: str | None, with_secrets: bool) -> None:

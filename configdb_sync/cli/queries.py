@@ -141,7 +141,9 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
 @selection_options
 @click.argument("pattern", shell_complete=completion.complete_keys)
 @click.option("--value", metavar="TEXT", help="Only keys with this value, in which * and ? are wildcards.")
-@file_option("--value-file", text="Read an exact value, such as a secret, from FILE; - is standard input.", stdin=True)
+@file_option(
+    "--value-file", text="Read an exact value, such as a secret, from FILE; - is standard input.", allow_dash=True
+)
 @click.option(
     "--stored",
     is_flag=True,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -167,3 +168,23 @@ def test_conflicts_are_not_reported_as_an_outage() -> None:
 def test_retention_must_be_a_finite_number(cloud: Product) -> None:
     result = cloud("tenant", "delete", "admin", "--retention", "nan")
     assert (result.code, "--retention" in result.err) == (ExitCode.USAGE, True)
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "status --html",
+        "status --report",
+        "watch --text-file",
+        "admin backup",
+        "admin dump",
+        "admin encryption create-key",
+    ],
+)
+def test_dash_is_not_taken_for_a_file_name(
+    cloud: Product, command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    result = cloud(*command.split(), "-")
+    assert (result.code, "not supported" in result.err) == (ExitCode.USAGE, True)
+    assert not (tmp_path / "-").exists()

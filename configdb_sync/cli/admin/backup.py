@@ -10,10 +10,10 @@ from configdb_sync.api.backup import create_backup, restore_backup
 from configdb_sync.api.session import Session
 from configdb_sync.backup.archive import STATE_DATABASE_NAME, BackupManifest
 from configdb_sync.cli.help import command
-from configdb_sync.cli.options import STATE_SETTINGS, with_session
+from configdb_sync.cli.options import STATE_SETTINGS, NamedPath, with_session
 from configdb_sync.cli.output import show_message
 
-_file_argument = click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+_file_argument = click.argument("file", type=NamedPath(dir_okay=False))
 
 
 @command("backup", example="configdb-sync admin backup /var/backups/configdb-sync.tgz")

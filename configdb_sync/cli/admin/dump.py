@@ -12,6 +12,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
+    NamedPath,
     env_option,
     reason_option,
     target_option,
@@ -20,7 +21,7 @@ from configdb_sync.cli.options import (
 )
 from configdb_sync.cli.output import show_message
 
-_directory_argument = click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
+_directory_argument = click.argument("directory", type=NamedPath(file_okay=False))
 
 
 @command("dump", example="configdb-sync admin dump --env 1 /var/backups/environment-1")

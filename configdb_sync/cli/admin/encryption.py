@@ -9,7 +9,7 @@ import click
 from configdb_sync.api import encryption as api
 from configdb_sync.api.session import Session
 from configdb_sync.cli.help import CommandGroup
-from configdb_sync.cli.options import STATE_SETTINGS, with_session
+from configdb_sync.cli.options import STATE_SETTINGS, NamedPath, with_session
 from configdb_sync.cli.output import show_message
 from configdb_sync.sync.render.wording import format_count
 
@@ -23,7 +23,7 @@ def encryption() -> None:
 
 
 @encryption.command("create-key", example="configdb-sync admin encryption create-key /etc/configdb-sync/keys")
-@click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+@click.argument("file", type=NamedPath(dir_okay=False))
 def create_key(file: Path) -> None:
     """Create a key file with one key.
 

@@ -41,7 +41,7 @@ def keystone() -> None:
     "--service-name", "service", default="configdb", show_default=True, metavar="NAME", help="The name of the service."
 )
 @click.option("--user", metavar="NAME", help="Create this user for the deployment tasks or the services.")
-@file_option("--password-file", text="File with the user's password, or - for standard input.", stdin=True)
+@file_option("--password-file", text="File with the user's password, or - for standard input.", allow_dash=True)
 @click.option("--new-password", is_flag=True, help="Change the password if the user already exists.")
 @click.option("--project", default="services", show_default=True, metavar="NAME", help="The user's project.")
 @click.option(
