@@ -16,6 +16,7 @@ from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 from configdb_sync.overrides.expiry import parse_duration
+from configdb_sync.status.export import StatusExport
 from configdb_sync.status.representations import EnvironmentStatus
 
 
@@ -81,9 +82,24 @@ def status(
         with_html=html_file is not None,
         summary_period=None if report_file is None else parse_duration(since or "7d", "--since"),
     )
-    output.show(StatusOutput(export.environments), empty_message="There are no environments yet.")
+    output.show(StatusOutput(export.environments), empty_message="No environment has a status yet.")
+    _explain_missing_status(export)
     for path, text, flag in ((html_file, export.html, "--html"), (report_file, export.summary, "--report")):
         if path is not None and text is not None:
             write_output_file(path, text, flag)
             show_note(f"Wrote {path}.")
     return export.exit_code if exit_code else ExitCode.OK
+
+
+def _explain_missing_status(export: StatusExport) -> None:
+    for environment_id in export.unlisted_ids:
+        show_note(
+            f"Environment {environment_id} is in ConfigDB, but has not been synced with this state directory, or its"
+            " tenant is marked for deletion."
+        )
+    for environment in export.environments:
+        if environment.status is None:
+            show_note(
+                f"The status of environment {environment.environment} is unknown until its nodes' files are synced."
+                " A sync from Nailgun does not read them."
+            )

@@ -171,7 +171,7 @@ def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
     environments = [_build_watched_environment(check) for check in report.checks]
     if output.is_text:
         lines = [line for environment in environments for line in _format_environment(environment)]
-        show_lines(map(sanitize_line, lines or ["There are no environments yet."]))
+        show_lines(map(sanitize_line, lines or ["No environment has been checked yet."]))
     else:
         output.show(WatchOutput(environments), rows=(row for env in environments for row in env.findings))
     return report.exit_code

@@ -28,6 +28,8 @@ class StatusExport:
     environments: list[EnvironmentStatus]
     html: str | None = field(repr=False)
     summary: str | None = field(repr=False)
+    unlisted_ids: tuple[int, ...] = ()
+    """The environments in ConfigDB, if none has a status."""
 
     @property
     def exit_code(self) -> ExitCode:
@@ -54,7 +56,7 @@ def build_export(
 ) -> StatusExport:
     """Return the status of one environment, or of all if ``environment_id`` is None.
 
-    Raises ``SettingsError`` if the environment has had no run.
+    Raises ``SettingsError`` if the environment has no status.
     """
     now = history.clock.now()
     reader = StatusReader(registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT))
@@ -63,8 +65,9 @@ def build_export(
         environments = [environment for environment in environments if environment.environment == environment_id]
         if not environments:
             raise SettingsError(
-                f"environment {environment_id} has had no run",
-                hint="run `configdb-sync status` to list all environments",
+                f"environment {environment_id} has no status",
+                hint="it has not been synced, or its tenant is marked for deletion;"
+                " run `configdb-sync status` to list the other environments",
             )
     summary_lines = None if summary_period is None else render_summary(reader, environments, now - summary_period, now)
     return StatusExport(

@@ -299,7 +299,7 @@ def build_environment_status(
     return EnvironmentStatus(
         environment=environment_id,
         status=format_status(counts.status),
-        status_details=counts.details,
+        status_details=counts.details or "no node files synced",
         data_source_count=counts.size,
         tenants=[
             TenantShare(

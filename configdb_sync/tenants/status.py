@@ -55,10 +55,14 @@ class StatusCounts:
 
     @property
     def details(self) -> str | None:
-        """A summary of how many data sources have the aggregate status."""
-        counts = {Status.ERROR: self.error, Status.BUILD: self.build, Status.ACTIVE: self.active}
+        """A summary of the counts behind the aggregate status. A data source that no node has is unused."""
         status = self.status
-        return None if status is None else f"{counts[status]} of {self.size} data sources: {status.name}"
+        if status is None:
+            return None
+        if status is Status.ACTIVE:
+            unused_count = self.size - self.active
+            return f"data sources: {self.active} in sync" + (f", {unused_count} unused" if unused_count else "")
+        return f"{self.error or self.build} of {self.size} data sources: {status.name}"
 
     def __add__(self, other: StatusCounts) -> StatusCounts:
         return StatusCounts(

@@ -71,6 +71,7 @@ def test_rules_are_loaded_as_rules(product: Product, tmp_path: Path, monkeypatch
     new_master = create_product(tmp_path / "new-state", monkeypatch)
     assert new_master("admin", "load", tmp_path / "dump").code == 0
     assert new_master("override", "list", "-f", "json").json == product("override", "list", "-f", "json").json
+    assert "Environment 5 is in ConfigDB" in new_master("status").err
 
 
 def test_dump_is_private(dump_directory: Path) -> None:

@@ -41,9 +41,9 @@ def test_page_shows_the_levels_of_the_last_sync(product: Product, tmp_path: Path
 def test_status_before_any_run(product: Product, tmp_path: Path) -> None:
     page = tmp_path / "status.html"
     result = product("status", "--html", page)
-    assert (result.code, result.out) == (0, "There are no environments yet.\n")
+    assert (result.code, result.out) == (0, "No environment has a status yet.\n")
     assert str(page) in result.err
-    assert "No environments yet" in page.read_text()
+    assert "No environment has a status" in page.read_text()
 
 
 def test_table_and_json_show_the_last_run(cli: Product) -> None:
@@ -59,7 +59,7 @@ def test_table_and_json_show_the_last_run(cli: Product) -> None:
 def test_unknown_environment_is_an_error(cli: Product, tmp_path: Path) -> None:
     result = cli("status", "--env", 9, "--html", tmp_path / "status.html")
     assert result.code == ExitCode.USAGE
-    assert "environment 9 has had no run" in result.err
+    assert "environment 9 has no status" in result.err
     assert not (tmp_path / "status.html").exists()
 
 

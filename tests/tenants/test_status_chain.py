@@ -236,3 +236,8 @@ def test_missing_definition_is_an_error(registry: Registry) -> None:
 def test_unknown_driver_is_rejected(registry: Registry) -> None:
     with pytest.raises(SettingsError, match=r"'x'.*configdb, sync"):
         load_drivers(["x"], DriverServices(registry.database, raise_unavailable, SystemClock()))
+
+
+def test_details_do_not_present_unused_data_sources_as_broken() -> None:
+    assert StatusCounts(14, active=3).details == "data sources: 3 in sync, 11 unused"
+    assert StatusCounts(3, active=3).details == "data sources: 3 in sync"

@@ -249,7 +249,7 @@ def test_environment_removed_from_fuel_is_forgotten(cli: Product, trees: Path) -
     run_watch(cli, trees, code=ExitCode.DRIFT)
     with serve_with_login(create_small_nailgun(6)) as url:
         assert run_watch(cli, trees, "--nailgun", url, code=ExitCode.OK) == []
-    assert cli("watch", "--last").out == "There are no environments yet.\n"
+    assert cli("watch", "--last").out == "No environment has been checked yet.\n"
 
 
 def test_apply_counts_the_problems_of_a_node_once(cli: Product, trees: Path) -> None:
