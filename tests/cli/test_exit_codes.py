@@ -178,7 +178,7 @@ def test_retention_must_be_a_finite_number(cloud: Product) -> None:
         "watch --text-file",
         "admin backup",
         "admin dump",
-        "admin encryption create-key",
+        "serve tenants --usage-log",
     ],
 )
 def test_dash_is_not_taken_for_a_file_name(

@@ -99,7 +99,7 @@ def test_regions_are_independent_and_must_exist(product: Product, keystone: peer
     urls = get_endpoint_urls(keystone)
     assert (urls["admin", "RegionOne"], urls["admin", "Two"]) == (URL, f"{URL}/two")
     result = register(product, "--region", "Mars")
-    assert result.code == ExitCode.CONFIGDB
+    assert result.code == ExitCode.USAGE
     assert "'Mars'" in result.err
     assert "RegionOne, Two" in result.err
     assert register(product).code == ExitCode.USAGE

@@ -84,7 +84,7 @@ def test_cells_start_under_their_headings(monkeypatch: pytest.MonkeyPatch, colum
     heading, *lines = format_table(headings, rows, truncate=["nodes", "value"])
     for name in headings:
         letter = name[0].upper()
-        assert {line.index(letter) for line in lines if letter in line and set(line) != {" ", "K"}} == {
+        assert {line.index(letter) for line in lines if letter in line and set(line.strip()) != {"K"}} == {
             heading.index(name)
         }
 

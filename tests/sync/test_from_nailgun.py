@@ -68,6 +68,12 @@ class TestFuel9:
         assert run_from_nailgun(product, mitaka)["uploads"] == 0
         assert product.pop_writes() == []
 
+    def test_status_explains_why_it_is_unknown(self, product: Product, mitaka: Nailgun) -> None:
+        run_from_nailgun(product, mitaka, "--node", "47")
+        result = product("status")
+        assert "no node files synced" in result.out
+        assert "Nailgun" in result.err
+
     def test_single_node(self, product: Product, mitaka: Nailgun) -> None:
         report = run_from_nailgun(product, mitaka, "--node", "node-47.example.com")
         assert [node["node"] for node in report["nodes"]] == ["47"]

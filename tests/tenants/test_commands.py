@@ -130,7 +130,7 @@ def test_running_sync_blocks_the_whole_move(state: SyncedState) -> None:
     state.registry.set_status(create_change(), ENVIRONMENT_ID, {"globals": (Status.BUILD, None)})
     arguments = ("move", "a", "b", "-r", "astute", "-r", "globals")
     assert "in progress" in state.run(*arguments, "--dry-run").out
-    assert "'globals'" in state.run(*arguments, exit_code=ExitCode.USAGE).err
+    assert "'globals'" in state.run(*arguments, exit_code=ExitCode.BUSY).err
     state.assert_owned_by("a")
 
 
@@ -150,7 +150,7 @@ def test_move_is_reported_even_if_configdb_fails_afterwards(
 
     with monkeypatch.context() as patch:
         patch.setattr(ConfigDBClient, "move_definition", fail)
-        result = state.run("move", "a", "b", exit_code=ExitCode.USAGE)
+        result = state.run("move", "a", "b", exit_code=ExitCode.CONFIGDB)
     assert "Moved" in result.out
     assert "configdb-sync tenant repair" in result.err
     assert "moved definition" in state.run("repair").out

@@ -78,6 +78,9 @@ def test_service_passes_the_check_and_stops_cleanly(tmp_path: Path) -> None:
     temporary_directory.mkdir()
     with run_tenant_service(tmp_path / "state", TMPDIR=str(temporary_directory)) as (api, process):
         assert run_cli_command("tenant", "check", f"http://127.0.0.1:{api.port}").code == ExitCode.OK
+        metrics = api.get("/metrics").body.decode()
+        assert "usage_requests_total" in metrics
+        assert "\U0001f600" not in metrics, "the probes are not a tenant's usage"
         assert api.get("/healthz", "X-Auth-Token: ").json == {"status": "ok"}
         assert api.get("/openapi.json", "X-Auth-Token: ").json["openapi"] == "3.1.0"
         assert b"TenantID" in api.get("/application.wadl", "X-Auth-Token: ").body
