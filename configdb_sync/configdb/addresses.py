@@ -33,7 +33,7 @@ def format_levels(levels: Levels) -> str:
 
 
 def read_recorded_levels(document: Document) -> Levels | None:
-    """Return the levels stored in an environment's root records, or None if they are missing or invalid."""
+    """Return the level templates that ``record_levels`` stored in a document, or None if missing or invalid."""
     try:
         levels: Levels = msgspec.convert(document.get(_LEVELS_KEY), Levels)
     except ValueError:
@@ -41,14 +41,14 @@ def read_recorded_levels(document: Document) -> Levels | None:
     if not levels:
         return None
     try:
-        Addresses(0, levels).validate()
+        Addresses(environment=0, levels=levels).validate()
     except SettingsError:
         return None
     return levels
 
 
 def record_levels(document: Document, levels: Levels) -> dict[str, Json]:
-    """Return a copy of the root records that stores ``levels``."""
+    """Return a copy of the environment's bookkeeping document with the level templates added."""
     return {**document, _LEVELS_KEY: [list(level) for level in levels]}
 
 
@@ -81,12 +81,13 @@ class Addresses:
     @property
     def node_level(self) -> str:
         """The name of the level that identifies a node."""
-        return self.levels[-1][0]
+        name, _ = self.levels[-1]
+        return name
 
     @property
     def constant_levels(self) -> dict[str, str]:
         """The values of the levels that are the same for all nodes, by level name."""
-        facts = self._build_facts("", None)
+        facts = self._build_facts(node="", fqdn=None)
         return {
             name: expand(template, facts)
             for name, template in self._templates
@@ -118,17 +119,20 @@ class Addresses:
     def get_level_value(self, node: str, fqdn: str | None) -> str | None:
         """Return a node's value at the node level, or None if the template needs other facts."""
         level_path = Addresses(self.environment, self.levels[-1:]).resolve_node(node, fqdn)
-        return None if level_path is None else level_path[0][1]
+        if level_path is None:
+            return None
+        [(_, value)] = level_path
+        return value
 
     def is_node_value(self, text: str) -> bool:
         """Return whether a string could be the result of the node level's template."""
-        parts = self._templates[-1][1].parts
+        _, template = self._templates[-1]
+        is_single_fact = template.parts[::2] == ("", "")  # the parts alternate between literal text and fact names
+        default_pattern = _NON_NUMERIC_PATTERN if is_single_fact else ".+"
         fact_patterns = {**_FACT_PATTERNS, "deployment_id": str(self.environment)}
         pattern = "".join(
-            fact_patterns.get(part, _NON_NUMERIC_PATTERN if parts[::2] == ("", "") else ".+")
-            if index % 2
-            else re.escape(part)
-            for index, part in enumerate(parts)
+            fact_patterns.get(part, default_pattern) if index % 2 else re.escape(part)
+            for index, part in enumerate(template.parts)
         )
         return re.fullmatch(pattern, text) is not None
 

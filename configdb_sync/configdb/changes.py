@@ -64,7 +64,7 @@ def resolve_address_in(
     if data_source not in definitions:
         raise UnknownNameError(
             f"environment {env} has no data source {data_source}",
-            hint=f"{suggest_names(data_source, definitions)}it has {', '.join(sorted(definitions)) or 'none'}",
+            hint=f"{suggest_names(data_source, definitions)}data sources: {', '.join(sorted(definitions)) or 'none'}",
         )
     is_innermost = len(ordered_levels) == len(environment.levels) > 0
     return DocumentAddress(env, ordered_levels, data_source, definitions[data_source].id, innermost=is_innermost)
@@ -80,14 +80,15 @@ def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels:
     if values.keys() != set(names):
         raise SettingsError(
             f"environment {environment.id} has no level path {'/'.join(values)}",
-            hint=f"its levels, outermost first: {', '.join(environment.levels) or 'none'}",
+            hint=f"the environment's levels, outermost first: {', '.join(environment.levels) or 'none'}",
         )
     return tuple((name, values[name]) for name in names)
 
 
 def read(client: ConfigDBClient, address: DocumentAddress, kind: str) -> dict[str, Json]:
     """Return the stored document at an address. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
-    return client.get_with_etag(address.env, address.levels, address.definition, kind)[0]
+    document, _ = client.get_with_etag(address.env, address.levels, address.definition, kind)
+    return document
 
 
 def read_inherited(client: ConfigDBClient, address: DocumentAddress) -> dict[str, Json]:
@@ -147,7 +148,7 @@ def parse_levels(texts: Sequence[str]) -> LevelPath:
     Raises ``SettingsError`` for a malformed or duplicate level, and ``UnicodeEncodeError`` for invalid Unicode.
     """
     levels: dict[str, str] = {}
-    "".join(texts).encode()
+    "".join(texts).encode()  # raises UnicodeEncodeError for a lone surrogate
     for assignment in (assignment.strip() for text in texts for assignment in text.split(",")):
         name, equals, value = assignment.partition("=")
         if not equals or not name or not value:

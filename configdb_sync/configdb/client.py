@@ -114,8 +114,8 @@ class ConfigDBClient:
         """
         if not self.get_capabilities().supports_empty_component_deletion:
             raise UnsupportedError(
-                f"cannot delete component {component}: {self.base_url} cannot guarantee that it is still empty",
-                hint="an empty component is harmless",
+                f"cannot delete component {component}: {self.base_url} cannot guarantee that the component is empty",
+                hint="leave the component in place; an empty one is harmless",
             )
         try:
             self._delete(f"/components/{component}/empty")
@@ -146,7 +146,7 @@ class ConfigDBClient:
                         f"data source {definition.name} is defined twice in environment {environment.id}: "
                         f"definitions {first.id} (component {first.component_id}) and "
                         f"{definition.id} (component {definition.component_id})",
-                        hint="remove one of them from the environment",
+                        hint="remove one of the two definitions from the environment",
                         data_source=definition.name,
                     )
         return definitions
@@ -221,7 +221,7 @@ class ConfigDBClient:
             raise ConcurrentChangeError(
                 f"environment {env} already exists with components {list(environment.components)} and levels "
                 f"{list(environment.levels)}, not {list(components)} and {list(levels)}",
-                hint="another run created it at the same time; try again",
+                hint="another run created the environment at the same time; try again",
             )
         return environment
 
@@ -281,17 +281,20 @@ class ConfigDBClient:
 
     def get_values(self, env: int, levels: LevelPath, definition: int) -> dict[str, Json]:
         """Return the values document at a level, or ``{}`` if none was written."""
-        return self.get_with_etag(env, levels, definition, VALUES)[0]
+        document, _ = self.get_with_etag(env, levels, definition, VALUES)
+        return document
 
     def get_overrides(self, env: int, levels: LevelPath, definition: int) -> dict[str, Json]:
         """Return the overrides document at a level, or ``{}`` if none was written."""
-        return self.get_with_etag(env, levels, definition, OVERRIDES)[0]
+        document, _ = self.get_with_etag(env, levels, definition, OVERRIDES)
+        return document
 
     def get_effective(
         self, env: int, levels: LevelPath, definition: int, loads: Loads = jsonvalues.loads
     ) -> dict[str, Json]:
         """Return the server's merge of all values and overrides from the root down to a level."""
-        return self.get_with_etag(env, levels, definition, "values?effective", loads)[0]
+        document, _ = self.get_with_etag(env, levels, definition, "values?effective", loads)
+        return document
 
     def get_with_etag(
         self, env: int, levels: LevelPath, definition: int, kind: str, loads: Loads = jsonvalues.loads
@@ -374,7 +377,8 @@ class ConfigDBClient:
         """Return one version of a document. Raises ``NotFoundError`` if the server does not have it."""
         self._connection.require_history()
         path = f"{api_paths.build_document_path(env, levels, definition, kind)}?version={number}"
-        return self._connection.get_document(path, jsonvalues.loads)[0]
+        document, _ = self._connection.get_document(path, jsonvalues.loads)
+        return document
 
     def list_overrides(self, env: int) -> list[OverrideSummary]:
         """Return the level, author and time of every non-empty overrides document of an environment."""

@@ -144,7 +144,11 @@ def open_client(
 def _discover_endpoint(
     login: Login, region: str | None, interface: str | None, fallback: Callable[[], str | None] | None
 ) -> tuple[str, NotFoundError | None]:
-    """Return the catalog's ConfigDB URL, or else the fallback URL with the error to raise if that is no ConfigDB."""
+    """Return ConfigDB's URL from the catalog, or else from ``fallback``.
+
+    The second item is None for a URL from the catalog. For a fallback URL, it is the error to raise if that URL turns
+    out not to serve ConfigDB.
+    """
     login.get_token()
     region = region or login.cloud.region
     interface = interface or login.cloud.interface

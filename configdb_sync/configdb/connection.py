@@ -142,13 +142,13 @@ class ServerConnection:
     def access_level(self, env: int, levels: LevelPath, definition: int | None) -> Iterator[None]:
         """Wrap a request for the documents at a level.
 
-        Serializes first requests if the server may need that, and turns a 404 into an ``UnknownNameError`` that names
-        the missing object.
+        Until one request for the level has succeeded, requests are sent one at a time, unless the server is known to
+        handle them concurrently. A 404 becomes an ``UnknownNameError`` that names the missing object.
         """
-        is_safe = self._capabilities is not None and self._capabilities.supports_concurrent_first_requests
+        allows_concurrency = self._capabilities is not None and self._capabilities.supports_concurrent_first_requests
         lock_key = (env, levels) if levels else (env, levels, definition)
         try:
-            with nullcontext() if is_safe else self._first_request_lock.hold(lock_key):
+            with nullcontext() if allows_concurrency else self._first_request_lock.hold(lock_key):
                 yield
         except NotFoundError as error:
             raise self._explain_not_found(error, env, levels, definition) from None

@@ -69,7 +69,7 @@ class DumpEntry(msgspec.Struct, frozen=True):
 
     @property
     def document_count(self) -> int:
-        """How many of the two documents are not empty. A load counts the same way."""
+        """The number of non-empty documents among the values and the overrides."""
         return bool(self.values) + bool(self.overrides)
 
     def __repr__(self) -> str:
@@ -108,7 +108,7 @@ class EnvironmentExport:
         elif not level_paths:
             raise SettingsError(
                 f"{client.base_url} is {capabilities.server_name}, which cannot list its nodes",
-                hint="list them with `levels`, like nodes=1",
+                hint="list the nodes with `levels`, like nodes=1",
             )
         self._level_paths = [(), *level_paths]
 
@@ -184,7 +184,7 @@ class EnvironmentImport:
             raise EnvironmentMismatchError(
                 f"environment {environment.id} at {self._client.base_url} has the levels {list(environment.levels)},"
                 f" but the dump has {list(self._manifest.levels)}",
-                hint="load it into another environment with --env",
+                hint="load the dump into another environment with --env",
             )
 
     def _check_no_conflicts(self, environment: StoredEnvironment, documents: Iterable[DumpEntry]) -> None:
@@ -199,7 +199,7 @@ class EnvironmentImport:
                     raise LoadConflictError(
                         f"{entry.data_source} at {format_level_path(entry.levels)} in environment {environment.id}"
                         f" already has different {kind}; nothing was written",
-                        hint="pass `replace=True` to overwrite them",
+                        hint="pass `replace=True` to overwrite the stored documents",
                     )
 
     def _ensure_environment(self, environment: StoredEnvironment | None) -> StoredEnvironment:
@@ -312,7 +312,7 @@ def read(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest, Dum
     if manifest.format_version != FORMAT_VERSION:
         raise InvalidDumpError(
             f"{manifest_path} has format {manifest.format_version}, but only format {FORMAT_VERSION} is supported",
-            hint="load it with the version of configdb-sync that wrote it",
+            hint="load the dump with the version of configdb-sync that wrote it",
         )
     _check_file_names(directory, manifest)
     entries = DumpFiles([directory / name for name in sorted(manifest.files)], cipher)

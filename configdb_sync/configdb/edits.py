@@ -13,6 +13,8 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 
 LIST_OVERRIDES_HINT = "run `configdb-sync override list` to see all overrides"
 """The hint for a user who looks for an override at the wrong level."""
+_MAX_KEYS_IN_HINT = 12
+_MAX_INDEX_DIGITS = 9
 
 
 class NoSuchKeyError(SettingsError):
@@ -61,7 +63,7 @@ def put(document: Document, base: Document, path: KeyPath, value: Json) -> dict[
 
 def drop(document: Document, path: KeyPath) -> dict[str, Json]:
     """Return a copy of ``document`` without the key at ``path``. Raises ``NoSuchKeyError`` if it does not exist."""
-    get(document, path)
+    get(document, path)  # raises if the key does not exist
     return dict(_remove(document, path))
 
 
@@ -89,10 +91,9 @@ def remove_override(overrides: Document, base: Document, path: KeyPath) -> dict[
                 hint=f"remove the override of the key {format_key((top_key,))} instead",
             ) from None
     elif has_key(base, path):
-        # A block that changes nothing can be removed by any of its keys, such as the one it was set with.
-        if is_json_equal(get(overrides, path), get(base, path)) and not is_json_equal(
-            overrides[top_key], base[top_key]
-        ):
+        # If the whole overridden block equals the base, any of its keys may be used to remove it.
+        is_key_unchanged = is_json_equal(get(overrides, path), get(base, path))
+        if is_key_unchanged and not is_json_equal(overrides[top_key], base[top_key]):
             raise NotOverriddenError(
                 f"the override of {top_key} does not change {format_key(path)}",
                 hint=_describe_overridden_leaves(overrides[top_key], base.get(top_key), top_key),
@@ -100,12 +101,14 @@ def remove_override(overrides: Document, base: Document, path: KeyPath) -> dict[
         new_block = _set(overrides[top_key], subpath, get(base, path), path)
     else:
         new_block = _remove_and_prune(overrides, base, path)
-    if (top_key in base and is_json_equal(new_block, base[top_key])) or (top_key not in base and new_block in ({}, [])):
+    is_redundant = is_json_equal(new_block, base[top_key]) if top_key in base else new_block in ({}, [])
+    if is_redundant:
         return dict(_remove(overrides, (top_key,)))
     return {**overrides, top_key: new_block}
 
 
 def _set(block: Json, subpath: KeyPath, value: Json, path: KeyPath) -> Json:
+    """Return a copy of ``block`` with ``value`` at ``subpath``. ``path`` is the full key path, for error messages."""
     if not subpath:
         return value
     part, child_path = subpath[0], subpath[1:]
@@ -142,7 +145,7 @@ def _remove_and_prune(overrides: Document, base: Document, path: KeyPath) -> Jso
 
 
 def _parse_index(items: list[Json], part: str) -> int | None:
-    if part.isascii() and part.isdigit() and len(part) < 10 and int(part) < len(items):
+    if part.isascii() and part.isdigit() and len(part) <= _MAX_INDEX_DIGITS and int(part) < len(items):
         return int(part)
     return None
 
@@ -150,7 +153,7 @@ def _parse_index(items: list[Json], part: str) -> int | None:
 def _suggest_keys(container: Json, missing_key: str = "") -> str:
     if isinstance(container, dict):
         keys = sorted(container)
-        key_list = ", ".join(keys[:12]) + (", ..." if len(keys) > 12 else "")
+        key_list = ", ".join(keys[:_MAX_KEYS_IN_HINT]) + (", ..." if len(keys) > _MAX_KEYS_IN_HINT else "")
         return f"{suggest_names(missing_key, keys)}available keys: {key_list}" if keys else "the mapping is empty"
     if isinstance(container, list):
         return f"use a list index from 0 to {len(container) - 1}" if container else "the list is empty"
@@ -165,4 +168,4 @@ def _describe_overridden_keys(overrides: Document) -> str:
 
 def _describe_overridden_leaves(block: Json, base_block: Json, top_key: str) -> str:
     leaves = [format_key((top_key, *leaf)) for leaf in find_changed_paths(base_block, block)]
-    return f"overridden keys: {', '.join(leaves[:12])}"
+    return f"overridden keys: {', '.join(leaves[:_MAX_KEYS_IN_HINT])}"

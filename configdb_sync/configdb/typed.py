@@ -28,7 +28,7 @@ def _parse_float(text: str) -> float:
         raise ValueError("expected a decimal number")
     number = float(text)
     if not math.isfinite(number):
-        raise ValueError("out of range")
+        raise ValueError("the number is out of range")
     return number
 
 
@@ -151,7 +151,7 @@ def check_strings(value: Json) -> None:
             if isinstance(element, str) and ("\0" in element or not is_valid_unicode(element)):
                 raise SettingsError(
                     "the value or key contains NUL or a lone surrogate",
-                    hint="remove the character; it cannot be stored",
+                    hint="remove that character, which cannot be stored",
                 )
 
 

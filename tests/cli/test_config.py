@@ -38,11 +38,11 @@ def test_get_shows_levels_and_raw_documents(run: Run) -> None:
 def test_errors_list_the_available_names(run: Run) -> None:
     with pytest.raises(SettingsError, match=r"no key nothing \(available keys: admin, block, debug, region\)"):
         run("config get", "--key", "nothing")
-    with pytest.raises(NotFoundError, match=r"no data source nope \(it has globals, override/plugins\)"):
+    with pytest.raises(NotFoundError, match=r"no data source nope \(data sources: globals, override/plugins\)"):
         run("config get", source="nope")
     with pytest.raises(NotFoundError, match=r"environment 8 does not exist in ConfigDB \S*[^: ] \(check --env"):
         run("config get", "--env", "8")
-    with pytest.raises(SettingsError, match="its levels, outermost first: nodes"):
+    with pytest.raises(SettingsError, match="levels, outermost first: nodes"):
         run("config get", "--level", "role=x", node=None)
     with pytest.raises(SettingsError, match="there is no node"):
         run("config get", node="node-46.domain.tld")

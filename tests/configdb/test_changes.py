@@ -56,35 +56,36 @@ ADDRESS = DocumentAddress(5, NODE, "globals", 1, innermost=True)
 OK = json_response(204, "")
 
 
-def create_client(*script: Any) -> tuple[FakeTransport, ConfigDBClient]:
+def create_scripted_client(*script: Any) -> tuple[FakeTransport, ConfigDBClient]:
     transport = FakeTransport(list(script))
     return transport, open_client(transport, policy=RetryPolicy(attempts=3), timing=fake_timing())
 
 
 def test_rejected_write_is_retried() -> None:
-    transport, client = create_client(
+    transport, client = create_scripted_client(
         json_response(200, "{}", etag='"1"'), json_response(412, "{}"), json_response(200, '{"b": 1}', etag='"2"'), OK
     )
     change = set_override(client, ADDRESS, ("a",), 2)
-    assert (change.before, change.after) == ({"b": 1}, {"b": 1, "a": 2})
+    assert change.before == {"b": 1}
+    assert change.after == {"b": 1, "a": 2}
     assert [request.headers.get("If-Match") for request in transport.requests] == [None, '"1"', None, '"2"']
 
 
 def test_write_with_lost_response_is_recognized() -> None:
     """The write succeeds, but its response is lost and the check fails, so the retry gets a 412 (S07)."""
-    _, client = create_client(
-        json_response(200, '{"b": 1}', etag='"1"'),
-        ConnectionLostError("x"),
-        json_response(400, "{}"),
-        json_response(412, "{}"),
-        json_response(200, '{"b": 1, "a": 2}', etag='"2"'),
+    _, client = create_scripted_client(
+        json_response(200, '{"b": 1}', etag='"1"'),  # the first read
+        ConnectionLostError("x"),  # the write
+        json_response(400, "{}"),  # the check whether the write was applied
+        json_response(412, "{}"),  # the repeated write
+        json_response(200, '{"b": 1, "a": 2}', etag='"2"'),  # the second read
     )
     change = set_override(client, ADDRESS, ("a",), 2)
     assert (change.before, change.after) == ({"b": 1}, {"b": 1, "a": 2})
 
 
 def test_endless_conflicts_raise_an_error() -> None:
-    transport, client = create_client(*[json_response(200, "{}", etag='"1"'), json_response(412, "{}")] * 200)
+    transport, client = create_scripted_client(*[json_response(200, "{}", etag='"1"'), json_response(412, "{}")] * 200)
     with pytest.raises(ConcurrentChangeError, match="nothing was written"):
         set_override(client, ADDRESS, ("a",), 2)
     assert len(transport.requests) < 200

@@ -36,7 +36,7 @@ StatusForToken = Callable[[str], int]
 
 @dataclass(frozen=True)
 class Peers:
-    """The servers that the cases use. All ConfigDBs share one database."""
+    """The Keystone and ConfigDB servers that the test cases use. All ConfigDBs share one database."""
 
     keystone: peer.Keystone
     tls_keystone: peer.Keystone
@@ -45,8 +45,8 @@ class Peers:
     authority: Authority
     database: str
 
-    def login(self, keystone: peer.Keystone | None = None, /, **variables: str) -> dict[str, str]:
-        """Return the variables of a login, with some of them replaced."""
+    def build_environ(self, keystone: peer.Keystone | None = None, /, **variables: str) -> dict[str, str]:
+        """Return the ``OS_*`` variables for logging in to a Keystone, with ``variables`` added."""
         return (keystone or self.keystone).environ | variables
 
 
@@ -124,16 +124,17 @@ class Case:
 
 
 def in_region(name: str, **variables: str) -> Callable[[Peers], dict[str, str]]:
-    return lambda peers: peers.login(OS_REGION_NAME=f"case-{name}", **variables)
+    """Return a function that builds the ``OS_*`` variables for the catalog region of the ConfigDB ``name``."""
+    return lambda peers: peers.build_environ(OS_REGION_NAME=f"case-{name}", **variables)
 
 
 def in_region_with_ca(name: str) -> Callable[[Peers], dict[str, str]]:
-    """Return a login for a region that trusts the test CA."""
-    return lambda peers: peers.login(OS_REGION_NAME=f"case-{name}", OS_CACERT=str(peers.authority.certificate))
+    """Like ``in_region``, but also trust the CA that signed the servers' certificates."""
+    return lambda peers: peers.build_environ(OS_REGION_NAME=f"case-{name}", OS_CACERT=str(peers.authority.certificate))
 
 
 def with_token_file(issue_token: Callable[[peer.Keystone], str]) -> Callable[[Peers], tuple[object, ...]]:
-    """Return flags that pass only a token file."""
+    """Return a function that builds the flags for authenticating with only a token file."""
 
     def build_flags(peers: Peers) -> tuple[object, ...]:
         path = peers.authority.directory / "token"
@@ -168,7 +169,7 @@ CASES = {
     "unknown project": Case(in_region("good", OS_PROJECT_NAME="none"), ExitCode.ACCESS, r"the login.*project"),
     "no password": Case(in_region("good", OS_PASSWORD=""), ExitCode.USAGE, r"missing password"),
     "Keystone unreachable": Case(
-        lambda peers: peers.login(OS_AUTH_URL="http://127.0.0.1:1/v3"),
+        lambda peers: peers.build_environ(OS_AUTH_URL="http://127.0.0.1:1/v3"),
         ExitCode.CONFIGDB,
         r"127\.0\.0\.1:1/v3 can\S+ be reached",
     ),
@@ -196,17 +197,17 @@ CASES = {
     "ConfigDB forbids": Case(in_region("forbidding"), ExitCode.ACCESS, r"returned 403.*permission"),
     "ConfigDB fails": Case(in_region("failing"), ExitCode.CONFIGDB, r"returned 503.*check the server's log"),
     "Keystone's CA is unknown": Case(
-        lambda peers: peers.login(peers.tls_keystone),
+        lambda peers: peers.build_environ(peers.tls_keystone),
         ExitCode.CONFIGDB,
         r"Keystone .*unable to get.*nothing was sent.*OS_CACERT",
     ),
     "Keystone's certificate expired": Case(
-        lambda peers: peers.login(peers.expired_keystone, OS_CACERT=str(peers.authority.certificate)),
+        lambda peers: peers.build_environ(peers.expired_keystone, OS_CACERT=str(peers.authority.certificate)),
         ExitCode.CONFIGDB,
         r"Keystone .*certificate has expired.*new certificate",
     ),
     "Keystone has no TLS": Case(
-        lambda peers: peers.login(OS_AUTH_URL=peers.keystone.url.replace("http:", "https:")),
+        lambda peers: peers.build_environ(OS_AUTH_URL=peers.keystone.url.replace("http:", "https:")),
         ExitCode.CONFIGDB,
         r"Keystone .*TLS handshake failed",
     ),
@@ -242,7 +243,8 @@ def test_failure_is_reported_and_nothing_is_written(
         monkeypatch.setenv(variable, value)
     result = sync(product, trees, *case.flags(peers))
     last_line = result.out.splitlines()[-1]
-    assert (result.code, last_line.split(":")[0]) == (case.code, "failed"), result.out
+    assert result.code == case.code, result.out
+    assert last_line.startswith("failed:"), result.out
     assert re.search(case.pattern, last_line), last_line
     assert "CANARY" not in result.out + result.err
     assert snapshot(trees) == before
@@ -256,7 +258,9 @@ def test_endpoint_added_later_is_found_by_the_next_run(
 ) -> None:
     """This also covers TLS with a private CA, to both Keystone and ConfigDB."""
     trees = create_node_trees(tmp_path / "trees", "1")
-    login = peers.login(peers.tls_keystone, OS_CACERT=str(peers.authority.certificate), OS_REGION_NAME="case-later")
+    login = peers.build_environ(
+        peers.tls_keystone, OS_CACERT=str(peers.authority.certificate), OS_REGION_NAME="case-later"
+    )
     for variable, value in login.items():
         monkeypatch.setenv(variable, value)
     database = f"sqlite:///{tmp_path}/later.sqlite"
@@ -280,7 +284,7 @@ def test_missing_endpoint_falls_back_to_nailgun(
     database = f"sqlite:///{tmp_path}/nailgun.sqlite"
     application = app.create_app(database)
     nailgun_with_configdb = DispatcherMiddleware(nailgun, {"/api/v1/config": application})
-    for variable, value in peers.login(OS_REGION_NAME="case-nowhere").items():
+    for variable, value in peers.build_environ(OS_REGION_NAME="case-nowhere").items():
         monkeypatch.setenv(variable, value)
     trees = create_node_trees(tmp_path / "trees", "1")
     with serve_nailgun(nailgun_with_configdb) as url:
@@ -296,7 +300,8 @@ def test_missing_endpoint_falls_back_to_nailgun(
         expected = (
             f"no public endpoint of type config in region case-nowhere, and {url}/api/v1/config is not a ConfigDB"
         )
-        assert (result.code, expected in result.out) == (ExitCode.CONFIGDB, True), result.out
+        assert result.code == ExitCode.CONFIGDB, result.out
+        assert expected in result.out
 
 
 def test_run_survives_expiring_tokens(
@@ -312,11 +317,12 @@ def test_run_survives_expiring_tokens(
         return 200 if peers.keystone.is_valid(token) else 401
 
     trees = create_node_trees(tmp_path / "trees", *"123456")
-    for variable, value in peers.login(OS_REGION_NAME="case-short").items():
+    for variable, value in peers.build_environ(OS_REGION_NAME="case-short").items():
         monkeypatch.setenv(variable, value)
     with serve_configdb(f"sqlite:///{tmp_path}/short.sqlite", get_status) as url:
         peers.keystone.add_endpoint(url, region="case-short")
         result = sync(product, trees, "--configdb", "catalog")
-    assert (result.code, result.out.splitlines()[-1].split(":")[0]) == (ExitCode.OK, "ok"), result.out
+    assert result.code == ExitCode.OK, result.out
+    assert result.out.splitlines()[-1].startswith("ok:"), result.out
     assert "12 documents uploaded" in result.out
     assert len(request_counts) > 2

@@ -34,7 +34,7 @@ _NUMBERS = itertools.count(100)
 
 
 @pytest.fixture
-def sample(client: ConfigDBClient) -> tuple[int, dict[str, int]]:
+def sample_environment(client: ConfigDBClient) -> tuple[int, dict[str, int]]:
     """The ID of a new environment with the level ``nodes``, and its definition IDs by data source."""
     env = next(_NUMBERS)
     component = client.create_component(f"component-{env}", [f"globals-{env}", f"override/plugins-{env}"])
@@ -69,7 +69,7 @@ def test_concurrent_clients_create_the_same_environment(client: ConfigDBClient) 
 
 
 def test_existing_environment_with_other_levels_is_a_conflict(client: ConfigDBClient) -> None:
-    """S04."""
+    """An existing environment is only reused if it matches the request (S04)."""
     env = next(_NUMBERS)
     component = client.create_component(f"c-{env}", ["a"])
     client.create_environment(env, [component.id], ["nodes"])
@@ -113,9 +113,9 @@ def test_missing_environment_returns_none(client: ConfigDBClient) -> None:
     assert client.get_environment(99_999_999) is None
 
 
-def test_documents_round_trip(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
+def test_documents_round_trip(client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]) -> None:
     """Values and overrides of a node and of the root are merged shallowly (U9, U10)."""
-    env, sources = sample
+    env, definition_ids = sample_environment
     document = {
         "text": "é\u2028\U0001f600",
         "big": 123456789012345678901234567890,
@@ -125,24 +125,31 @@ def test_documents_round_trip(client: ConfigDBClient, sample: tuple[int, dict[st
         "": {},
         "a.b/c": {"x": 1, "y": 2},
     }
-    for name in sources:
-        assert client.get_values(env, NODE, sources[name]) == {}
-        assert client.get_overrides(env, NODE, sources[name]) == {}
-        client.put_values(env, NODE, sources[name], document)
-        client.put_values(env, (), sources[name], b'{"root": 1, "a.b/c": 0}')
-        client.put_overrides(env, NODE, sources[name], {"a.b/c": {"x": 9}, "new": []})
-        stored_document = client.get_values(env, NODE, sources[name])
+    for name in definition_ids:
+        assert client.get_values(env, NODE, definition_ids[name]) == {}
+        assert client.get_overrides(env, NODE, definition_ids[name]) == {}
+        client.put_values(env, NODE, definition_ids[name], document)
+        client.put_values(env, (), definition_ids[name], b'{"root": 1, "a.b/c": 0}')
+        client.put_overrides(env, NODE, definition_ids[name], {"a.b/c": {"x": 9}, "new": []})
+        stored_document = client.get_values(env, NODE, definition_ids[name])
         assert hash_document(stored_document) == hash_document(document)
-        assert client.get_effective(env, NODE, sources[name]) == {"root": 1, **document, "a.b/c": {"x": 9}, "new": []}
-        assert client.get_effective(env, (), sources[name]) == {"root": 1, "a.b/c": 0}
+        assert client.get_effective(env, NODE, definition_ids[name]) == {
+            "root": 1,
+            **document,
+            "a.b/c": {"x": 9},
+            "new": [],
+        }
+        assert client.get_effective(env, (), definition_ids[name]) == {"root": 1, "a.b/c": 0}
 
 
-def test_lookup_reports_the_level_of_each_key(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
+def test_lookup_reports_the_level_of_each_key(
+    client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]
+) -> None:
     """tuning-box 0.1.0 has no ``show_lookup``, so the client computes the result (U16)."""
-    env, sources = sample
-    client.put_values(env, (), sources["globals"], {"a": 0, "b": 0})
-    client.put_overrides(env, NODE, sources["globals"], {"a": 1, "c": {"x": None}})
-    assert client.lookup(env, NODE, sources["globals"]) == {
+    env, definition_ids = sample_environment
+    client.put_values(env, (), definition_ids["globals"], {"a": 0, "b": 0})
+    client.put_overrides(env, NODE, definition_ids["globals"], {"a": 1, "c": {"x": None}})
+    assert client.lookup(env, NODE, definition_ids["globals"]) == {
         "a": (1, "/nodes/46/"),
         "b": (0, "/"),
         "c": ({"x": None}, "/nodes/46/"),
@@ -150,63 +157,69 @@ def test_lookup_reports_the_level_of_each_key(client: ConfigDBClient, sample: tu
 
 
 def test_level_values_with_special_characters_are_distinct(
-    client: ConfigDBClient, sample: tuple[int, dict[str, int]]
+    client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]
 ) -> None:
-    env, sources = sample
+    env, definition_ids = sample_environment
     level_values = ["46", "node-1.domain.tld", "a b", "é☃", "a%2Fb", "?x#y;z", "\\", "+", "~", "x" * 128, "é" * 128]
     for value in level_values:
-        client.put_values(env, (("nodes", value),), sources["globals"], {"level": value})
+        client.put_values(env, (("nodes", value),), definition_ids["globals"], {"level": value})
     for value in level_values:
-        assert client.get_values(env, (("nodes", value),), sources["globals"]) == {"level": value}
+        assert client.get_values(env, (("nodes", value),), definition_ids["globals"]) == {"level": value}
 
 
-def test_invalid_level_values_are_rejected(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
-    env, sources = sample
+def test_invalid_level_values_are_rejected(
+    client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]
+) -> None:
+    env, definition_ids = sample_environment
     for value in ["", ".", "..", "a/b", "x" * 129, "\0", "\ud800"]:
         with pytest.raises(SettingsError, match="level nodes"):
-            client.get_values(env, (("nodes", value),), sources["globals"])
+            client.get_values(env, (("nodes", value),), definition_ids["globals"])
 
 
-def test_not_found_error_names_the_missing_object(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
-    env, sources = sample
+def test_not_found_error_names_the_missing_object(
+    client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]
+) -> None:
+    env, definition_ids = sample_environment
     with pytest.raises(NotFoundError, match="environment 99999999 does not exist"):
-        client.get_values(99_999_999, NODE, sources["globals"])
+        client.get_values(99_999_999, NODE, definition_ids["globals"])
     with pytest.raises(NotFoundError, match=f"environment {env} has no data source with ID 999999"):
         client.get_effective(env, NODE, 999_999)
     # tuning-box 0.1.0 returns 400 where the other servers return 404.
     with pytest.raises((NotFoundError, RequestRejectedError), match="nodes"):
-        client.get_values(env, (("role", "x"),), sources["globals"])
+        client.get_values(env, (("role", "x"),), definition_ids["globals"])
 
 
-def test_only_json_objects_are_sent(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
-    env, sources = sample
-    client.put_values(env, NODE, sources["globals"], {"a": 1})
+def test_only_json_objects_are_sent(client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]) -> None:
+    env, definition_ids = sample_environment
+    client.put_values(env, NODE, definition_ids["globals"], {"a": 1})
     invalid_documents: list[Any] = [float("nan"), [], "x", None, {"a": float("inf")}, {"a": {1, 2}}, b"[]", b""]
     for document in invalid_documents:
         with pytest.raises(DocumentError):
-            client.put_values(env, NODE, sources["globals"], document)
-    assert client.get_values(env, NODE, sources["globals"]) == {"a": 1}
+            client.put_values(env, NODE, definition_ids["globals"], document)
+    assert client.get_values(env, NODE, definition_ids["globals"]) == {"a": 1}
 
 
-def test_concurrent_first_writes_to_a_new_node(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
+def test_concurrent_first_writes_to_a_new_node(
+    client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]
+) -> None:
     """Two concurrent first requests corrupt a node on tuning-box 0.1.0, so the client serializes them."""
-    env, sources = sample
+    env, definition_ids = sample_environment
 
     def write(name: str) -> None:
-        client.put_values(env, (("nodes", "77"),), sources[name], {"a": name})
-        client.get_effective(env, (("nodes", "77"),), sources[name])
+        client.put_values(env, (("nodes", "77"),), definition_ids[name], {"a": name})
+        client.get_effective(env, (("nodes", "77"),), definition_ids[name])
 
     with ThreadPoolExecutor(8) as pool:
-        list(pool.map(write, [*sources] * 4))
-    for name, definition_id in sources.items():
+        list(pool.map(write, [*definition_ids] * 4))
+    for name, definition_id in definition_ids.items():
         assert client.get_effective(env, (("nodes", "77"),), definition_id) == {"a": name}
 
 
 def test_definitions_are_added_and_components_attached(
-    client: ConfigDBClient, sample: tuple[int, dict[str, int]]
+    client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]
 ) -> None:
     """The client raises an error for tuning-box 0.1.0, which supports neither (U6)."""
-    env, _ = sample
+    env, _ = sample_environment
     environment = client.get_environment(env)
     assert environment is not None
     other_component = client.create_component(f"other-{env}", [f"x-{env}"])
@@ -240,9 +253,9 @@ def test_concurrent_clients_add_the_same_definition(client: ConfigDBClient) -> N
     assert Component(component.id, component.name, tuple(definitions)) in client.list_components()
 
 
-def test_etags_are_document_digests(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
-    env, sources = sample
-    definition_id = sources["globals"]
+def test_etags_are_document_digests(client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]) -> None:
+    env, definition_ids = sample_environment
+    definition_id = definition_ids["globals"]
     client.put_values(env, NODE, definition_id, {"a": 1, "b": {}})
     client.put_overrides(env, NODE, definition_id, {"a": 2})
     etags = client.get_etags(env, NODE)
@@ -250,33 +263,35 @@ def test_etags_are_document_digests(client: ConfigDBClient, sample: tuple[int, d
         assert etags is None
         return
     assert etags is not None
-    assert etags.keys() == set(sources.values())
+    assert etags.keys() == set(definition_ids.values())
     assert etags[definition_id].values == hash_document({"b": {}, "a": 1})
     assert etags[definition_id].overrides == hash_document({"a": 2})
     assert etags[definition_id].effective == hash_document({"a": 2, "b": {}})
 
 
 def test_conditional_write_detects_a_concurrent_change(
-    client: ConfigDBClient, sample: tuple[int, dict[str, int]]
+    client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]
 ) -> None:
-    env, sources = sample
-    client.put_overrides(env, NODE, sources["globals"], {"a": 1})
-    document, etag = client.get_with_etag(env, NODE, sources["globals"], "overrides")
+    env, definition_ids = sample_environment
+    client.put_overrides(env, NODE, definition_ids["globals"], {"a": 1})
+    document, etag = client.get_with_etag(env, NODE, definition_ids["globals"], "overrides")
     assert document == {"a": 1}
     if not client.get_capabilities().supports_etags:
         assert etag is None
         return
     assert etag is not None
-    client.put_overrides(env, NODE, sources["globals"], {"a": 2}, if_match=etag)
+    client.put_overrides(env, NODE, definition_ids["globals"], {"a": 2}, if_match=etag)
     with pytest.raises(PreconditionError):
-        client.put_overrides(env, NODE, sources["globals"], {"a": 3}, if_match=etag)
-    assert client.get_overrides(env, NODE, sources["globals"]) == {"a": 2}
+        client.put_overrides(env, NODE, definition_ids["globals"], {"a": 3}, if_match=etag)
+    assert client.get_overrides(env, NODE, definition_ids["globals"]) == {"a": 2}
 
 
-def test_moved_definition_keeps_its_values(client: ConfigDBClient, sample: tuple[int, dict[str, int]]) -> None:
+def test_moved_definition_keeps_its_values(
+    client: ConfigDBClient, sample_environment: tuple[int, dict[str, int]]
+) -> None:
     """Values belong to the definition's ID. With tuning-box 0.1.0 the client raises an error instead (T7)."""
-    env, sources = sample
-    definition_id = sources["globals"]
+    env, definition_ids = sample_environment
+    definition_id = definition_ids["globals"]
     target = client.create_component(f"other-{env}", [])
     client.put_values(env, NODE, definition_id, {"a": 1})
     if not client.get_capabilities().supports_updates:

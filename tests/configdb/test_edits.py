@@ -68,14 +68,14 @@ def test_override_changes_only_its_key(
     try:
         after = merge(values, edits.put(overrides, before, path, value))
     except NoSuchKeyError:
-        assert any(
-            not isinstance(edits.get(before, path[:end]), dict)
-            for end in range(1, len(path))
-            if edits.has_key(before, path[:end])
-        )
+        parent_paths = [path[:end] for end in range(1, len(path))]
+        parents = [edits.get(before, parent_path) for parent_path in parent_paths if edits.has_key(before, parent_path)]
+        assert any(not isinstance(parent, dict) for parent in parents)
         return
     assert is_json_equal(edits.get(after, path), value)
-    assert all(leaf[: len(path)] == path or path[: len(leaf)] == leaf for leaf in find_changed_paths(before, after))
+    for changed_path in find_changed_paths(before, after):
+        # Only the key itself, its parents and its children may change.
+        assert changed_path[: len(path)] == path[: len(changed_path)]
     assert is_json_equal(list(original_inputs), [values, overrides])
 
 
@@ -101,6 +101,7 @@ def test_removing_an_override_restores_the_base_value(
     if edits.has_key(values, path):
         assert is_json_equal(edits.get(after, path), edits.get(values, path))
     else:
+        # The key is gone, unless it is a list index that the next item has moved into.
         assert not edits.has_key(after, path) or isinstance(edits.get(merge(values, overrides), path[:-1]), list)
     before = merge(values, overrides)
     for leaf in find_changed_paths(before, after):

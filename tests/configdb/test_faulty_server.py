@@ -128,11 +128,12 @@ def test_slow_response_hits_the_total_timeout(part: str) -> None:
     """Each byte arrives within the read timeout, so only the total timeout can end the request."""
     response = build_response(200, '{"a": "' + "x" * 400 + '"}')
     stop = threading.Event()
-    start = 0 if part == "head" else response.index(b"\r\n\r\n") + 4
+    head, separator, _ = response.partition(b"\r\n\r\n")
+    slow_part_start = 0 if part == "head" else len(head + separator)
 
     def send(connection: socket.socket) -> None:
-        connection.sendall(response[:start])
-        for byte in response[start:]:
+        connection.sendall(response[:slow_part_start])
+        for byte in response[slow_part_start:]:
             connection.sendall(bytes([byte]))
             if stop.wait(0.05):
                 return
@@ -371,10 +372,10 @@ def test_invalid_http_raises_configdb_error() -> None:
         b"HTTP/1.1 99 X\r\n\r\n",
         b"\0" * 5000,
     ]
-    for script in invalid_responses:
+    for response in invalid_responses:
 
-        def send(connection: socket.socket, script: bytes = script) -> None:
-            connection.sendall(script)
+        def send(connection: socket.socket, response: bytes = response) -> None:
+            connection.sendall(response)
             connection.close()
 
         with connect_to_script(send) as (_, client), pytest.raises(ConfigDBError):

@@ -140,8 +140,8 @@ def test_echoed_secrets_are_masked(secret: str, before: str, after: str) -> None
         support.json_response(400, body), secrets=json.dumps({"password": secret}).encode()
     )
     words = [word for word in secret.split() if len(word) >= 6 and word.isalnum()]
-    assert not any(word in message and word not in "***" for word in words) or any(
-        word in (before + after) for word in words
-    )
+    is_revealed = any(word in message for word in words)
+    occurs_elsewhere = any(word in before + after for word in words)
+    assert not is_revealed or occurs_elsewhere
     assert len(message) <= json_bodies.MAX_MESSAGE_LENGTH
     assert message.isprintable()
