@@ -239,7 +239,8 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
             behind_proxy=transport.behind_proxy,
             gauges=None if settings.gauges is None else settings.gauges(),
         )
-        return application, application
+        closeable = wsgi_app = application
+        return closeable, wsgi_app
 
     Gunicorn(
         "configdb",

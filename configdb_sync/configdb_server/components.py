@@ -264,9 +264,10 @@ def _build_definition_conflict(component_id: int | None, name: str | None) -> Da
 def _delete_row(request: ConfigDBRequest, table: Table, row_id: int, object_type: str) -> ApiResponse:
     """Delete a row, the rows that depend on it, and any contents that become unused."""
     statement = delete(table).where(table.c.id == row_id)
-    if not is_valid_id(row_id) or not change_catalog(
-        request.database, lambda connection: connection.execute(statement).rowcount
-    ):
+    is_deleted = is_valid_id(row_id) and change_catalog(
+        request.database, lambda connection: connection.execute(statement).rowcount > 0
+    )
+    if not is_deleted:
         raise build_not_found_error(object_type, row_id)
     sweep_all_contents(request.database)
     return no_content_response()

@@ -47,6 +47,8 @@ _JSON_STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
 _ESCAPED_NUL = re.compile(r"(?<!\\)(?:\\\\)*\\u0000")
 _COMPRESSION_LEVEL = 1  # takes 2 ms for 220 KB, and the output is within 10% of the best level's
 _CACHE_OVERHEAD_PER_KEY = 400  # bytes for the Python objects around a cached key's strings
+_COUNT_BYTES = 4
+_DIGEST_BYTES = 32
 
 
 @dataclass(frozen=True)
@@ -97,7 +99,8 @@ class ContentReader:
             previous_document = self._cache.get(data_source)
         members: dict[str, tuple[_Member, str]] = {}
         for key, value, value_text in iter_members(text, previous_document.members if previous_document else {}):
-            members[key] = value if isinstance(value, _Member) else _build_member(key, value), value_text
+            member = value if isinstance(value, _Member) else _build_member(key, value)
+            members[key] = member, value_text
             _check_key_count(len(members))
         stored_text = join_members(member.text for member, _ in members.values())
         size = sum(map(sys.getsizeof, (data_source, text, stored_text, *members)))
@@ -109,7 +112,7 @@ class ContentReader:
 
 
 def _build_member(key: str, value: Json) -> _Member:
-    check_depth([value])
+    check_depth([value])  # the list stands for the nesting level of the document itself
     return _Member(hash_value(value), f"{serialize_value(key)}:{serialize_value(value)}")
 
 
@@ -152,6 +155,7 @@ def check_value_count(text: str, description: str) -> None:
 
 
 def _count_values(text: str) -> int:
+    """Estimate the number of values in a JSON text by counting commas and opening brackets."""
     return sum(map(text.count, ",[{"))
 
 
@@ -182,17 +186,18 @@ def load_body(body: bytes | None) -> dict[str, Any]:
 
 
 def _pack_digests(digests: Mapping[str, str]) -> bytes:
-    # Only the keys are worth compressing.
+    """Encode digests as their count, the raw digests, and the compressed keys. Digests do not compress."""
     keys = zlib.compress(dumps(list(digests)).encode("ascii"), _COMPRESSION_LEVEL)
-    return len(digests).to_bytes(4, "big") + bytes.fromhex("".join(digests.values())) + keys
+    return len(digests).to_bytes(_COUNT_BYTES, "big") + bytes.fromhex("".join(digests.values())) + keys
 
 
 def unpack_digests(data: bytes) -> dict[str, str]:
     """Return the digests in a ``key_digests`` column, by key."""
-    count = int.from_bytes(data[:4], "big")
-    keys = json.loads(zlib.decompress(data[4 + 32 * count :]))
-    digests = data[4 : 4 + 32 * count].hex()
-    return {key: digests[64 * index : 64 * index + 64] for index, key in enumerate(keys)}
+    count = int.from_bytes(data[:_COUNT_BYTES], "big")
+    keys_start = _COUNT_BYTES + _DIGEST_BYTES * count
+    keys = json.loads(zlib.decompress(data[keys_start:]))
+    digest_starts = range(_COUNT_BYTES, keys_start, _DIGEST_BYTES)
+    return {key: data[start : start + _DIGEST_BYTES].hex() for key, start in zip(keys, digest_starts, strict=True)}
 
 
 _DELETE_ALL_UNUSED = delete(contents).where(~exists().where(versions.c.content == contents.c.address))

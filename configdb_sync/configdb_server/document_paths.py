@@ -99,6 +99,10 @@ def parse_document_path(path: str) -> DocumentPath:
 
 @functools.cache
 def _build_resolve_query(locked_kind: Kind | None, *, by_name: bool) -> Select[Any]:
+    """Return a query for an environment's levels and the requested definition, with one row per combination.
+
+    With ``locked_kind``, the query also locks the document's row and selects the columns of that kind.
+    """
     is_requested = (
         _DEFINITIONS.c.name == bindparam("resource", type_=Text)
         if by_name
@@ -148,7 +152,8 @@ def locate_document(connection: Connection, environment_id: int, path: DocumentP
     Raises ``MissingObjectError`` for an unknown environment, level or definition, and ``DataConflictError`` if two of
     the environment's components have a definition of that name.
     """
-    return _resolve_path(connection, environment_id, path, None)[0]
+    location, _ = _resolve_path(connection, environment_id, path, locked_kind=None)
+    return location
 
 
 def lock_document(connection: Connection, environment_id: int, path: DocumentPath) -> tuple[DocumentLocation, Row[Any]]:

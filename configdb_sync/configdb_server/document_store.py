@@ -92,7 +92,7 @@ class DocumentPair:
 
 
 def build_level_conditions(depth: int) -> tuple[Any, ...]:
-    """Return the WHERE conditions for one level of a chain. ``build_chain_parameters`` supplies the values."""
+    """Return the WHERE conditions for the level at ``depth``. ``build_chain_parameters`` supplies the values."""
     return (
         _DOCUMENTS.c.environment_id == ENVIRONMENT_PARAMETER,
         _DOCUMENTS.c.level == sa.bindparam(f"level_{depth}", type_=sa.Text),
@@ -110,6 +110,7 @@ def build_chain_parameters(environment_id: int, levels: Sequence[tuple[str, str]
 
 @functools.lru_cache(64)
 def _build_chain_query(length: int, *, with_bodies: bool) -> sa.CompoundSelect[Any]:
+    """Return a query for one data source's documents at ``length`` levels, from the root down."""
     query = sa.select(*(column for column in _DOCUMENTS.c if column.name != "environment_id"))
     if with_bodies:
         query = query.add_columns(
@@ -132,7 +133,8 @@ def read_chain(connection: Connection, location: DocumentLocation, *, with_bodie
 
 def read_pair(connection: Connection, location: DocumentLocation) -> DocumentPair:
     """Return the values and overrides at ``location``, with their bodies."""
-    return _read_pairs(connection, location, [location.last_level], with_bodies=True)[0]
+    [pair] = _read_pairs(connection, location, [location.last_level], with_bodies=True)
+    return pair
 
 
 def _read_pairs(
@@ -145,7 +147,7 @@ def _read_pairs(
 
 
 def compute_effective_digest(connection: Connection, chain: Sequence[DocumentPair]) -> str:
-    """Return the digest of a chain's merged data, without loading any body."""
+    """Return the digest of the data that results from merging ``chain``, root first, without loading any body."""
     documents = list_nonempty_documents(chain)
     key_digests = (
         read_key_digests(connection, (document.address for document in documents)) if len(documents) > 1 else {}
@@ -283,6 +285,7 @@ def _insert_document_row(connection: Connection, location: DocumentLocation) -> 
 
 
 def _is_records_document(connection: Connection, location: DocumentLocation) -> bool:
+    """Return whether a document belongs to the data source in which configdb-sync keeps its own bookkeeping."""
     definitions = schema.resource_definitions
     name: str | None = connection.scalar(
         sa.select(definitions.c.name).where(definitions.c.id == location.definition_id)

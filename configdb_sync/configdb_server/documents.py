@@ -180,12 +180,14 @@ def _render_lookup(request: ConfigDBRequest, location: DocumentLocation, chain: 
     if "key" not in request.args:
         return json_response({key: [value, level_path] for key, (value, level_path) in origins.items()})
     value = _get_requested_key(request, {key: value for key, (value, _) in origins.items()})
-    _, level_path = origins[request.args["key"].split(".")[0]]
+    top_key, _, _ = request.args["key"].partition(".")
+    _, level_path = origins[top_key]
     return json_response([value, level_path])
 
 
 def _get_requested_key(request: ConfigDBRequest, document: Json) -> Json:
-    return get_keys(document, [request.args["key"].split(".")])[0]
+    [value] = get_keys(document, [request.args["key"].split(".")])
+    return value
 
 
 def _evaluate_preconditions(request: ConfigDBRequest, etag: str) -> ApiResponse | None:
@@ -245,7 +247,7 @@ def _get_version(
 ) -> StoredDocument:
     if not (version.isascii() and version.isdigit()):
         raise http_error(400, f"the version must be a number, not {quote_name(version)}")
-    number = int(version) if len(version) < 10 else UNUSED_ID
+    number = int(version) if len(version) < 10 else UNUSED_ID  # a longer number could overflow the column
     row = connection.execute(
         select(_VERSIONS.c.number, _CONTENTS.c.digest, _CONTENTS.c.address, _CONTENTS.c.body)
         .select_from(_DOCUMENT_VERSIONS)
@@ -253,7 +255,7 @@ def _get_version(
     ).first()
     if row is None:
         raise MissingObjectError(
-            f"version {quote_name(version, 20)} not found; {kind}/history lists the available versions"
+            f"version {quote_name(version, limit=20)} not found; {kind}/history lists the available versions"
         )
     return StoredDocument(row.number, row.digest, row.address, row.body)
 
@@ -282,14 +284,19 @@ def list_etags(request: ConfigDBRequest, environment_id: int, levels: LevelPath 
     def compute_etags(connection: Connection) -> dict[str, ETagsResponse]:
         check_levels(connection, environment_id, levels)
         chains = _read_all_chains(connection, environment_id, [ROOT, *levels])
-        merges = {definition_id: list_nonempty_documents(chain) for definition_id, chain in chains.items()}
-        addresses = (document.address for documents in merges.values() if len(documents) > 1 for document in documents)
+        documents_to_merge = {definition_id: list_nonempty_documents(chain) for definition_id, chain in chains.items()}
+        addresses = (
+            document.address
+            for documents in documents_to_merge.values()
+            if len(documents) > 1
+            for document in documents
+        )
         key_digests = read_key_digests(connection, addresses)
         return {
             str(definition_id): ETagsResponse(
                 values=chain[-1].values.digest,
                 overrides=chain[-1].overrides.digest,
-                effective=merge_digests(merges[definition_id], key_digests),
+                effective=merge_digests(documents_to_merge[definition_id], key_digests),
             )
             for definition_id, chain in chains.items()
         }

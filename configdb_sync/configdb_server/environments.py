@@ -180,7 +180,7 @@ def _replace_levels(connection: Connection, environment: EnvironmentResponse, na
 
 
 def _fetch_levels(connection: Connection, environment_id: int) -> list[LevelResponse]:
-    get_environment(connection, environment_id)
+    get_environment(connection, environment_id)  # raises if the environment does not exist
     rows = connection.execute(
         select(_LEVELS.c.id, _LEVELS.c.name)
         .where(_LEVELS.c.environment_id == environment_id)

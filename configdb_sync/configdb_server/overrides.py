@@ -99,7 +99,7 @@ def _fetch_document_rows(connection: Connection, environment_id: int) -> Sequenc
     overridden_definitions = select(_DOCUMENTS.c.definition_id).where(
         in_environment, _DOCUMENTS.c.overrides_version > 0
     )
-    # The records data source keeps rules and ledgers in its overrides. They do not override anything.
+    # configdb-sync keeps its own bookkeeping in the overrides of this data source, so they are not listed.
     records_component = select(schema.components.c.id).where(
         schema.components.c.name == format_records_component_name(environment_id)
     )
@@ -167,8 +167,9 @@ def _get_replaced_digest(key: str, layer: LevelDigests, higher_layers: Sequence[
     if key in layer.values:
         return layer.values[key]
     # An intermediate level has several documents, and ConfigDB does not know which of them applies.
-    if any(other.has_key(key) for other in higher_layers if other.depth):
+    if any(other.has_key(key) for other in higher_layers if other.depth > 0):
         return None
-    return level_merge.merge_levels((other.values, other.overrides) for other in higher_layers if not other.depth).get(
-        key
+    root_digests = level_merge.merge_levels(
+        (other.values, other.overrides) for other in higher_layers if other.depth == 0
     )
+    return root_digests.get(key)

@@ -59,7 +59,7 @@ def test_open_access_records_the_author_header(server: Api) -> None:
 
 def test_bad_tokens_are_limited_by_address(server: Api, make_server: MakeServer) -> None:
     clock = ManualClock()
-    access = RateLimitedAccess(TokenAccess(TOKEN), TokenBuckets(clock, 1.0, 2.0))
+    access = RateLimitedAccess(TokenAccess(TOKEN), TokenBuckets(clock, 1.0, 2.0))  # one per second, two at once
     api, proxied = make_server(access=access), make_server(access=access, behind_proxy=True)
     valid_headers = {"X-Auth-Token": TOKEN}
     invalid_headers = {"X-Auth-Token": "wrong", "X-Forwarded-For": "192.0.2.1"}

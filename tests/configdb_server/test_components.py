@@ -84,7 +84,8 @@ def test_rejected_update_changes_nothing(server: Api) -> None:
         ([], 422),
     ):
         assert server.patch("/components/1", body).status_code == status, body
-    assert server.request_ok("GET", "/components")[:1] == before
+    original_component, _other_component = server.request_ok("GET", "/components")
+    assert [original_component] == before
 
 
 def test_deleting_a_component_deletes_its_documents(server: Api) -> None:

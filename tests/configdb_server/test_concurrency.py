@@ -83,12 +83,12 @@ def test_sweep_never_deletes_content_that_another_writer_reuses(make_server: Cal
     api = make_server(limits=ServerLimits(max_versions=1))
     api.create_sample_environment()
 
-    def work(number: int) -> int:
+    def write_repeatedly(number: int) -> set[int]:
         url = f"/environments/5/cluster/{number % 4}/resources/globals/values"
-        statuses = {api.put(url, {"a": (number + iteration) % 3}).status_code for iteration in range(12)}
-        return statuses.pop() if len(statuses) == 1 else 0
+        return {api.put(url, {"a": (number + iteration) % 3}).status_code for iteration in range(12)}
 
-    assert run_concurrently(work, 8) == {204: 8}
+    # Eight writers cycle four documents through the same three contents.
+    assert run_in_threads(write_repeatedly, 8) == [{204}] * 8
     for node in range(4):
         url = f"/environments/5/cluster/{node}/resources/globals/values"
         assert api.request_ok("GET", url)["a"] in range(3)
@@ -96,10 +96,10 @@ def test_sweep_never_deletes_content_that_another_writer_reuses(make_server: Cal
 
 
 def test_writes_during_environment_deletion_succeed_or_return_404(server: Api) -> None:
-    def work(number: int) -> int:
+    def delete_or_write(number: int) -> int:
         if number == 0:
             return server.delete("/environments/5").status_code
         return server.put(NODE.replace("n1", f"n{number}") + "/values", {"a": number}).status_code
 
-    assert set(run_concurrently(work)) <= {204, 404}
+    assert set(run_concurrently(delete_or_write)) <= {204, 404}
     assert server.get("/environments/5").status_code == 404

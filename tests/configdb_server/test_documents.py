@@ -105,7 +105,8 @@ def test_equal_documents_keep_their_own_key_order(server: Api) -> None:
 def test_writing_an_equal_document_adds_no_version(server: Api) -> None:
     first_response = server.put(NODE + "/values", {"a": 1, "b": 2})
     second_response = server.put(NODE + "/values", {"b": 2, "a": 1})
-    assert (second_response.status_code, second_response.headers["ETag"]) == (204, first_response.headers["ETag"])
+    assert second_response.status_code == 204
+    assert second_response.headers["ETag"] == first_response.headers["ETag"]
     assert second_response.headers["X-Configdb-Version"] == "1"
     assert server.get(NODE + "/values").text == '{"a":1,"b":2}\n'
     assert len(server.request_ok("GET", NODE + "/values/history")) == 1

@@ -35,10 +35,8 @@ def test_responses_match_an_unencrypted_server(server: Api, plain_server: Api) -
         api.put(f"{NODE}/overrides", {"b": 2})
     for path in ("/values", "/overrides", "/values?effective"):
         encrypted_response, plain_response = server.get(NODE + path), plain_server.get(NODE + path)
-        assert (encrypted_response.data, encrypted_response.headers["ETag"]) == (
-            plain_response.data,
-            plain_response.headers["ETag"],
-        )
+        assert encrypted_response.data == plain_response.data
+        assert encrypted_response.headers["ETag"] == plain_response.headers["ETag"]
     plain_server.application.close()
 
 

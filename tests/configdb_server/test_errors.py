@@ -109,6 +109,7 @@ def test_405_lists_the_allowed_methods(limited_server: Api) -> None:
 
 
 def send_environ(api: Api, **environ: Any) -> TestResponse:
+    """Call the application with a JSON PUT request whose WSGI variables are replaced by ``environ``."""
     full_environ = EnvironBuilder(method="PUT", path=VALUES, content_type=JSON).get_environ()
     full_environ.update(environ)
     body, status, headers = run_wsgi_app(api.application, full_environ)
@@ -169,9 +170,5 @@ def test_json_media_type_variants_are_accepted(limited_server: Api) -> None:
 
 
 def test_application_can_be_mounted_under_a_prefix(limited_server: Api) -> None:
-    assert (
-        send_environ(
-            limited_server, REQUEST_METHOD="GET", SCRIPT_NAME="/api/v1/config", PATH_INFO="/components"
-        ).status_code
-        == 200
-    )
+    response = send_environ(limited_server, REQUEST_METHOD="GET", SCRIPT_NAME="/api/v1/config", PATH_INFO="/components")
+    assert response.status_code == 200

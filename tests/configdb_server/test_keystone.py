@@ -51,6 +51,7 @@ def authorize(
 
 
 def build_identity(roles: str, name: str = "zo\xc3\xab") -> dict[str, str]:
+    """Return the WSGI variables for a valid token. The default name is "zoë" in UTF-8, decoded as Latin-1."""
     return {"HTTP_X_IDENTITY_STATUS": "Confirmed", "HTTP_X_USER_NAME": name, "HTTP_X_ROLES": roles}
 
 
@@ -104,7 +105,7 @@ def test_user_without_the_role_can_neither_read_nor_write(roles: str, monkeypatc
 
 
 def test_read_role_allows_only_reading(monkeypatch: pytest.MonkeyPatch) -> None:
-    roles = KeystoneRoles("operator", "Auditor")
+    roles = KeystoneRoles(write="operator", read="Auditor")
     assert authorize(monkeypatch, build_identity("auditor"), roles, "GET")
     assert authorize(monkeypatch, build_identity("operator"), roles, "GET")
     assert authorize(monkeypatch, build_identity("operator"), roles)

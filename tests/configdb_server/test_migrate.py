@@ -19,6 +19,7 @@ from tests.peers.postgresql import Cluster
 
 
 def should_compare(name: str | None, kind: str, _parents: object) -> bool:
+    """Exclude the table of commit tokens, which no migration creates, from Alembic's comparison."""
     return kind != "table" or name != COMMITS.name
 
 
@@ -61,7 +62,8 @@ def test_concurrent_processes_can_migrate_an_empty_database(
         url = f"sqlite:///{tmp_path / 'new.sqlite'}"
     command = [sys.executable, "-W", "error", "-c", START_SCRIPT, url]
     processes = [subprocess.Popen(command, stderr=subprocess.PIPE, text=True) for _ in range(4)]
-    errors = [process.communicate(timeout=60)[1] for process in processes]
+    outputs = [process.communicate(timeout=60) for process in processes]
+    errors = [stderr for _, stderr in outputs]
     assert [process.returncode for process in processes] == [0] * 4, errors
     assert not any(errors)
 

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any, ClassVar, NamedTuple
 
 import pytest
 from werkzeug.test import TestResponse
@@ -29,7 +29,10 @@ FEW_ROUNDS, MANY_ROUNDS = 4, 1500
 
 
 class StructuralChange:
-    """A structural change that restores the original structure. ``epoch`` counts how often it deleted documents."""
+    """A change to levels, components or definitions that is undone afterward.
+
+    ``epoch`` counts how many times the change has deleted documents.
+    """
 
     allowed_statuses: ClassVar[frozenset[int]] = frozenset()  # the error statuses that writers may get
 
@@ -164,17 +167,21 @@ STRUCTURAL_CHANGES = [
 ]
 
 
+class AcknowledgedWrite(NamedTuple):
+    """The data of a successful write, and the structural change's ``epoch`` when the write was sent."""
+
+    epoch: int
+    data: Any
+
+
 @dataclass
 class Writer:
-    """Repeatedly writes to its own document or object.
-
-    ``last_write`` holds the epoch in which the last acknowledged write was sent, and the data written.
-    """
+    """Repeatedly writes to its own document or object."""
 
     api: Api
     structure: StructuralChange
     number: int
-    last_write: tuple[int, Any] | None = None
+    last_write: AcknowledgedWrite | None = None
     errors: list[str] = field(default_factory=list)
 
     def check_response(self, response: TestResponse, *extra_statuses: int) -> bool:
@@ -192,7 +199,7 @@ class Writer:
         return int(response.json["id"])
 
     def write_once(self, iteration: int) -> None:
-        """Write once."""
+        """Send one write, and remember it in ``last_write`` if it succeeds."""
         raise NotImplementedError
 
     def check(self) -> None:
@@ -200,11 +207,11 @@ class Writer:
         raise NotImplementedError
 
     def is_lost(self, actual: Any, empty_value: Any) -> bool:
-        """Return whether ``actual`` is neither the last write nor legitimately empty."""
+        """Return whether ``actual`` differs from the last write, although no deletion since then explains it."""
         if self.last_write is None:
             return bool(actual != empty_value)
-        epoch, written_data = self.last_write
-        return actual != written_data and not (epoch < self.structure.epoch and actual == empty_value)
+        was_deleted = self.last_write.epoch < self.structure.epoch and actual == empty_value
+        return actual != self.last_write.data and not was_deleted
 
 
 class DocumentWriter(Writer):
@@ -219,10 +226,10 @@ class DocumentWriter(Writer):
             epoch = self.structure.epoch
             document = {"turn": iteration, "level": level}
             if self.check_response(self.api.put(self.build_url(level), document)):
-                self.last_write = epoch, document
-                self.read(level)
+                self.last_write = AcknowledgedWrite(epoch, document)
+                self.check_read(level)
 
-    def read(self, level: str) -> None:
+    def check_read(self, level: str) -> None:
         """Check that a read returns the last write or a 404, but never a spurious empty document."""
         for query in ("", "?effective") if self.kind == "values" else ("",):
             response = self.api.get(self.build_url(level) + query)
@@ -244,12 +251,12 @@ class KeyWriter(DocumentWriter):
     def write_once(self, iteration: int) -> None:
         for level in self.structure.list_level_names():
             epoch, path = self.structure.epoch, self.build_url(level)
-            if self.last_write is None or self.last_write[0] < epoch:
+            if self.last_write is None or self.last_write.epoch < epoch:
                 # Key operations need an existing document, and the structural change may have deleted it.
                 if self.check_response(self.api.put(path, {})):
-                    self.last_write = epoch, {}
+                    self.last_write = AcknowledgedWrite(epoch, {})
                 continue
-            document = dict(self.last_write[1])
+            document = dict(self.last_write.data)
             key = f"k{iteration % 5}"
             if key in document:
                 # If the document was deleted in the meantime, either it or the key is missing.
@@ -260,7 +267,7 @@ class KeyWriter(DocumentWriter):
                 succeeded = self.check_response(self.api.put(f"{path}/keys/set", [[key, iteration]]))
                 document[key] = iteration
             if succeeded:
-                self.last_write = self.last_write[0], document
+                self.last_write = self.last_write._replace(data=document)
 
 
 class DefinitionWriter(Writer):
@@ -279,11 +286,11 @@ class DefinitionWriter(Writer):
         if iteration % 2:
             self.check_response(self.api.delete(f"/resource_definitions/{definition_id}"))
         else:
-            self.last_write = epoch, definition_id
+            self.last_write = AcknowledgedWrite(epoch, definition_id)
 
     def check(self) -> None:
         if self.last_write is not None:
-            self.api.request_ok("GET", f"/resource_definitions/{self.last_write[1]}")
+            self.api.request_ok("GET", f"/resource_definitions/{self.last_write.data}")
 
 
 class EnvironmentWriter(Writer):
@@ -297,11 +304,11 @@ class EnvironmentWriter(Writer):
         if iteration % 2:
             self.check_response(self.api.delete(f"/environments/{environment_id}"))
         else:
-            self.last_write = 0, environment_id
+            self.last_write = AcknowledgedWrite(epoch=0, data=environment_id)
 
     def check(self) -> None:
         if self.last_write is not None:
-            assert self.api.request_ok("GET", f"/environments/{self.last_write[1]}")["hierarchy_levels"] == ["nodes"]
+            assert self.api.request_ok("GET", f"/environments/{self.last_write.data}")["hierarchy_levels"] == ["nodes"]
 
 
 WRITERS: list[type[Writer]] = [
@@ -419,11 +426,11 @@ def test_creating_environments_while_their_component_is_deleted(servers: list[Ap
     for _ in range(2 * FEW_ROUNDS):
         component_id = servers[0].request_ok("POST", "/components", {"name": "brief"})["id"]
 
-        def work(index: int, path: str = f"/components/{component_id}") -> int:
+        def delete_or_create(index: int, path: str = f"/components/{component_id}") -> int:
             if index == 0:
                 return servers[0].delete(path).status_code
             return servers[index % 2].post("/environments", body).status_code
 
-        delete_status, *create_statuses = run_in_threads(work, 6)
+        delete_status, *create_statuses = run_in_threads(delete_or_create, 6)
         assert delete_status == 204
         assert set(create_statuses) <= {201, 404}

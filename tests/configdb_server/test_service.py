@@ -174,7 +174,8 @@ def test_server_and_embedded_processes_share_one_database_file(tmp_path: Path) -
         with ThreadPoolExecutor(8) as pool:
             assert Counter(pool.map(put_key, range(30))) == {204: 30}
         for process in processes:
-            assert (process.communicate(timeout=60)[1], process.returncode) == ("", 0)
+            _, stderr = process.communicate(timeout=60)
+            assert (process.returncode, stderr) == (0, "")
         expected = {f"http-{number}": number for number in range(30)}
         expected |= {f"process{index}-{number}": number for index in range(2) for number in range(15)}
         assert requests.get(f"{url}{NODE}/values", timeout=20).json() == expected

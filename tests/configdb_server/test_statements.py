@@ -20,6 +20,10 @@ def test_a_put_takes_three_statements(cluster: postgresql.Cluster) -> None:
         location = 1, (("nodes", "1"),), component.definitions[0].id
         client.put_values(*location, {"debug": False})
         statements: list[object] = []
-        event.listen(application.database._engine, "before_cursor_execute", lambda *call: statements.append(call[2]))
+        event.listen(
+            application.database._engine,
+            "before_cursor_execute",
+            lambda _connection, _cursor, statement, *_: statements.append(statement),
+        )
         client.put_values(*location, {"debug": True})
         assert len(statements) == 3
