@@ -12,6 +12,7 @@ import json
 import zlib
 from collections.abc import Iterable, Sequence
 from dataclasses import astuple, dataclass
+from typing import NamedTuple
 
 import msgspec
 import sqlalchemy as sa
@@ -24,6 +25,7 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.schema import WITHHELD
 
 APPROVAL_LIFETIME_RUNS = 50
+_DIGEST_LENGTH = 12
 
 _ChangeRow = tuple[str, str, str, tuple[str, ...], int, str, str]
 """The stored form of an ``UnsafeChange``: its fields in order."""
@@ -56,7 +58,7 @@ def hash_unsafe_changes(changes: Iterable[UnsafeChange]) -> str:
         )
         for change in changes
     )
-    return digest[:12]
+    return digest[:_DIGEST_LENGTH]
 
 
 def encode_changes(changes: Iterable[UnsafeChange]) -> bytes:
@@ -68,6 +70,13 @@ def decode_changes(body: bytes) -> tuple[UnsafeChange, ...]:
     """Reverse ``encode_changes``."""
     rows = msgspec.convert(json.loads(zlib.decompress(body)), list[_ChangeRow])
     return tuple(UnsafeChange(*row) for row in rows)
+
+
+class ApprovedChanges(NamedTuple):
+    """The approved changes, and the approved digests whose changes no run has reported yet."""
+
+    changes: frozenset[UnsafeChange] = frozenset()
+    unmatched_digests: frozenset[str] = frozenset()
 
 
 class Approvals:
@@ -110,7 +119,7 @@ class Approvals:
 
         Raises ``SettingsError`` if the digest is malformed.
         """
-        if len(digest) != 12 or not set(digest) <= set("0123456789abcdef"):
+        if len(digest) != _DIGEST_LENGTH or not set(digest) <= set("0123456789abcdef"):
             raise SettingsError(
                 f"{digest[:40]!r} is not a valid digest",
                 hint="use the 12 hexadecimal digits printed for the withheld changes",
@@ -128,8 +137,8 @@ class Approvals:
         changes = self._database.write(work)
         return None if changes is None else len(decode_changes(changes))
 
-    def list_approved(self, environment: int) -> tuple[frozenset[UnsafeChange], frozenset[str]]:
-        """Return the approved changes, and the approved digests whose changes are not known yet."""
+    def list_approved(self, environment: int) -> ApprovedChanges:
+        """Return the approvals that apply to an environment and have not been consumed."""
         is_approved = WITHHELD.c.approved_at.is_not(None)
         in_environment = sa.or_(WITHHELD.c.environment == environment, WITHHELD.c.environment.is_(None))
         query = sa.select(WITHHELD.c.digest, WITHHELD.c.changes).where(
@@ -137,7 +146,7 @@ class Approvals:
         )
         rows = self._database.read(lambda connection: connection.execute(query).all())
         changes = frozenset(change for row in rows if row.changes is not None for change in decode_changes(row.changes))
-        return changes, frozenset(row.digest for row in rows if row.changes is None)
+        return ApprovedChanges(changes, frozenset(row.digest for row in rows if row.changes is None))
 
     def attach_changes(self, environment: int, changes: Sequence[UnsafeChange]) -> None:
         """Record the changes for a digest that was approved before any run reported it."""

@@ -65,10 +65,11 @@ def open_and_migrate(
 ) -> Database:
     """Open a database, and create or upgrade its tables.
 
-    With ``is_converting``, the caller turns encryption on or off, so there is no warning about unencrypted data.
+    Pass ``is_converting`` if the caller is about to turn encryption on or off. There is then no warning about
+    unencrypted data.
 
-    Raises ``StateError`` if it is unreachable, was created by a newer version, or is encrypted with a missing key.
-    Raises ``SettingsError`` if the key file is unusable.
+    Raises ``StateError`` if the database is unreachable, was created by a newer version, or is encrypted with a missing
+    key. Raises ``SettingsError`` if the key file is unusable.
     """
     database = Database(url, description=description, connections=connections)
     try:

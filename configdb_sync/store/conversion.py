@@ -41,7 +41,7 @@ def convert(database: Database, tables: TableSet, *, decrypt: bool = False) -> i
     if keyring is None:
         raise EncryptionKeyError(
             "no key file is set",
-            hint="run `configdb-sync admin encryption create-key FILE`, then set key_file to it",
+            hint="run `configdb-sync admin encryption create-key FILE`, then set key_file to FILE",
         )
     key = keyring.primary
     state = EncryptionState(encrypted=not decrypt, key_id=key.id)
@@ -136,8 +136,10 @@ def _convert_batch(
     rows = connection.execute(query.with_for_update()).all()
     for row in rows:
         values = {column.name: getattr(row, column.name) for column in table.encrypted_columns}
-        if table.update_references is not None and is_keyed(row[0]) == (key is None):
-            _move_blob(connection, table, row[0], values)
+        address = row[0]  # only meaningful if the table is addressed by content
+        should_be_keyed = key is not None
+        if table.update_references is not None and is_keyed(address) != should_be_keyed:
+            _move_blob(connection, table, address, values)
         else:
             conditions = (column == value for column, value in zip(key_columns, row, strict=False))
             connection.execute(sa.update(table.table).where(*conditions).values(values))
@@ -177,9 +179,9 @@ def _vacuum(database: Database) -> None:
         return
     with database.connect() as connection:
         connection.exec_driver_sql("VACUUM")
-        is_busy = connection.exec_driver_sql("PRAGMA wal_checkpoint(TRUNCATE)").one()[0]
+        is_busy, *_ = connection.exec_driver_sql("PRAGMA wal_checkpoint(TRUNCATE)").one()
     if is_busy:
         raise EncryptionKeyError(
-            f"{database.description} was converted, but active readers kept the old contents in its log",
+            f"{database.description} was converted, but active readers kept the old contents in the write-ahead log",
             hint="run `configdb-sync admin encryption convert` again",
         )

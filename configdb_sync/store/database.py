@@ -296,7 +296,8 @@ class Database:
         # Do not include the driver's message, which may contain connection parameters.
         url = self.url.render_as_string(hide_password=True)
         return StateError(
-            f"{self.description} {url} is unavailable", hint="check that it is reachable, and is not full or locked"
+            f"{self.description} {url} is unavailable",
+            hint="check that the database is reachable, and is not full or locked",
         )
 
 

@@ -29,8 +29,7 @@ from configdb_sync.store.keyring import (
 
 TRIGGER_MESSAGE = "configdb-sync: the value does not match the encryption state of this database"
 
-# These prefixes are stored in existing databases.
-# These names are stored: the prefix is part of every encrypted text, and the state table is outside the migrations.
+# These prefixes are stored in existing databases, so they must not change.
 _TEXT_PREFIX = "sealed:"  # retired-name: ok
 _TRIGGER_NAME_PREFIX = "sealed_"  # retired-name: ok
 _CIPHER_ATTRIBUTE = "configdb_sync_cipher"
@@ -96,7 +95,7 @@ _KEYED_PREFIX = "k"
 
 
 def is_keyed(address: str) -> bool:
-    """Return whether a blob's address was derived with a key."""
+    """Return whether a blob's address is an HMAC under an encryption key, rather than a plain digest."""
     return address.startswith(_KEYED_PREFIX)
 
 
@@ -252,19 +251,20 @@ def create_triggers(connection: Connection, table: EncryptedTable, *, encrypted:
             "CREATE OR REPLACE FUNCTION configdb_sync_refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
             f" RAISE EXCEPTION '{TRIGGER_MESSAGE}' USING ERRCODE = 'check_violation'; END $$"
         )
-    conditions = [
-        (column.name, event, f"substr(NEW.{column.name}, 1, {len(prefix)}) {'<>' if encrypted else '='} {literal}")
-        for column in table.encrypted_columns
-        for prefix in [get_ciphertext_prefix(column, None)]
-        for literal in [_format_sql_literal(prefix, is_postgresql=is_postgresql)]
-        for event in ("INSERT", f"UPDATE OF {column.name}")
-    ]
+    conditions = []
+    comparison = "<>" if encrypted else "="
+    for column in table.encrypted_columns:
+        prefix = get_ciphertext_prefix(column, key=None)
+        literal = _format_sql_literal(prefix, is_postgresql=is_postgresql)
+        has_wrong_format = f"substr(NEW.{column.name}, 1, {len(prefix)}) {comparison} {literal}"
+        conditions += [(column.name, event, has_wrong_format) for event in ("INSERT", f"UPDATE OF {column.name}")]
     if table.update_references is not None and encrypted:
         conditions.append(
             (table.primary_key[0], "INSERT", f"substr(NEW.{table.primary_key[0]}, 1, 1) <> '{_KEYED_PREFIX}'")
         )
     for column_name, event, condition in conditions:
-        name = f"{_TRIGGER_NAME_PREFIX}{table.name}_{column_name}_{event[:6].lower()}"
+        verb, _, _ = event.partition(" ")
+        name = f"{_TRIGGER_NAME_PREFIX}{table.name}_{column_name}_{verb.lower()}"
         action = f"BEGIN SELECT RAISE(ABORT, '{TRIGGER_MESSAGE}'); END"
         if is_postgresql:
             action = "EXECUTE FUNCTION configdb_sync_refuse()"

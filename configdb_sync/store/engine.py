@@ -47,8 +47,10 @@ SET tcp_keepalives_count = 3
 """
 """These settings keep a client that has lost power from holding locks for hours."""
 
-_UNAVAILABLE_SQLSTATES = frozenset({"57P01", "57P02", "57P03", "25006", "53300"})
+_READ_ONLY_SQLSTATE = "25006"
+_UNAVAILABLE_SQLSTATES = frozenset({"57P01", "57P02", "57P03", _READ_ONLY_SQLSTATE, "53300"})
 """PostgreSQL is shutting down, has crashed, is starting, is a standby, or has no free connections."""
+_CONNECTION_SQLSTATE_CLASS = "08"
 
 _INITIAL_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.05, 1.0
 
@@ -199,7 +201,7 @@ def _set_up_postgresql(connection: Any, _record: object) -> None:
 
 def _discard_standby_connection(context: ExceptionContext) -> None:
     # A connection to a standby works until the first write, so it must not return to the pool.
-    if getattr(context.original_exception, "sqlstate", None) == "25006":
+    if getattr(context.original_exception, "sqlstate", None) == _READ_ONLY_SQLSTATE:
         context.is_disconnect = True
 
 
@@ -208,7 +210,9 @@ def is_connection_error(error: DBAPIError) -> bool:
     sqlstate: str | None = getattr(error.orig, "sqlstate", None)
     if error.connection_invalidated or (sqlstate is None and isinstance(error, OperationalError)):
         return True
-    return sqlstate is not None and (sqlstate in _UNAVAILABLE_SQLSTATES or sqlstate.startswith("08"))
+    return sqlstate is not None and (
+        sqlstate in _UNAVAILABLE_SQLSTATES or sqlstate.startswith(_CONNECTION_SQLSTATE_CLASS)
+    )
 
 
 class OutageTracker:

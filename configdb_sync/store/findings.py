@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from enum import StrEnum
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 import sqlalchemy as sa
@@ -86,6 +86,13 @@ class _StoredChanges(msgspec.Struct):
     changes: tuple[str, ...]
 
 
+class FindingCounts(NamedTuple):
+    """The number of open findings of one kind, and the sum of their ``count`` fields."""
+
+    findings: int = 0
+    total: int = 0
+
+
 @dataclass(frozen=True)
 class StoredFinding:
     """A finding with its history. ``notification`` is the ID of its unread notification in the Fuel UI."""
@@ -153,7 +160,10 @@ class FindingStore:
         self.database.write(work)
 
     def resolve(self, environment: int, kinds: Collection[FindingKind], nodes: Collection[str] | None = None) -> None:
-        """Resolve the open findings of these kinds, optionally only for ``nodes``, where ``""`` is the environment."""
+        """Resolve the open findings of these kinds, optionally only for ``nodes``.
+
+        Include ``""`` in ``nodes`` to resolve the findings that concern no particular node.
+        """
         now = self.clock.now().timestamp()
         open_findings = [stored_finding.finding for stored_finding in self.list_open(environment)]
         finding_ids = [
@@ -185,16 +195,16 @@ class FindingStore:
             query if environment is None else query.where(FINDINGS.c.environment == environment)
         )
 
-    def count_open(self) -> dict[int, dict[FindingKind, tuple[int, int]]]:
+    def count_open(self) -> dict[int, dict[FindingKind, FindingCounts]]:
         """Return the number of open findings and the sum of their ``count``, by environment and kind."""
         query = (
             sa.select(FINDINGS.c.environment, FINDINGS.c.kind, sa.func.count(), sa.func.sum(FINDINGS.c.count))
             .where(FINDINGS.c.resolved_at.is_(None))
             .group_by(FINDINGS.c.environment, FINDINGS.c.kind)
         )
-        counts: dict[int, dict[FindingKind, tuple[int, int]]] = {}
+        counts: dict[int, dict[FindingKind, FindingCounts]] = {}
         for environment, kind, count, total in self.database.read(lambda connection: connection.execute(query).all()):
-            counts.setdefault(environment, {})[FindingKind(kind)] = count, int(total)
+            counts.setdefault(environment, {})[FindingKind(kind)] = FindingCounts(count, int(total))
         return counts
 
     def set_notification(self, findings: Iterable[Finding], notification: int) -> None:

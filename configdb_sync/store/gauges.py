@@ -13,7 +13,7 @@ import sqlalchemy as sa
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import SKIPPED, FindingKind, FindingStore, WatchRound
+from configdb_sync.store.findings import SKIPPED, FindingCounts, FindingKind, FindingStore, WatchRound
 from configdb_sync.store.runs import RUNNING, RunStore
 from configdb_sync.store.tenant_schema import HOLDINGS, TENANTS
 
@@ -63,7 +63,8 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
     rounds, counts = findings.read_rounds(), findings.count_open()
     for environment in sorted({*runs.list_environments(), *rounds}):
         labels = [str(environment), home_tenants.get(environment, "")]
-        last_run = next((run for run in runs.list_recent(environment, 2) if run.outcome != RUNNING), None)
+        recent_runs = runs.list_recent(environment, limit=2)  # only the newest one can still be running
+        last_run = next((run for run in recent_runs if run.outcome != RUNNING), None)
         if last_run is not None:
             yield "last_run_timestamp_seconds", labels, last_run.started.timestamp()
             yield "last_run_success", labels, float(last_run.outcome == ExitCode.OK.name)
@@ -73,30 +74,32 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
             for name, value in _iter_round_samples(rounds[environment], counts_by_kind):
                 yield name, labels, value
             for kind in FindingKind:
-                yield "findings", [*labels, kind.value], counts_by_kind.get(kind, (0, 0))[0]
+                yield "findings", [*labels, kind.value], counts_by_kind.get(kind, FindingCounts()).findings
 
 
 def _iter_round_samples(
-    watch_round: WatchRound, counts: dict[FindingKind, tuple[int, int]]
+    watch_round: WatchRound, counts: dict[FindingKind, FindingCounts]
 ) -> Iterator[tuple[str, float]]:
     yield "watch_timestamp_seconds", watch_round.finished.timestamp()
     yield "watch_success", float(watch_round.outcome == SKIPPED or watch_round.last_completed == watch_round.finished)
     if watch_round.last_completed is None:
         return
     yield "watch_complete_timestamp_seconds", watch_round.last_completed.timestamp()
-    for name in ("nodes", "overrides"):
-        yield name, getattr(watch_round, name) or 0
+    yield "nodes", watch_round.nodes or 0
+    yield "overrides", watch_round.overrides or 0
     yield "overrides_expiring", watch_round.expiring or 0
-    yield "keys_drifted", counts.get(FindingKind.DRIFT, (0, 0))[1]
-    yield "nodes_failed", counts.get(FindingKind.NODE_FAILED, (0, 0))[0]
-    yield "overrides_without_effect", counts.get(FindingKind.OVERRIDE_WITHOUT_EFFECT, (0, 0))[0]
-    yield "overrides_expired", counts.get(FindingKind.OVERRIDE_EXPIRED, (0, 0))[0]
+    no_findings = FindingCounts()
+    yield "keys_drifted", counts.get(FindingKind.DRIFT, no_findings).total
+    yield "nodes_failed", counts.get(FindingKind.NODE_FAILED, no_findings).findings
+    yield "overrides_without_effect", counts.get(FindingKind.OVERRIDE_WITHOUT_EFFECT, no_findings).findings
+    yield "overrides_expired", counts.get(FindingKind.OVERRIDE_EXPIRED, no_findings).findings
 
 
 def _read_home_tenants(database: Database) -> dict[int, str]:
+    """Return the ID of the tenant that owns each environment by default, by environment ID."""
     query = (
         sa.select(HOLDINGS.c.environment, TENANTS.c.id)
         .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
         .where(HOLDINGS.c.home)
     )
-    return {row[0]: row[1] for row in database.read(lambda connection: connection.execute(query).all())}
+    return {row.environment: row.id for row in database.read(lambda connection: connection.execute(query).all())}

@@ -112,12 +112,13 @@ class Keyring:
         except _import_fernet().InvalidToken:
             raise EncryptionKeyError(
                 f"{description} contains data that was encrypted with key {key_id}, but is corrupt or was modified",
-                hint="restore it from a backup",
+                hint="restore the data from a backup",
             ) from None
 
     def derive_address(self, digest: str) -> str:
         """Return a blob's address under the primary key. ``digest`` is the SHA-256 of its content."""
-        return f"k{hmac.new(self.primary.address_key, digest.encode('ascii'), 'sha256').hexdigest()[:63]}"
+        mac = hmac.new(self.primary.address_key, digest.encode("ascii"), "sha256").hexdigest()
+        return f"k{mac[:63]}"  # "k" marks a keyed address, which must be as long as a plain one
 
     def _read_file_signature(self) -> tuple[int, ...]:
         try:
@@ -151,7 +152,7 @@ def build_missing_key_error(description: str, key_id: str, path: Path | None) ->
         )
     return EncryptionKeyError(
         f"{description} is encrypted with key {key_id}, which is not in {path}",
-        hint="restore the key file that contains it; the data cannot be read without this key",
+        hint="restore the key file that contains this key; the data cannot be read without it",
     )
 
 
@@ -161,7 +162,7 @@ def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
         path,
         "the key file",
         limit=_MAX_FILE_BYTES,
-        hint="restore your copy (backups do not have it), or run `configdb-sync admin encryption create-key FILE`",
+        hint="restore the key file, which is not in backups, or run `configdb-sync admin encryption create-key FILE`",
     )
     keys = []
     for line_number, line in enumerate(content.splitlines(), 1):
@@ -176,7 +177,7 @@ def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
     if not keys:
         raise SettingsError(
             f"the key file {path} has no keys",
-            hint="remove it and run `configdb-sync admin encryption create-key FILE`",
+            hint="remove the file and run `configdb-sync admin encryption create-key FILE`",
         )
     return tuple(keys)
 
@@ -193,7 +194,7 @@ def create_key_file(path: Path) -> EncryptionKey:
             file.write(key.text + b"\n")
     except OSError as error:
         hint = (
-            "run `configdb-sync admin encryption add-key` to add a key to it"
+            "run `configdb-sync admin encryption add-key` to add a key to the existing file"
             if path.exists()
             else "choose a file in an existing directory"
         )
@@ -216,7 +217,7 @@ def drop_key(path: Path, key_id: str, check_unused: Callable[[], None]) -> None:
         if key_id not in {key.id for key in keys}:
             raise SettingsError(
                 f"the key file {path} has no key {key_id[:40]!r}",
-                hint="run `configdb-sync admin encryption list-keys` to see its keys",
+                hint="run `configdb-sync admin encryption list-keys` to see the available keys",
             )
         if key_id == keys[0].id:
             raise SettingsError(
@@ -255,5 +256,6 @@ def _lock_for_update(path: Path) -> Iterator[Callable[[Sequence[EncryptionKey]],
             os.close(directory)
     except OSError as error:
         raise SettingsError(
-            f"cannot update the key file {path}: {error.strerror}", hint="move it to a directory that you can write to"
+            f"cannot update the key file {path}: {error.strerror}",
+            hint="move the key file to a directory that you can write to",
         ) from None

@@ -80,7 +80,7 @@ class Lease:
         """Raise ``BusyError`` if the lease may have been lost, in which case no new work must be started."""
         if self._lost or self.clock.monotonic() >= self._valid_until:
             raise BusyError(
-                f"this run lost its lock on {self.name}, because it could not renew it in time",
+                f"this run lost its lock on {self.name}, because the lock could not be renewed in time",
                 hint="check that the database is reachable, and try again",
             )
 
@@ -214,7 +214,7 @@ def acquire_file_lock(
         raise StateError(f"cannot use the lock {path}: {error.strerror}", hint=_LOCK_HINT) from error
     try:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
-            raise StateError(f"cannot use the lock {path}: it is not a regular file", hint="remove it")
+            raise StateError(f"cannot use the lock {path}: it is not a regular file", hint="remove that path")
         deadline = clock.monotonic() + wait
         while True:
             try:
@@ -235,11 +235,12 @@ def acquire_file_lock(
 def _build_busy_error(name: str, wait: float, holder: str = "another run") -> BusyError:
     return BusyError(
         f"{name} is still locked by {holder} after {wait:.0f} s",
-        hint="try again when it has finished, or wait longer with --wait",
+        hint="try again when that run has finished, or wait longer with --wait",
     )
 
 
 def _record_holder(descriptor: int, run: str) -> list[str]:
+    """Append a run ID to the lock file, and return the IDs of the most recent previous holders."""
     previous_holders = (
         os.pread(descriptor, _MAX_LOCK_FILE_BYTES, 0).decode("ascii", "replace").split()[-_MAX_RECORDED_HOLDERS:]
     )

@@ -195,19 +195,19 @@ class RecordStore:
         self._database.write(work)
 
     def load_fingerprints(self) -> dict[str, bytes]:
-        """Return the stored fingerprints, by node ID."""
+        """Return each node's fingerprint, which lets a run skip the node if nothing has changed, by node ID."""
         query = sa.select(FINGERPRINTS.c.node, FINGERPRINTS.c.body).where(self._match_scope(FINGERPRINTS))
         rows = self._database.read(lambda connection: connection.execute(query).all())
         return {row.node: row.body for row in rows}
 
-    def save_fingerprints(self, nodes: Mapping[str, bytes]) -> None:
-        """Store the fingerprints of nodes that are in sync."""
-        if not nodes:
+    def save_fingerprints(self, fingerprints: Mapping[str, bytes]) -> None:
+        """Store the fingerprints of nodes that are in sync, given by node ID."""
+        if not fingerprints:
             return
-        rows = [{**self._scope, "node": node, "body": body} for node, body in nodes.items()]
+        rows = [{**self._scope, "node": node, "body": body} for node, body in fingerprints.items()]
 
         def work(connection: Connection) -> None:
-            conditions = self._match_scope(FINGERPRINTS), FINGERPRINTS.c.node.in_(list(nodes))
+            conditions = self._match_scope(FINGERPRINTS), FINGERPRINTS.c.node.in_(list(fingerprints))
             connection.execute(sa.delete(FINGERPRINTS).where(*conditions))
             connection.execute(sa.insert(FINGERPRINTS), rows)
 
@@ -236,7 +236,7 @@ def mark_records_restored(database: Database) -> None:
 
 
 def load_environment_records(database: Database, environment: int) -> dict[str, dict[str, dict[str, Record]]]:
-    """Return all records of an environment, by node, source and data source.
+    """Return all records of an environment, by node ID, source (where the files were read from) and data source.
 
     A node that was seen but has no records appears with an empty mapping for its source.
     """
@@ -257,7 +257,7 @@ def load_environment_records(database: Database, environment: int) -> dict[str, 
 
 
 def load_fqdns(database: Database, environment: int) -> dict[str, tuple[str, ...]]:
-    """Return the FQDNs that each node of an environment has in any source, by node ID."""
+    """Return all FQDNs that runs have recorded for each node of an environment, by node ID."""
     query = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment)
     rows = database.read(lambda connection: connection.execute(query.order_by(NODES.c.source)).all())
     fqdns: dict[str, tuple[str, ...]] = {}

@@ -103,7 +103,7 @@ class RunJournal:
         """Sort nodes by their last successful sync, oldest first (F5). Ties keep their order."""
         run_info = self._run_info
         query = (
-            sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.number))
+            sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.number).label("number"))
             .join_from(RUN_NODES, RUNS, RUN_NODES.c.run == RUNS.c.id)
             .where(
                 RUNS.c.environment == run_info.environment,
@@ -113,7 +113,7 @@ class RunJournal:
             .group_by(RUN_NODES.c.node)
         )
         rows = self._database.read(lambda connection: connection.execute(query).all())
-        last_run_numbers: dict[str, int] = {row[0]: row[1] for row in rows}
+        last_run_numbers: dict[str, int] = {row.node: row.number for row in rows}
         return sorted(node_ids, key=lambda node_id: last_run_numbers.get(node_id, 0))
 
     def record_node(self, run_node: RunNode, problems: Sequence[Problem]) -> None:
@@ -295,19 +295,19 @@ class RunStore:
     def count_failed_nodes(self, runs: Collection[str]) -> dict[str, int]:
         """Return the number of failed nodes by run ID. Runs without failures are omitted."""
         query = (
-            sa.select(RUN_NODES.c.run, sa.func.count())
+            sa.select(RUN_NODES.c.run, sa.func.count().label("node_count"))
             .where(RUN_NODES.c.run.in_(sorted(runs)), RUN_NODES.c.outcome == FAILED)
             .group_by(RUN_NODES.c.run)
         )
-        return {row[0]: row[1] for row in self._fetch_rows(query)}
+        return {row.run: row.node_count for row in self._fetch_rows(query)}
 
     def list_environments(self) -> list[int]:
         """Return the environments that have stored runs."""
         query = sa.select(RUNS.c.environment).distinct().order_by(RUNS.c.environment)
-        return [row[0] for row in self._fetch_rows(query)]
+        return [row.environment for row in self._fetch_rows(query)]
 
     def list_sources(self, environment: int) -> list[str]:
-        """Return the sources of an environment's syncs, most recently used first."""
+        """Return the places from which an environment's syncs read their nodes, most recently used first."""
         query = (
             sa.select(RUNS.c.source)
             .where(RUNS.c.environment == environment, RUNS.c.kind == "sync")
@@ -319,17 +319,17 @@ class RunStore:
     def get_last_sync_times(self, environment: int) -> dict[str, datetime]:
         """Return the start time of each node's last successful run, by node ID."""
         query = (
-            sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.started))
+            sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.started).label("started"))
             .join(RUNS, RUNS.c.id == RUN_NODES.c.run)
             .where(RUNS.c.environment == environment, RUN_NODES.c.outcome == DONE)
             .group_by(RUN_NODES.c.node)
         )
-        return {row[0]: datetime.fromtimestamp(row[1], UTC) for row in self._fetch_rows(query)}
+        return {row.node: datetime.fromtimestamp(row.started, UTC) for row in self._fetch_rows(query)}
 
     def get_node_outcomes(self, run: str) -> dict[str, str]:
         """Return ``DONE`` or ``FAILED`` for each node that a run has processed, by node ID."""
         query = sa.select(RUN_NODES.c.node, RUN_NODES.c.outcome).where(RUN_NODES.c.run == run)
-        return {row[0]: row[1] for row in self._fetch_rows(query)}
+        return {row.node: row.outcome for row in self._fetch_rows(query)}
 
     def find_running(self, environment: int) -> StoredRun | None:
         """Return the environment's active run, or None."""
@@ -342,7 +342,7 @@ class RunStore:
         Raises ``SettingsError`` unless exactly one run matches.
         """
         if name == "last":
-            runs = self.list_recent(environment, 1)
+            runs = self.list_recent(environment, limit=1)
         else:
             prefix = name if name.startswith("req-") else f"req-{name}"
             query = sa.select(RUNS).where(RUNS.c.id.startswith(prefix, autoescape=True)).limit(2)

@@ -57,7 +57,7 @@ def read_source_states(database: Database, run_store: RunStore, environment: int
         return dict.fromkeys(
             sorted(nodes_by_source), SourceState(SyncState.BUILD, f"run {active_run.id} is in progress")
         )
-    latest_runs = run_store.list_recent(environment, 1)
+    latest_runs = run_store.list_recent(environment, limit=1)
     crash_message = f"run {latest_runs[0].id} died" if latest_runs and latest_runs[0].outcome == DIED else ""
     states = {}
     for name in sorted(nodes_by_source):
@@ -118,7 +118,7 @@ def read_matrix_version(database: Database, run_store: RunStore, environment: in
     The matrix changes only through runs and the removal of nodes. So the value consists of the latest run, its
     progress, and the row counts of the underlying tables.
     """
-    latest_runs = run_store.list_recent(environment, 1)
+    latest_runs = run_store.list_recent(environment, limit=1)
     count_queries = [
         sa.select(sa.func.count()).select_from(table).where(table.c.environment == environment)
         for table in (RECORDS, NODES, OPEN_PROBLEMS)
@@ -167,7 +167,8 @@ def build_matrix(
         )
 
     rows = [_build_row(node, records, compute_states) for node in sorted(records.fqdns, key=natural_sort_key)]
-    return SyncMatrix(environment, columns, tuple(rows), records.runs[0][0] if records.runs else None)
+    latest_run = next((run for run, _ in records.runs), None)
+    return SyncMatrix(environment, columns, tuple(rows), latest_run)
 
 
 _States = tuple[SyncState | None, ...]
@@ -202,6 +203,7 @@ def _build_row(
 def _read_node_data(
     connection: Connection, environment: int
 ) -> tuple[dict[str, str | None], dict[str, tuple[str, ...]], dict[str, list[Problem]]]:
+    """Return three mappings by node ID: the FQDN, the names of the recorded data sources, and the open problems."""
     documents: dict[str, list[str]] = defaultdict(list)
     problems: dict[str, list[Problem]] = defaultdict(list)
     nodes_query = (

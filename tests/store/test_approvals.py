@@ -12,6 +12,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.store.approvals import (
     APPROVAL_LIFETIME_RUNS,
     Approvals,
+    ApprovedChanges,
     UnsafeChange,
     decode_changes,
     encode_changes,
@@ -23,6 +24,7 @@ from tests.support.clocks import ManualClock
 FIRST_CHANGE = UnsafeChange("1", "astute", "astute.yaml", ("a", "b"), 2, "x", "y")
 SECOND_CHANGE = replace(FIRST_CHANGE, node="2")
 DIGEST = hash_unsafe_changes([FIRST_CHANGE, SECOND_CHANGE])
+NOTHING_APPROVED = ApprovedChanges()
 CHANGES = st.builds(
     UnsafeChange,
     *(3 * [st.text(max_size=3)]),
@@ -41,28 +43,28 @@ def test_changes_round_trip(changes: list[UnsafeChange]) -> None:
 def test_approval_allows_the_withheld_changes_once(store_database: Database, clock: ManualClock) -> None:
     approvals = Approvals(store_database, clock)
     approvals.withhold(5, "req-1", [FIRST_CHANGE, SECOND_CHANGE])
-    assert approvals.list_approved(5) == (frozenset(), frozenset())
+    assert approvals.list_approved(5) == NOTHING_APPROVED
     assert approvals.approve(DIGEST, "ann") == 2
-    assert approvals.list_approved(5) == (frozenset({FIRST_CHANGE, SECOND_CHANGE}), frozenset())
-    assert approvals.list_approved(6) == (frozenset(), frozenset())
+    assert approvals.list_approved(5) == ApprovedChanges(changes=frozenset({FIRST_CHANGE, SECOND_CHANGE}))
+    assert approvals.list_approved(6) == NOTHING_APPROVED
     # If the run stops halfway, the remaining change is still approved.
     approvals.consume(5, "req-2", frozenset({("1", "astute"), ("1", "globals")}))
-    assert approvals.list_approved(5) == (frozenset({SECOND_CHANGE}), frozenset())
+    assert approvals.list_approved(5) == ApprovedChanges(changes=frozenset({SECOND_CHANGE}))
     approvals.consume(5, "req-3", frozenset({("2", "astute")}))
-    assert approvals.list_approved(5) == (frozenset(), frozenset())
+    assert approvals.list_approved(5) == NOTHING_APPROVED
     # If the same changes are withheld again, they need a new approval.
     approvals.withhold(5, "req-4", [FIRST_CHANGE, SECOND_CHANGE])
-    assert approvals.list_approved(5) == (frozenset(), frozenset())
+    assert approvals.list_approved(5) == NOTHING_APPROVED
     assert approvals.approve(DIGEST, "ann") == 2
-    assert approvals.list_approved(5)[0] == {FIRST_CHANGE, SECOND_CHANGE}
+    assert approvals.list_approved(5).changes == {FIRST_CHANGE, SECOND_CHANGE}
 
 
 def test_digest_can_be_approved_before_a_run_reports_it(store_database: Database, clock: ManualClock) -> None:
     approvals = Approvals(store_database, clock)
     assert approvals.approve(DIGEST, "ann") is None
-    assert approvals.list_approved(5) == (frozenset(), frozenset({DIGEST}))
+    assert approvals.list_approved(5) == ApprovedChanges(unmatched_digests=frozenset({DIGEST}))
     approvals.attach_changes(5, [FIRST_CHANGE, SECOND_CHANGE])
-    assert approvals.list_approved(5) == (frozenset({FIRST_CHANGE, SECOND_CHANGE}), frozenset())
+    assert approvals.list_approved(5) == ApprovedChanges(changes=frozenset({FIRST_CHANGE, SECOND_CHANGE}))
 
 
 def test_approval_expires_after_many_runs(store_database: Database, clock: ManualClock) -> None:
@@ -70,10 +72,10 @@ def test_approval_expires_after_many_runs(store_database: Database, clock: Manua
     approvals.withhold(5, "req-1", [FIRST_CHANGE])
     approvals.approve(hash_unsafe_changes([FIRST_CHANGE]), "ann")
     for number in range(APPROVAL_LIFETIME_RUNS):
-        assert approvals.list_approved(5)[0] == {FIRST_CHANGE}
+        assert approvals.list_approved(5).changes == {FIRST_CHANGE}
         approvals.withhold(6, f"req-other-{number}", [])
         approvals.withhold(5, f"req-{number}", [])
-    assert approvals.list_approved(5) == (frozenset(), frozenset())
+    assert approvals.list_approved(5) == NOTHING_APPROVED
     assert approvals.approve(hash_unsafe_changes([FIRST_CHANGE]), "ann") is None
 
 
@@ -84,7 +86,7 @@ def test_wrong_clock_does_not_expire_an_approval(store_database: Database, clock
     approvals.approve(hash_unsafe_changes([FIRST_CHANGE]), "ann")
     clock.sleep(years * 365 * 86400)
     approvals.withhold(5, "req-2", [])
-    assert approvals.list_approved(5)[0] == {FIRST_CHANGE}
+    assert approvals.list_approved(5).changes == {FIRST_CHANGE}
 
 
 @pytest.mark.parametrize("digest", ["", "0123", "0123456789AB", "'; drop --xx"])

@@ -43,8 +43,8 @@ def url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
     return cluster.create(f"schema_{next(NUMBERS)}")
 
 
-@pytest.mark.parametrize(("_open", "schema"), DATABASES)
-def test_head_is_the_newest_migration(_open: object, schema: TableSet) -> None:
+@pytest.mark.parametrize(("_open_database", "schema"), DATABASES)
+def test_head_is_the_newest_migration(_open_database: object, schema: TableSet) -> None:
     config = Config()
     config.set_main_option("script_location", str(schema.migrations_directory))
     config.set_main_option("path_separator", "os")

@@ -47,11 +47,11 @@ def directory(tmp_path: Path) -> Path:
     return tmp_path / "db"
 
 
-def serve(url: str) -> Api:
+def create_server(url: str) -> Api:
     return Api(create_app(url, clock=TickingClock()))
 
 
-def fill(api: Api) -> None:
+def write_sample_documents(api: Api) -> None:
     api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": [{"name": "globals"}]})
     api.request_ok("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": ["cluster", "nodes"]})
     for number in range(3):
@@ -85,6 +85,10 @@ def list_keys_in_use(url: str) -> set[str | None]:
         return {key for key, count in conversion.count_values_by_key(database, SCHEMA).items() if count}
 
 
+def read_primary_key_id(key_file: Path) -> str:
+    return keyring.Keyring(key_file).primary.id
+
+
 def contains_plaintext(url: str, needle: str) -> bool:
     """Return whether any row contains ``needle`` in plaintext."""
     with closing(Database(url, description="the test database")) as database, database.connect() as connection:
@@ -99,10 +103,10 @@ def contains_plaintext(url: str, needle: str) -> bool:
 @pytest.fixture
 def server(url: str, key_file: Path) -> Iterator[Api]:
     """A server with a key file, on a database that is not encrypted yet."""
-    keyless_server = serve(url)
-    fill(keyless_server)
+    keyless_server = create_server(url)
+    write_sample_documents(keyless_server)
     keyless_server.application.close()
-    api = serve(with_key_file(url, key_file))
+    api = create_server(with_key_file(url, key_file))
     yield api
     api.application.close()
 
@@ -116,9 +120,9 @@ def test_database_is_encrypted_while_a_server_uses_it(
     etag = server.get(f"{NODE}/values").headers["ETag"].strip('"')
     assert contains_plaintext(url, etag)
     assert list_keys_in_use(url) == {None}
-    keyed_url, key = with_key_file(url, key_file), keyring.read_key_file(key_file)[0].id
+    keyed_url, key_id = with_key_file(url, key_file), read_primary_key_id(key_file)
     assert convert(keyed_url) > 0
-    assert list_keys_in_use(url) == {key}
+    assert list_keys_in_use(url) == {key_id}
     assert not contains_plaintext(url, etag)
     assert read_everything(server) == before
     assert convert(keyed_url) == 0
@@ -127,17 +131,18 @@ def test_database_is_encrypted_while_a_server_uses_it(
     assert server.put(f"{CLUSTER}/values", {"same": f"{CANARY}-3"}).status_code == 204
     assert server.post(f"{ROOT}/values/history/1/revert").status_code == 204
     assert server.request_ok("GET", f"{ROOT}/values")["number"] == 0
-    assert list_keys_in_use(url) == {key}
+    assert list_keys_in_use(url) == {key_id}
     with closing(open_configdb(keyed_url)) as database, database.connect() as connection:
         assert connection.exec_driver_sql("SELECT count(*) FROM contents").scalar() == 6
 
 
 def test_encrypted_database_rejects_plaintext_from_any_process(url: str, key_file: Path, server: Api) -> None:
-    keyless_server = serve(url)
+    keyless_server = create_server(url)
     convert(with_key_file(url, key_file))
     responses = read_everything(server)
     response = keyless_server.put(f"{NODE}/values", {"same": "in clear"})
-    assert (response.status_code, "no key file is set" in response.text) == (503, True)
+    assert response.status_code == 503
+    assert "no key file is set" in response.text
     assert keyless_server.get(f"{NODE}/values").status_code == 503
     keyless_server.application.close()
     with (
@@ -163,53 +168,53 @@ def test_encrypted_database_rejects_plaintext_from_any_process(url: str, key_fil
 def test_wrong_key_file_error_names_the_missing_key(url: str, key_file: Path, server: Api, tmp_path: Path) -> None:
     convert(with_key_file(url, key_file))
     keyring.create_key_file(tmp_path / "other")
-    with pytest.raises(
-        StateError, match=f"key {keyring.read_key_file(key_file)[0].id}, which is not in {tmp_path}/other"
-    ):
+    with pytest.raises(StateError, match=f"key {read_primary_key_id(key_file)}, which is not in {tmp_path}/other"):
         create_app(with_key_file(url, tmp_path / "other"))
 
 
 def test_key_is_rotated_while_a_server_runs(url: str, key_file: Path, server: Api) -> None:
     keyed_url = with_key_file(url, key_file)
     convert(keyed_url)
-    before, old_key_id = read_everything(server), keyring.read_key_file(key_file)[0].id
+    before, old_key = read_everything(server), keyring.Keyring(key_file).primary
     new_key = keyring.add_key(key_file)
     server.put(f"{NODE}/overrides", {"password": f"{CANARY}-4"})
-    assert list_keys_in_use(url) == {old_key_id, new_key.id}  # both keys are in use
+    assert list_keys_in_use(url) == {old_key.id, new_key.id}  # both keys are in use
     after = read_everything(server)
     assert after != before
     with closing(open_configdb(keyed_url)) as database, database.transaction() as connection:
-        assert not conversion.is_key_unused(connection, SCHEMA, keyring.read_key_file(key_file)[1])
+        assert not conversion.is_key_unused(connection, SCHEMA, old_key)
     convert(keyed_url)
     assert list_keys_in_use(url) == {new_key.id}
     with closing(open_configdb(keyed_url)) as database, database.transaction() as connection:
-        assert conversion.is_key_unused(connection, SCHEMA, keyring.read_key_file(key_file)[1])
-        assert not conversion.is_key_unused(connection, SCHEMA, keyring.read_key_file(key_file)[0])
-    keyring.drop_key(key_file, old_key_id, lambda: None)
+        assert conversion.is_key_unused(connection, SCHEMA, old_key)
+        assert not conversion.is_key_unused(connection, SCHEMA, new_key)
+    keyring.drop_key(key_file, old_key.id, check_unused=lambda: None)
     assert read_everything(server) == after
     assert server.put(f"{ROOT}/values", {"password": CANARY}).status_code == 204
 
 
 def test_database_is_decrypted_while_a_server_runs(url: str, key_file: Path, server: Api) -> None:
     keyed_url = with_key_file(url, key_file)
-    before = read_everything(server)
+    root_paths = (f"{ROOT}/values", f"{ROOT}/overrides")
+    root_documents = [server.request_ok("GET", path) for path in root_paths]
     convert(keyed_url)
     server.put(f"{NODE}/overrides", {"password": f"{CANARY}-2"})
     convert(keyed_url, decrypt=True)
     assert list_keys_in_use(url) == {None}
     assert server.put(f"{ROOT}/values", {"password": "new"}).status_code == 204
     assert list_keys_in_use(url) == {None}
-    keyless_server = serve(url)
+    keyless_server = create_server(url)
     assert keyless_server.get(f"{ROOT}/values").json == {"password": "new"}
     assert keyless_server.post(f"{ROOT}/values/history/3/revert").status_code == 204
-    assert [value for value, _ in read_everything(keyless_server)[:2]] == [value for value, _ in before[:2]]
+    assert [keyless_server.request_ok("GET", path) for path in root_paths] == root_documents
+    read_everything(keyless_server)  # asserts that everything is readable without the key
     keyless_server.application.close()
 
 
 def test_new_database_is_encrypted_from_the_start(url: str, key_file: Path) -> None:
-    api = serve(with_key_file(url, key_file))
-    fill(api)
-    assert list_keys_in_use(url) == {keyring.read_key_file(key_file)[0].id}
+    api = create_server(with_key_file(url, key_file))
+    write_sample_documents(api)
+    assert list_keys_in_use(url) == {read_primary_key_id(key_file)}
     api.application.close()
 
 
@@ -228,11 +233,11 @@ def test_interrupted_conversion_is_readable_and_can_be_resumed(
         patch.setattr("configdb_sync.common.failpoints.hit", stop)
         with pytest.raises(InterruptedError):
             convert(keyed_url)
-    assert list_keys_in_use(url) == {None, keyring.read_key_file(key_file)[0].id}
+    assert list_keys_in_use(url) == {None, read_primary_key_id(key_file)}
     assert read_everything(server) == before
     assert server.put(f"{NODE}/values", {"same": CANARY}).status_code == 204
     assert convert(keyed_url) > 2
-    assert list_keys_in_use(url) == {keyring.read_key_file(key_file)[0].id}
+    assert list_keys_in_use(url) == {read_primary_key_id(key_file)}
     assert read_everything(server) == before
 
 

@@ -41,6 +41,7 @@ COUNTERS = sa.Table("counters", sa.MetaData(), sa.Column("name", sa.Text, primar
 
 @pytest.fixture
 def pair(needs_postgresql: None) -> Iterator[standby.ReplicatedPair]:
+    """A PostgreSQL primary and its standby."""
     reason = postgresql.get_skip_reason()
     if reason:
         pytest.skip(reason)
@@ -57,9 +58,9 @@ class Workload:
     stop: threading.Event = field(default_factory=threading.Event)
 
     def run(self, writer: int) -> None:
-        for turn in itertools.count(1):
-            self.write(writer, turn)
-            self.write_counts[writer] = turn
+        for write_number in itertools.count(1):
+            self.write(writer, write_number)
+            self.write_counts[writer] = write_number
             if self.stop.is_set():
                 return
 
@@ -98,21 +99,21 @@ class HttpWorkload(Workload):
         self.path = f"{url}/environments/5/cluster/c/nodes/{{}}/resources/globals/overrides"
         self.etags = ["*"] * WRITERS
 
-    def _put(self, writer: int, turn: int) -> None:
+    def _put(self, writer: int, write_number: int) -> None:
         condition = "If-None-Match" if self.etags[writer] == "*" else "If-Match"
         headers = {condition: self.etags[writer]}
-        response = requests.put(self.path.format(writer), json={"turn": turn}, headers=headers, timeout=60)
+        response = requests.put(self.path.format(writer), json={"turn": write_number}, headers=headers, timeout=60)
         # A write that is retried after a lost connection must not fail because of its own first attempt.
-        assert (response.status_code, response.headers.get("X-Configdb-Version")) == (204, str(turn)), response.text
+        assert (response.status_code, response.headers.get("X-Configdb-Version")) == (204, str(write_number)), (
+            response.text
+        )
         self.etags[writer] = response.headers["ETag"]
 
     def check(self) -> None:
         for writer in range(WRITERS):
             response = requests.get(self.path.format(writer), timeout=20)
-            assert (response.json(), response.headers["ETag"]) == (
-                {"turn": self.write_counts[writer]},
-                self.etags[writer],
-            )
+            assert response.json() == {"turn": self.write_counts[writer]}
+            assert response.headers["ETag"] == self.etags[writer]
 
 
 class CounterWorkload(Workload):
@@ -125,16 +126,20 @@ class CounterWorkload(Workload):
         rows = [{"name": str(writer), "n": 0} for writer in range(WRITERS)]
         database.write(lambda connection: connection.execute(sa.insert(COUNTERS), rows))
 
-    def _count(self, writer: int, turn: int) -> None:
+    def _count(self, writer: int, write_number: int) -> None:
         is_own_row = COUNTERS.c.name == str(writer)
         increment = sa.update(COUNTERS).where(is_own_row).values(n=COUNTERS.c.n + 1).returning(COUNTERS.c.n)
-        assert self.database.write(lambda connection: connection.scalar(increment)) == turn
+        assert self.database.write(lambda connection: connection.scalar(increment)) == write_number
         query = sa.select(COUNTERS.c.n).where(is_own_row)
-        assert self.database.read(lambda connection: connection.scalar(query)) == turn
+        assert self.database.read(lambda connection: connection.scalar(query)) == write_number
 
 
 def fail_over(pair: standby.ReplicatedPair, directory: Path, point: str) -> None:
-    """Kill the primary while a service, all three kinds of database and a run suspended at ``point`` are using it."""
+    """Kill the primary under load, promote the standby, and check that nothing was lost.
+
+    The load comes from a ConfigDB service, from writers to each kind of database, and from a sync that is suspended at
+    the failpoint ``point``.
+    """
     trees = create_node_trees(directory / "trees", *map(str, range(1, 5)))
     before = snapshot_contents(trees)
     state = directory / "state"
@@ -164,7 +169,8 @@ def fail_over(pair: standby.ReplicatedPair, directory: Path, point: str) -> None
         assert run.returncode == 0, out + err
         plan_process = processes.run(state, "plan", "--exit-code", *arguments)
         assert plan_process.returncode == 0, plan_process.stdout + plan_process.stderr
-        assert (snapshot_contents(trees) == before) is (point != "after-write")
+        files_changed = snapshot_contents(trees) != before
+        assert files_changed == (point == "after-write")  # only that case sets an override
 
 
 def test_failover_loses_and_repeats_no_write(pair: standby.ReplicatedPair, tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ from datetime import timedelta
 import pytest
 
 from configdb_sync.store.database import Database
-from configdb_sync.store.findings import SKIPPED, Finding, FindingKind, FindingStore, WatchRound
+from configdb_sync.store.findings import SKIPPED, Finding, FindingCounts, FindingKind, FindingStore, WatchRound
 from tests.support.clocks import ManualClock
 
 DRIFT = Finding(5, FindingKind.DRIFT, "debug", node="3", data_source="globals", count=2)
@@ -23,49 +23,54 @@ def findings(store_database: Database, clock: ManualClock) -> FindingStore:
 
 def test_finding_keeps_its_history_until_it_is_resolved(findings: FindingStore, clock: ManualClock) -> None:
     first_seen = clock.now()
-    findings.save(5, [DRIFT, OTHER_DRIFT], lambda _: True)
+    findings.save(5, [DRIFT, OTHER_DRIFT], should_resolve=lambda _: True)
     clock.sleep(60)
-    findings.save(5, [replace(DRIFT, text="debug and more", count=3)], lambda finding: finding.node != "10")
-    updated_finding, unchecked_finding = findings.list_open(5)
-    assert (updated_finding.finding.text, updated_finding.finding.count, updated_finding.first_seen) == (
-        "debug and more",
-        3,
-        first_seen,
+    findings.save(
+        5, [replace(DRIFT, text="debug and more", count=3)], should_resolve=lambda finding: finding.node != "10"
     )
+    updated_finding, unchecked_finding = findings.list_open(5)
+    assert updated_finding.finding.text == "debug and more"
+    assert updated_finding.finding.count == 3
+    assert updated_finding.first_seen == first_seen
     assert updated_finding.last_seen == first_seen + timedelta(seconds=60)
-    assert unchecked_finding.finding == OTHER_DRIFT, "its node was not checked"
-    findings.save(5, [], lambda _: True)
+    assert unchecked_finding.finding == OTHER_DRIFT, "node 10 was not checked, so its finding must stay open"
+    findings.save(5, [], should_resolve=lambda _: True)
     assert findings.list_open() == []
     assert [entry.resolved_at for entry in findings.list_resolved_since(first_seen, 5)] == [clock.now()] * 2
     clock.sleep(60)
-    findings.save(5, [DRIFT], lambda _: True)
+    findings.save(5, [DRIFT], should_resolve=lambda _: True)
     (reopened_finding,) = findings.list_open()
     assert (reopened_finding.first_seen, reopened_finding.resolved_at) == (clock.now(), None)
 
 
 def test_environments_are_independent(findings: FindingStore) -> None:
-    findings.save(5, [DRIFT], lambda _: True)
-    findings.save(6, [replace(DRIFT, environment=6), replace(OTHER_DRIFT, environment=6)], lambda _: True)
-    assert findings.count_open() == {5: {FindingKind.DRIFT: (1, 2)}, 6: {FindingKind.DRIFT: (2, 7)}}
+    findings.save(5, [DRIFT], should_resolve=lambda _: True)
+    findings.save(
+        6, [replace(DRIFT, environment=6), replace(OTHER_DRIFT, environment=6)], should_resolve=lambda _: True
+    )
+    assert findings.count_open() == {
+        5: {FindingKind.DRIFT: FindingCounts(findings=1, total=2)},
+        6: {FindingKind.DRIFT: FindingCounts(findings=2, total=7)},
+    }
     findings.forget_environment(6)
     assert [entry.finding for entry in findings.list_open()] == [DRIFT]
 
 
 def test_resolve_filters_by_kind_and_node(findings: FindingStore) -> None:
-    findings.save(5, [DRIFT, OTHER_DRIFT, FAILED_RUN], lambda _: True)
-    findings.resolve(5, {FindingKind.DRIFT}, {"3"})
+    findings.save(5, [DRIFT, OTHER_DRIFT, FAILED_RUN], should_resolve=lambda _: True)
+    findings.resolve(5, {FindingKind.DRIFT}, nodes={"3"})
     assert [entry.finding for entry in findings.list_open()] == [FAILED_RUN, OTHER_DRIFT]
-    findings.resolve(5, {FindingKind.DRIFT, FindingKind.RUN_FAILED}, {""})
+    findings.resolve(5, {FindingKind.DRIFT, FindingKind.RUN_FAILED}, nodes={""})  # findings without a node
     assert [entry.finding for entry in findings.list_open()] == [OTHER_DRIFT]
 
 
 def test_notification_is_resolved_when_all_its_findings_are(findings: FindingStore) -> None:
-    findings.save(5, [DRIFT, OTHER_DRIFT], lambda _: True)
+    findings.save(5, [DRIFT, OTHER_DRIFT], should_resolve=lambda _: True)
     findings.set_notification([DRIFT, OTHER_DRIFT], 7)
     assert [entry.notification for entry in findings.list_open()] == [7, 7]
-    findings.save(5, [DRIFT], lambda _: True)
+    findings.save(5, [DRIFT], should_resolve=lambda _: True)
     assert findings.list_resolved_notifications(5) == []
-    findings.save(5, [], lambda _: True)
+    findings.save(5, [], should_resolve=lambda _: True)
     assert findings.list_resolved_notifications(5) == [7]
     assert findings.list_resolved_notifications(6) == []
     findings.clear_notification(7)
@@ -74,13 +79,13 @@ def test_notification_is_resolved_when_all_its_findings_are(findings: FindingSto
 
 def test_resolved_findings_are_deleted_after_30_days(findings: FindingStore, clock: ManualClock) -> None:
     started_at = clock.now()
-    findings.save(5, [DRIFT, OTHER_DRIFT], lambda _: True)
+    findings.save(5, [DRIFT, OTHER_DRIFT], should_resolve=lambda _: True)
     findings.set_notification([OTHER_DRIFT], 7)
-    findings.save(5, [], lambda _: True)
+    findings.save(5, [], should_resolve=lambda _: True)
     clock.sleep(31 * 86400)
-    findings.save(5, [], lambda _: True)
+    findings.save(5, [], should_resolve=lambda _: True)
     assert [entry.finding for entry in findings.list_resolved_since(started_at)] == [OTHER_DRIFT], (
-        "its notification is still unread"
+        "a finding with an unread notification must be kept"
     )
 
 

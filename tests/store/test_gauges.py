@@ -26,9 +26,8 @@ def read_samples(database: Database, clock: ManualClock) -> dict[str, float]:
         for sample in family.samples:
             labels = sample.labels
             kind = f" {labels['kind']}" if "kind" in labels else ""
-            samples[f"{labels['environment']}{labels['tenant']} {sample.name.removeprefix('configdb_sync_')}{kind}"] = (
-                sample.value
-            )
+            name = sample.name.removeprefix("configdb_sync_")
+            samples[f"{labels['environment']}{labels['tenant']} {name}{kind}"] = sample.value
     return {name: value for name, value in samples.items() if value or " findings " not in name}
 
 
@@ -38,9 +37,11 @@ def findings(store_database: Database, clock: ManualClock) -> FindingStore:
 
 
 def record_run(database: Database, clock: ManualClock, run_id: str, outcome: str) -> None:
-    journal = RunJournal(database, RunInfo(run_id, 5, "nodes", "ann", "elsewhere", 1), clock)
+    """Store a run of environment 5 in which one node failed."""
+    run_info = RunInfo(run_id, environment=5, source="nodes", author="ann", host="elsewhere", pid=1)
+    journal = RunJournal(database, run_info, clock)
     journal.begin()
-    journal.record_node(RunNode("3", "failed", 0, 0, 1), [Problem(None, "timed out")])
+    journal.record_node(RunNode("3", "failed", uploads=0, writes=0, problems=1), [Problem(None, "timed out")])
     journal.abort(outcome, ExitCode.PARTIAL, {})
 
 
@@ -88,9 +89,8 @@ def test_round_and_open_findings_are_exported(
     findings.resolve(5, {FindingKind.DRIFT}, {"3", "4"})
     findings.save_round(WatchRound(5, now, clock.now(), "CONFIGDB", "unavailable"))
     after = read_samples(store_database, clock)
-    assert (after["5 keys_drifted"], after["5 watch_success"]) == (0, 0), (
-        "resolved findings disappear before the next round"
-    )
+    assert after["5 keys_drifted"] == 0, "resolved findings must disappear without a complete round"
+    assert after["5 watch_success"] == 0
     assert after["5 watch_complete_timestamp_seconds"] == now.timestamp()
     findings.save_round(WatchRound(5, now, clock.now() + timedelta(1), SKIPPED, "a run is active"))
     assert read_samples(store_database, clock)["5 watch_success"] == 1

@@ -51,8 +51,9 @@ def test_modified_ciphertext_is_rejected(shared_keyring: Keyring, content: bytes
 @given(st.integers(0, 200))
 def test_truncated_ciphertext_is_rejected(shared_keyring: Keyring, length: int) -> None:
     ciphertext = shared_keyring.encrypt(b"x" * 60)
+    header_length = len(shared_keyring.primary.prefix)
     with pytest.raises(EncryptionKeyError, match="key"):
-        shared_keyring.decrypt(ciphertext[: min(len(MAGIC) + 4 + length, len(ciphertext) - 1)], DESCRIPTION)
+        shared_keyring.decrypt(ciphertext[: min(header_length + length, len(ciphertext) - 1)], DESCRIPTION)
 
 
 def test_new_key_file_is_private_and_never_overwrites(key_file: Path) -> None:
@@ -103,7 +104,7 @@ def test_error_names_a_dropped_key(key_file: Path) -> None:
     old_key = Keyring(key_file).primary
     ciphertext = Keyring(key_file).encrypt(b"old")
     keyring.add_key(key_file)
-    keyring.drop_key(key_file, old_key.id, lambda: None)
+    keyring.drop_key(key_file, old_key.id, check_unused=lambda: None)
     with pytest.raises(
         EncryptionKeyError, match=f"the database is encrypted with key {old_key.id}, which is not in {key_file}"
     ):
@@ -113,7 +114,7 @@ def test_error_names_a_dropped_key(key_file: Path) -> None:
 def test_primary_key_and_used_key_cannot_be_dropped(key_file: Path) -> None:
     first_key = Keyring(key_file).primary
     with pytest.raises(SettingsError, match="primary key"):
-        keyring.drop_key(key_file, first_key.id, lambda: None)
+        keyring.drop_key(key_file, first_key.id, check_unused=lambda: None)
     keyring.add_key(key_file)
     before = key_file.read_bytes()
 
@@ -123,7 +124,7 @@ def test_primary_key_and_used_key_cannot_be_dropped(key_file: Path) -> None:
     with pytest.raises(EncryptionKeyError, match="in use"):
         keyring.drop_key(key_file, first_key.id, report_in_use)
     with pytest.raises(SettingsError, match="no key 'unknown'"):
-        keyring.drop_key(key_file, "unknown", lambda: None)
+        keyring.drop_key(key_file, "unknown", check_unused=lambda: None)
     assert key_file.read_bytes() == before
     assert [entry.name for entry in key_file.parent.iterdir()] == ["keys"]
 
@@ -140,7 +141,9 @@ def test_address_depends_on_the_digest_and_the_key(key_file: Path) -> None:
     live_keyring = Keyring(key_file)
     digest = "0" * 64
     address = live_keyring.derive_address(digest)
-    assert (address, len(address), address[0]) == (live_keyring.derive_address(digest), 64, "k")
+    assert address == live_keyring.derive_address(digest)
+    assert len(address) == len(digest)
+    assert address.startswith("k")
     assert address != live_keyring.derive_address("1" * 64)
     keyring.add_key(key_file)
     assert live_keyring.derive_address(digest) != address
@@ -158,6 +161,6 @@ def test_symlink_to_the_key_file_is_preserved(tmp_path: Path) -> None:
     new_key = keyring.add_key(link)
     assert link.is_symlink()
     assert [key.id for key in keyring.read_key_file(file)] == [new_key.id, old_key.id]
-    keyring.drop_key(link, old_key.id, lambda: None)
+    keyring.drop_key(link, old_key.id, check_unused=lambda: None)
     assert link.is_symlink()
     assert [key.id for key in keyring.read_key_file(file)] == [new_key.id]

@@ -38,19 +38,19 @@ def database(store_database: Database, monkeypatch: pytest.MonkeyPatch) -> Datab
 
 def test_second_master_waits_and_the_error_names_the_holder(database: Database, clock: ManualClock) -> None:
     lease = create_lease(database, clock, "req-1")
-    lease.acquire(0)
+    lease.acquire(wait=0)
     with lease.keep_alive():
         with pytest.raises(BusyError, match="run req-1 on one"):
-            create_lease(database, clock, "req-2", "two").acquire(30)
+            create_lease(database, clock, "req-2", host="two").acquire(wait=30)
         assert clock.elapsed == pytest.approx(30)
-        create_lease(database, clock, "req-3", environment=6).acquire(0)
-    create_lease(database, clock, "req-2", "two").acquire(0)
+        create_lease(database, clock, "req-3", environment=6).acquire(wait=0)
+    create_lease(database, clock, "req-2", host="two").acquire(wait=0)
 
 
 def test_lease_of_a_dead_master_expires(database: Database, clock: ManualClock) -> None:
     old_lease = create_lease(database, clock, "req-1")
-    old_lease.acquire(0)
-    create_lease(database, clock, "req-2", "two").acquire(LEASE_SECONDS + 1)
+    old_lease.acquire(wait=0)
+    create_lease(database, clock, "req-2", host="two").acquire(wait=LEASE_SECONDS + 1)
     assert clock.elapsed == pytest.approx(LEASE_SECONDS)
     with pytest.raises(BusyError, match="lost its lock"):
         old_lease.check()
@@ -59,12 +59,12 @@ def test_lease_of_a_dead_master_expires(database: Database, clock: ManualClock) 
         old_lease.check()
     old_lease.release()
     with pytest.raises(BusyError, match="req-2"):
-        create_lease(database, clock, "req-3").acquire(0)
+        create_lease(database, clock, "req-3").acquire(wait=0)
 
 
 def test_renewed_lease_does_not_expire(database: Database, clock: ManualClock) -> None:
     lease = create_lease(database, clock, "req-1")
-    lease.acquire(0)
+    lease.acquire(wait=0)
     for _ in range(5):
         clock.sleep(LEASE_SECONDS - 1)
         lease.check()
@@ -72,14 +72,14 @@ def test_renewed_lease_does_not_expire(database: Database, clock: ManualClock) -
     clock.sleep(LEASE_SECONDS - 1)
     lease.check()
     with pytest.raises(BusyError):
-        create_lease(database, clock, "req-2").acquire(0)
+        create_lease(database, clock, "req-2").acquire(wait=0)
 
 
 def test_exited_run_on_the_same_host_is_not_waited_for(database: Database, clock: ManualClock) -> None:
-    create_lease(database, clock, "req-1").acquire(0)
+    create_lease(database, clock, "req-1").acquire(wait=0)
     with pytest.raises(BusyError):
-        create_lease(database, clock, "req-2", "two", exited_runs={"req-1"}).acquire(0)
-    create_lease(database, clock, "req-3", exited_runs={"req-1"}).acquire(0)
+        create_lease(database, clock, "req-2", host="two", exited_runs={"req-1"}).acquire(wait=0)
+    create_lease(database, clock, "req-3", exited_runs={"req-1"}).acquire(wait=0)
     assert clock.elapsed == 0
 
 
@@ -87,7 +87,7 @@ def test_only_one_concurrent_caller_acquires_the_lease(store_url: str) -> None:
     def try_acquire(number: int) -> bool:
         with closing(open_store(store_url)) as database:
             try:
-                Lease(database, "environment 5", f"req-{number}", f"host-{number}", SystemClock()).acquire(0)
+                Lease(database, "environment 5", f"req-{number}", f"host-{number}", SystemClock()).acquire(wait=0)
             except BusyError:
                 return False
             return True
@@ -104,7 +104,7 @@ def test_keep_alive_renews_and_releases(store_database: Database, monkeypatch: p
         row = store_database.read(lambda connection: connection.execute(LEASES.select()).one())
         return float(row.until)
 
-    lease.acquire(0)
+    lease.acquire(wait=0)
     with lease.keep_alive():
         first_expiry = read_expiry()
         deadline = SystemClock().monotonic() + 60
@@ -121,13 +121,13 @@ def test_clock_change_does_not_affect_a_waiting_master(
     clock_offset = 0.0
     monkeypatch.setattr(lease_module, "read_shared_time", lambda _, clock: clock.now().timestamp() + clock_offset)
     lease = create_lease(store_database, clock, "req-1")
-    lease.acquire(0)
+    lease.acquire(wait=0)
     clock_offset = days * 86400.0
     with pytest.raises(BusyError, match="req-1"):
-        create_lease(store_database, clock, "req-2", "two").acquire(LEASE_SECONDS / 2)
+        create_lease(store_database, clock, "req-2", host="two").acquire(wait=LEASE_SECONDS / 2)
     lease.check()
     lease.renew()
-    create_lease(store_database, clock, "req-2", "two").acquire(LEASE_SECONDS + 2)
+    create_lease(store_database, clock, "req-2", host="two").acquire(wait=LEASE_SECONDS + 2)
 
 
 @pytest.mark.parametrize("days", [-31, 31])
@@ -137,8 +137,8 @@ def test_trust_expiry_takes_over_an_expired_lease(
     """An expiry time too far in the future comes from another clock, and counts as expired too."""
     clock_offset = 0.0
     monkeypatch.setattr(lease_module, "read_shared_time", lambda _, clock: clock.now().timestamp() + clock_offset)
-    create_lease(store_database, clock, "one").acquire(0)
-    lease = create_lease(store_database, clock, "two", "two")
+    create_lease(store_database, clock, "one").acquire(wait=0)
+    lease = create_lease(store_database, clock, "two", host="two")
     lease.trust_expiry = True
     assert (holder := lease.try_acquire()) is not None
     assert (holder.holder, holder.host) == ("one", "one")

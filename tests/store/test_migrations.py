@@ -160,7 +160,7 @@ def test_renaming_columns_preserves_data(
         assert load_fqdns(database, 5) == {"1": ("node-1.example",)}
         assert runs.find("req-1").source == "/x"
         assert "timed out" in read_source_states(database, runs, 5)["astute"].details
-        assert Approvals(database, clock).list_approved(5)[0] == {change}
+        assert Approvals(database, clock).list_approved(5).changes == {change}
         with database.connect() as connection:
             assert connection.scalar(sa.select(tenant_schema.OUTBOX.c.created_at)) == 3
             assert connection.execute(sa.select(tenant_schema.STATUS_POLLS)).all() == [("digest", 4, True)]

@@ -31,6 +31,6 @@ def test_notes_belong_to_one_environment_of_one_server(
     ]
 
     stores[0].delete(lambda note: note.key == ("a",))
-    assert [[note.key[0] for note in store.read()] for store in stores] == [["b"], ["a", "b"], ["a", "b"]]
+    assert [[note.key for note in store.read()] for store in stores] == [[("b",)], [("a",), ("b",)], [("a",), ("b",)]]
     stores[0].delete(lambda _: True)
     assert len(store_database.read(lambda connection: connection.execute(OVERRIDE_NOTES.select()).all())) == 2

@@ -80,7 +80,7 @@ def test_database_files_are_private(database: Database, tmp_path: Path) -> None:
     assert {path.stat().st_mode & 0o077 for path in tmp_path.iterdir()} == {0}
 
 
-def test_unusable_database_error_names_it_without_the_password(tmp_path: Path) -> None:
+def test_unusable_database_error_names_the_database_but_not_the_password(tmp_path: Path) -> None:
     with pytest.raises(StateError, match=r"none/own\.sqlite"):
         open_store(f"sqlite:///{tmp_path}/none/own.sqlite")
     with pytest.raises(StateError, match="sqlite:////path"):

@@ -26,8 +26,8 @@ RUN_INFO = RunInfo("req-1", 5, "directory:/x", "ann", "one", 7)
 NODE_IDS = ("1", "2", "3")
 
 
-def build_node_report(name: str, *problems: errors.ConfigDBSyncError) -> NodeReport:
-    return NodeReport(NodePlan(name), ("astute",), (), problems)
+def build_node_report(node_id: str, *problems: errors.ConfigDBSyncError) -> NodeReport:
+    return NodeReport(NodePlan(node_id), ("astute",), (), problems)
 
 
 def build_report(*nodes: NodeReport, run: str = "req-1") -> Report:
@@ -39,19 +39,21 @@ BeginRun = Callable[..., RunJournal]
 
 
 @pytest.fixture
-def begin(store_database: Database, clock: ManualClock) -> BeginRun:
-    def begin_run(run: str, *, all_nodes: bool = True, **fields: Any) -> RunJournal:
+def begin_run(store_database: Database, clock: ManualClock) -> BeginRun:
+    """A function that starts a run and returns its journal. Keyword arguments replace fields of ``RUN_INFO``."""
+
+    def begin(run: str, *, all_nodes: bool = True, **fields: Any) -> RunJournal:
         clock.sleep(10)
         journal = RunJournal(store_database, replace(RUN_INFO, id=run, **fields), clock, all_nodes=all_nodes)
         journal.begin()
         return journal
 
-    return begin_run
+    return begin
 
 
 @pytest.fixture
 def run_store(store_database: Database, clock: ManualClock) -> RunStore:
-    return RunStore(store_database, clock, LocalProcesses("one", lambda pid: pid == 7))
+    return RunStore(store_database, clock, LocalProcesses(RUN_INFO.host, exists=lambda pid: pid == RUN_INFO.pid))
 
 
 def record_node(journal: RunJournal, node_report: NodeReport) -> None:
@@ -66,16 +68,18 @@ def finish(journal: RunJournal, run: str, *nodes: NodeReport, keep: int = 50) ->
     journal.finish(run_report.exit_code, run_report.totals, render_for_storage(run_report), NODE_IDS, keep)
 
 
-def test_run_is_stored_with_its_report(begin: BeginRun, run_store: RunStore) -> None:
+def test_run_is_stored_with_its_report(begin_run: BeginRun, run_store: RunStore) -> None:
     finish(
-        begin("req-1", stage="main"),
+        begin_run("req-1", stage="main"),
         "req-1",
         build_node_report("1"),
         build_node_report("2", errors.DocumentError("broken")),
     )
     run = run_store.find("last")
     assert (run.author, run.host, run.pid, run.stage, run.kind) == ("ann", "one", 7, "main", "sync")
-    assert (run.outcome, run.exit, run.nodes, run.uploads, run.problems) == ("PARTIAL", 3, 2, 2, 1)
+    assert run.outcome == "PARTIAL"
+    assert run.exit == ExitCode.PARTIAL
+    assert (run.nodes, run.uploads, run.problems) == (2, 2, 1)
     assert run.finished is not None
     assert run.digest == build_report(build_node_report("1"), build_node_report("2")).plan_digest
     assert [(run_node.node, run_node.outcome) for run_node in run_store.list_nodes("req-1")] == [
@@ -90,26 +94,25 @@ def test_run_is_stored_with_its_report(begin: BeginRun, run_store: RunStore) -> 
 
 
 def test_run_is_running_only_while_it_holds_its_lease(
-    begin: BeginRun, run_store: RunStore, store_database: Database, clock: ManualClock
+    begin_run: BeginRun, run_store: RunStore, store_database: Database, clock: ManualClock
 ) -> None:
-    begin("req-1")
+    begin_run("req-1")
     assert run_store.find("req-1").outcome == DIED
     Lease(store_database, "environment 5", "req-1", "one", clock).acquire(0)
-    # PostgreSQL's own clock is far ahead of the test's.
-    if not store_database.is_postgresql:
-        assert run_store.find("req-1").outcome == RUNNING
-        clock.sleep(100)
-    else:
-        assert run_store.find("req-1").outcome == RUNNING
+    assert run_store.find("req-1").outcome == RUNNING
+    if store_database.is_postgresql:
+        # On PostgreSQL, leases follow the server's clock, which the test cannot advance.
         store_database.write(lambda connection: connection.exec_driver_sql("UPDATE leases SET until = 0"))
+    else:
+        clock.sleep(100)
     assert run_store.find("req-1").outcome == DIED
     assert run_store.find_running(5) is None
 
 
-def test_next_run_marks_an_unfinished_run_as_dead(begin: BeginRun, run_store: RunStore) -> None:
-    begin("req-1", pid=8)
-    begin("req-other", environment=6)
-    finish(begin("req-2"), "req-2")
+def test_next_run_marks_an_unfinished_run_as_dead(begin_run: BeginRun, run_store: RunStore) -> None:
+    begin_run("req-1", pid=8)
+    begin_run("req-other", environment=6)
+    finish(begin_run("req-2"), "req-2")
     assert {run.id: run.outcome for run in run_store.list_recent()} == {
         "req-1": DIED,
         "req-other": DIED,
@@ -118,28 +121,28 @@ def test_next_run_marks_an_unfinished_run_as_dead(begin: BeginRun, run_store: Ru
     assert [run.id for run in run_store.list_recent(5)] == ["req-2", "req-1"]
 
 
-def test_least_recently_synced_nodes_come_first(begin: BeginRun) -> None:
-    finish(begin("req-1"), "req-1", *map(build_node_report, NODE_IDS))
-    assert begin("req-2").order_nodes(NODE_IDS) == ["1", "2", "3"]
-    finish(begin("req-3"), "req-3", build_node_report("1"), build_node_report("2", errors.NodeError("silent")))
-    assert begin("req-4").order_nodes([*NODE_IDS, "4"]) == ["4", "2", "3", "1"]
-    assert begin("req-5", source="directory:/y").order_nodes(NODE_IDS) == ["1", "2", "3"]
+def test_least_recently_synced_nodes_come_first(begin_run: BeginRun) -> None:
+    finish(begin_run("req-1"), "req-1", *map(build_node_report, NODE_IDS))
+    assert begin_run("req-2").order_nodes(NODE_IDS) == ["1", "2", "3"]
+    finish(begin_run("req-3"), "req-3", build_node_report("1"), build_node_report("2", errors.NodeError("silent")))
+    assert begin_run("req-4").order_nodes([*NODE_IDS, "4"]) == ["4", "2", "3", "1"]
+    assert begin_run("req-5", source="directory:/y").order_nodes(NODE_IDS) == ["1", "2", "3"]
 
 
-def test_progress_survives_a_killed_run(begin: BeginRun, clock: ManualClock) -> None:
-    journal = begin("req-1")
+def test_progress_survives_a_killed_run(begin_run: BeginRun, clock: ManualClock) -> None:
+    journal = begin_run("req-1")
     record_node(journal, build_node_report("1"))
     clock.sleep(2)
     record_node(journal, build_node_report("2"))
-    assert begin("req-2").order_nodes(NODE_IDS) == ["3", "1", "2"]
+    assert begin_run("req-2").order_nodes(NODE_IDS) == ["3", "1", "2"]
 
 
 def test_old_runs_are_pruned_with_their_nodes_and_reports(
-    begin: BeginRun, run_store: RunStore, store_database: Database
+    begin_run: BeginRun, run_store: RunStore, store_database: Database
 ) -> None:
-    begin("req-other", environment=6)
+    begin_run("req-other", environment=6)
     for number in range(6):
-        finish(begin(f"req-{number}"), f"req-{number}", build_node_report("1"), keep=3)
+        finish(begin_run(f"req-{number}"), f"req-{number}", build_node_report("1"), keep=3)
     assert [run.id for run in run_store.list_recent(5)] == ["req-5", "req-4", "req-3"]
     assert run_store.find("req-other").environment == 6
 
@@ -150,24 +153,26 @@ def test_old_runs_are_pruned_with_their_nodes_and_reports(
     assert count_rows("run_nodes") == count_rows("run_reports") == 3
 
 
-def test_run_order_ignores_a_clock_that_goes_backward(begin: BeginRun, run_store: RunStore, clock: ManualClock) -> None:
+def test_run_order_ignores_a_clock_that_goes_backward(
+    begin_run: BeginRun, run_store: RunStore, clock: ManualClock
+) -> None:
     """The next run must see this run's results, whatever the clock says (F5)."""
     for number in range(3):
-        finish(begin(f"req-{number}"), f"req-{number}", keep=3)
+        finish(begin_run(f"req-{number}"), f"req-{number}", keep=3)
     clock.sleep(-86400)
-    finish(begin("req-back"), "req-back", build_node_report("1"), keep=3)
+    finish(begin_run("req-back"), "req-back", build_node_report("1"), keep=3)
     assert [run.id for run in run_store.list_recent(5)] == ["req-back", "req-2", "req-1"]
     assert run_store.find("last").id == run_store.get_latest_by_environment([5])[5].id == "req-back"
     assert [run.id for run in run_store.list_recent(5, before=run_store.find("req-2").number)] == ["req-1"]
-    assert begin("req-next").order_nodes(NODE_IDS) == ["2", "3", "1"]
+    assert begin_run("req-next").order_nodes(NODE_IDS) == ["2", "3", "1"]
     assert run_store.find("last").id == "req-next"
-    finish(begin("req-one"), "req-one", keep=1)
+    finish(begin_run("req-one"), "req-one", keep=1)
     assert [run.id for run in run_store.list_recent(5)] == ["req-one"]
 
 
-def test_run_is_found_by_id_prefix(begin: BeginRun, run_store: RunStore) -> None:
+def test_run_is_found_by_id_prefix(begin_run: BeginRun, run_store: RunStore) -> None:
     for run in ("req-aab", "req-aac", "req-b_"):
-        finish(begin(run), run)
+        finish(begin_run(run), run)
     assert run_store.find("aab").id == "req-aab"
     assert run_store.find("req-b").id == "req-b_"
     assert run_store.find("last").id == "req-b_"
@@ -177,9 +182,9 @@ def test_run_is_found_by_id_prefix(begin: BeginRun, run_store: RunStore) -> None
 
 
 def test_data_source_states_follow_the_runs(
-    begin: BeginRun, run_store: RunStore, store_database: Database, clock: ManualClock
+    begin_run: BeginRun, run_store: RunStore, store_database: Database, clock: ManualClock
 ) -> None:
-    """The state is BUILD during a run, ERROR after a failure and ACTIVE otherwise. A dead run ends BUILD (S8)."""
+    """The state is BUILD during a run, ERROR after a failure or a run that died, and ACTIVE otherwise (S8)."""
     for name in NODE_IDS:
         record = Record("v", ("f",))
         RecordStore(store_database, RUN_INFO.source, 5, "req-1").save(name, {"astute": record, "globals": record})
@@ -192,7 +197,7 @@ def test_data_source_states_follow_the_runs(
 
     lease = Lease(store_database, "environment 5", "req-1", "one", clock)
     lease.acquire(0)
-    journal = begin("req-1")
+    journal = begin_run("req-1")
     build_state = (SyncState.BUILD, "run req-1 is in progress")
     assert read_states() == {"astute": build_state, "globals": build_state}
     lease.release()
@@ -201,32 +206,34 @@ def test_data_source_states_follow_the_runs(
     finish(journal, "req-1", build_node_report("1"), build_node_report("2", document_error), build_node_report("3"))
     assert read_states() == {"astute": (SyncState.ERROR, "node 2: broken"), "globals": (SyncState.ACTIVE, "")}
     # Only a run that includes node 2 clears its problem.
-    finish(begin("req-2", all_nodes=False), "req-2", build_node_report("1"))
+    finish(begin_run("req-2", all_nodes=False), "req-2", build_node_report("1"))
     assert read_states()["astute"] == (SyncState.ERROR, "node 2: broken")
     finish(
-        begin("req-3", all_nodes=False),
+        begin_run("req-3", all_nodes=False),
         "req-3",
         build_node_report("2"),
         build_node_report("3", errors.NodeError("silent")),
     )
     assert {state for state, _ in read_states().values()} == {SyncState.ERROR}
-    finish(begin("req-4"), "req-4", *map(build_node_report, NODE_IDS))
+    finish(begin_run("req-4"), "req-4", *map(build_node_report, NODE_IDS))
     assert {state for state, _ in read_states().values()} == {SyncState.ACTIVE}
 
 
-def test_problems_of_a_removed_node_are_deleted(begin: BeginRun, run_store: RunStore, store_database: Database) -> None:
+def test_problems_of_a_removed_node_are_deleted(
+    begin_run: BeginRun, run_store: RunStore, store_database: Database
+) -> None:
     removed_node = build_node_report("9", errors.DocumentError("broken", data_source="astute"))
-    finish(begin("req-1", all_nodes=False), "req-1", removed_node)
+    finish(begin_run("req-1", all_nodes=False), "req-1", removed_node)
     assert read_source_states(store_database, run_store, 5)["astute"].state is SyncState.ERROR
-    finish(begin("req-2"), "req-2", build_node_report("1"))
+    finish(begin_run("req-2"), "req-2", build_node_report("1"))
     assert read_source_states(store_database, run_store, 5) == {}
 
 
-def test_aborted_run_is_stored(begin: BeginRun, run_store: RunStore) -> None:
+def test_aborted_run_is_stored(begin_run: BeginRun, run_store: RunStore) -> None:
     failed_report = replace(build_report(), fatal_error=errors.SettingsError("wrong", "fix it"))
-    begin("req-1").abort("USAGE", ExitCode.USAGE, render_for_storage(failed_report))
+    begin_run("req-1").abort("USAGE", ExitCode.USAGE, render_for_storage(failed_report))
     run = run_store.find("req-1")
-    assert (run.outcome, run.exit, run.nodes) == ("USAGE", 2, None)
+    assert (run.outcome, run.exit, run.nodes) == ("USAGE", ExitCode.USAGE, None)
     stored_report = run_store.get_report("req-1")
     assert stored_report is not None
     assert "wrong" in stored_report["text"][-1]

@@ -43,16 +43,14 @@ FQDNS = {"2": "two", "10": None}
 
 
 def test_nodes_are_sorted_and_missing_documents_have_no_state() -> None:
-    matrix = build_matrix(5, MatrixRecords(FQDNS, DOCUMENTS, {}, []))
-    assert (matrix.data_sources, get_states(matrix)) == (
-        ("astute", "globals"),
-        {"2": (ACTIVE, ACTIVE), "10": (ACTIVE, None)},
-    )
+    matrix = build_matrix(5, MatrixRecords(FQDNS, DOCUMENTS, problems={}, runs=[]))
+    assert matrix.data_sources == ("astute", "globals")
+    assert get_states(matrix) == {"2": (ACTIVE, ACTIVE), "10": (ACTIVE, None)}
     assert [row.node for row in matrix.rows] == ["2", "10"]
     assert (matrix.latest_run, matrix.rows[0].run) == (None, None)
 
 
-def test_failed_document_and_failed_node() -> None:
+def test_document_problem_affects_one_document_and_node_problem_affects_all() -> None:
     problems = {"2": [Problem("globals", "bad")], "10": [Problem(None, "unreachable"), Problem("new", "x")]}
     matrix = build_matrix(
         5, MatrixRecords(FQDNS, DOCUMENTS, problems, [(build_run("r1"), {"2": "failed", "10": "failed"})])
@@ -79,5 +77,7 @@ def test_dead_run_marks_unprocessed_nodes_as_error() -> None:
 
 
 def test_matrix_can_be_limited_to_given_data_sources() -> None:
-    matrix = build_matrix(5, MatrixRecords(FQDNS, DOCUMENTS, {}, []), ["globals", "never"], include_recorded=False)
+    matrix = build_matrix(
+        5, MatrixRecords(FQDNS, DOCUMENTS, problems={}, runs=[]), ["globals", "never"], include_recorded=False
+    )
     assert get_states(matrix) == {"2": (ACTIVE, None), "10": (None, None)}

@@ -30,7 +30,7 @@ JsonObject = dict[str, Json]
 
 @pytest.fixture
 def store(store_url: str) -> Iterator[VersionStore]:
-    with closing(VersionStore(lambda: open_store(store_url), 4, SystemClock())) as version_store:
+    with closing(VersionStore(lambda: open_store(store_url), keep=4, clock=SystemClock())) as version_store:
         yield version_store
 
 
@@ -47,6 +47,7 @@ def record_change(
 
 
 def summarize_versions(store: VersionStore, key: DocumentKey = KEY) -> list[tuple[int, str | None, object]]:
+    """Return the number, the author (or the comment, if there is no author) and the content of each version."""
     versions = store.list_versions(key)
     return [
         (version.number, version.author or version.comment, store.get_content(key, version.number))
@@ -126,16 +127,16 @@ def test_nul_and_surrogates_can_be_stored(store: VersionStore) -> None:
 def test_concurrent_writers_lose_no_version(store_url: str) -> None:
     """Threads write equal content to separate documents, while two masters write to the same document."""
     addresses = [dataclasses.replace(ADDRESS, levels=(("nodes", str(node)),)) for node in range(8)]
-    masters = [VersionStore(lambda: open_store(store_url), 100, SystemClock()) for _ in range(2)]
+    masters = [VersionStore(lambda: open_store(store_url), keep=100, clock=SystemClock()) for _ in range(2)]
 
-    def work(number: int) -> None:
+    def record_two_changes(number: int) -> None:
         store = masters[number % 2]
         record_change(store, {}, {"same": 1}, address=addresses[number % 8], kind=VALUES)
         record_change(store, {}, {"n": number})
 
     try:
         with ThreadPoolExecutor(4) as pool:
-            list(pool.map(work, range(16)))
+            list(pool.map(record_two_changes, range(16)))
         versions = summarize_versions(masters[0])
         assert {author for _, author, _ in versions} == {"ann", EXTERNAL_CHANGE_COMMENT}
         assert all({"n": number} in [content for _, _, content in versions] for number in range(16))
@@ -149,6 +150,6 @@ def test_storage_failure_reports_that_configdb_was_changed() -> None:
     def fail_to_open() -> Database:
         raise StateError("the database is unavailable", hint="start it")
 
-    store = VersionStore(fail_to_open, 4, SystemClock())
+    store = VersionStore(fail_to_open, keep=4, clock=SystemClock())
     with pytest.raises(StateError, match=r"was made in ConfigDB.*unavailable.*start it"):
         record_change(store, {}, {"a": 1})

@@ -175,7 +175,7 @@ def _create_override_notes_table() -> None:
     )
 
 
-def _build_key_column() -> sa.Column[int]:
+def _build_primary_key_column() -> sa.Column[int]:
     return sa.Column("number", _build_id_type(), primary_key=True)
 
 
@@ -216,7 +216,7 @@ def _create_tenant_table() -> None:
         postgresql.ENUM(*_STATUSES, name="resource_status").create(op.get_bind(), checkfirst=True)
     op.create_table(
         "tenants",
-        _build_key_column(),
+        _build_primary_key_column(),
         sa.Column("id", _build_sortable_text_type(), nullable=False, unique=True),
         sa.Column("metadata", sa.Text, nullable=False, server_default="{}"),
         sa.Column("updatable", sa.Boolean, nullable=False, server_default=sa.true()),
@@ -232,7 +232,7 @@ def _create_tenant_table() -> None:
 def _create_holding_tables() -> None:
     op.create_table(
         "tenant_holdings",
-        _build_key_column(),
+        _build_primary_key_column(),
         *_build_required_columns(tenant=_build_id_type(), environment=sa.BigInteger),
         sa.Column("home", sa.Boolean, nullable=False, server_default=sa.false()),
         *_build_count_columns(),
@@ -252,7 +252,7 @@ def _create_holding_tables() -> None:
     )
     op.create_table(
         "tenant_resources",
-        _build_key_column(),
+        _build_primary_key_column(),
         *_build_required_columns(holding=_build_id_type(), environment=sa.BigInteger, name=_build_sortable_text_type()),
         *_build_optional_columns(definition=sa.BigInteger),
         *_build_required_columns(entered=sa.BigInteger),
@@ -284,7 +284,7 @@ def _create_former_owner_tables() -> None:
 def _create_outbox_and_audit_tables() -> None:
     op.create_table(
         "tenant_outbox",
-        _build_key_column(),
+        _build_primary_key_column(),
         *_build_required_columns(kind=sa.String(16), environment=sa.BigInteger, body=sa.Text, noted=sa.BigInteger),
         sa.Column("tries", sa.Integer, nullable=False, server_default="0"),
         *_build_optional_columns(failure=sa.Text),
@@ -292,7 +292,7 @@ def _create_outbox_and_audit_tables() -> None:
     )
     op.create_table(
         "tenant_audit",
-        _build_key_column(),
+        _build_primary_key_column(),
         *_build_required_columns(
             time=sa.BigInteger, tenant=_build_sortable_text_type(), path=sa.Text, action=sa.String(32)
         ),
