@@ -178,6 +178,10 @@ def _build_probe(request: requests.PreparedRequest) -> requests.PreparedRequest:
 
 
 def _find_https_origin(url: str, response: requests.Response) -> str | None:
+    """Return the HTTPS origin that a response redirects to, or None. Raises ``UnsafeRedirectError``.
+
+    A 308 to another path is left to the caller, because tuning-box 0.1.0 uses it to resolve names.
+    """
     location = response.headers.get("Location", "")
     if response.status_code not in REDIRECT_STATUSES or not location:
         return None

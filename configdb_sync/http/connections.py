@@ -91,7 +91,7 @@ class HttpTransport:
             raise TLSError(f"{self._base_url}: {message}; nothing was sent", hint=hint) from None
         except UnsafeRedirectError as error:
             raise UnexpectedResponseError(
-                f"{self._base_url}: {error}", hint="use the URL that it redirects to"
+                f"{self._base_url}: {error}", hint="configure the URL that the server redirects to"
             ) from None
         except (requests.exceptions.InvalidURL, UnicodeError, requests.exceptions.InvalidHeader) as error:
             raise UnexpectedResponseError(

@@ -79,7 +79,8 @@ def extract_error_message(response: HttpResponse, *, secrets: bytes | None = Non
         text = _find_message(decode(response))
     except ValueError:
         return ""
-    text = " ".join(re.split(r"\[(?:SQL|parameters)\b", text)[0].split())
+    text, *_ = re.split(r"\[(?:SQL|parameters)\b", text)  # SQLAlchemy appends the statement and its secret values
+    text = " ".join(text.split())
     text = "".join(character if character.isprintable() else "?" for character in text)
     if text.rstrip(".").lower() == "internal server error":
         return ""

@@ -32,8 +32,10 @@ class Probe:
 
 
 _PROBES = (
-    Probe("/v1.0/%2F", frozenset({400}), "a server or proxy decodes it"),
-    Probe("/v1.0/a%2Fb", frozenset({400}), "a server or proxy decodes it: the request would reach another tenant"),
+    Probe("/v1.0/%2F", frozenset({400}), "a server or proxy decodes the path"),
+    Probe(
+        "/v1.0/a%2Fb", frozenset({400}), "a server or proxy decodes the path, so the request would reach another tenant"
+    ),
     Probe("/v1.0/%2E%2E/healthz", frozenset({404}), "a server or proxy resolves dots"),
     Probe("/v1.0/../healthz", frozenset({404}), "a server or proxy resolves dots"),
     Probe("//healthz", frozenset({404}), "a server or proxy merges slashes"),
@@ -66,17 +68,19 @@ def probe(host: str, port: int, *, tls: bool, check_proxy: bool = True) -> str |
     Without ``check_proxy``, only check that the server itself passes raw targets through.
     """
     for check in _PROBES if check_proxy else _PROBES[:1]:
-        line, head, body = _send_request(host, port, check.target, tls=tls)
-        if b"content-encoding:" in head:
+        status_line, headers, body = _send_request(host, port, check.target, tls=tls)
+        if b"content-encoding:" in headers:
             return _COMPRESSION_PROBLEM
-        status = int(line[9:12]) if line.startswith("HTTP/1.1 ") and line[9:12].isdigit() else 0
-        if status in check.statuses and b'"request_id"' in body and b"x-openstack-request-id:" in head:
+        has_expected_status = any(status_line.startswith(f"HTTP/1.1 {status}") for status in check.statuses)
+        if has_expected_status and b'"request_id"' in body and b"x-openstack-request-id:" in headers:
             continue
         expected_statuses = "/".join(map(str, sorted(check.statuses)))
         target = check.target if len(check.target) < 80 else f"{check.target[:40]}... ({len(check.target)} characters)"
-        return f"GET {target} returned {line!r} instead of the service's {expected_statuses}: {check.diagnosis}"
-    is_compressed = check_proxy and b"content-encoding:" in _send_request(host, port, "/openapi.json", tls=tls)[1]
-    return _COMPRESSION_PROBLEM if is_compressed else None
+        return f"GET {target} returned {status_line!r} instead of the service's {expected_statuses}: {check.diagnosis}"
+    if not check_proxy:
+        return None
+    _, headers, _ = _send_request(host, port, "/openapi.json", tls=tls)  # large enough for a proxy to compress
+    return _COMPRESSION_PROBLEM if b"content-encoding:" in headers else None
 
 
 def _send_request(host: str, port: int, target: str, *, tls: bool) -> tuple[str, bytes, bytes]:

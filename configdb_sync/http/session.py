@@ -108,7 +108,9 @@ class RetryPolicy:
 def _is_transient(status: int | None, *, retry_on_conflict: bool) -> bool:
     if status is None or status == 429:
         return True
-    return retry_on_conflict if status == 409 else 500 <= status <= 599 and status not in {501, 505}
+    if status == 409:
+        return retry_on_conflict
+    return 500 <= status <= 599 and status not in {501, 505}  # these two mean "not supported"
 
 
 def is_ambiguous(status: int | None) -> bool:
@@ -120,7 +122,7 @@ def parse_retry_after(header: str | None, now: datetime) -> float | None:
     """Parse a ``Retry-After`` header, a number or an HTTP date, into seconds. Return None if it is invalid."""
     text = (header or "").strip()
     if text.isascii() and text.isdigit():
-        return float(text[:9])
+        return float(text[:9])  # nine digits are already decades
     try:
         retry_time = parsedate_to_datetime(text)
     except (ValueError, TypeError, IndexError):

@@ -27,4 +27,4 @@ def is_server_certificate(path: Path) -> bool:
     except OSError:
         return False
     counts = context.cert_store_stats()
-    return (counts["x509"], counts["x509_ca"]) == (1, 0)
+    return counts["x509"] == 1 and counts["x509_ca"] == 0

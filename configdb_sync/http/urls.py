@@ -32,7 +32,7 @@ class Peer:
         hint = f"use a URL like {self.example_url}"
         try:
             parts = urlsplit(text.strip())
-            host, _ = parts.hostname, parts.port
+            host, _ = parts.hostname, parts.port  # reading the port validates it
         except ValueError:
             raise SettingsError(f"the {self.name} URL cannot be parsed", hint=hint) from None
         if parts.username is not None or parts.password is not None:
@@ -76,7 +76,7 @@ def get_https_origin(url: str, location: str) -> str | None:
     source = urlsplit(url)
     try:
         target = urlsplit(location)
-        _ = target.port
+        _ = target.port  # reading the port validates it
     except ValueError:
         return None
     if source.scheme != "http" or target.scheme != "https" or target.hostname != source.hostname:

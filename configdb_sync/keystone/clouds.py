@@ -114,7 +114,11 @@ def read(environ: Mapping[str, str]) -> Cloud:
     """
     cloud_name = environ.get("OS_CLOUD")
     entry = _load_cloud_entry(cloud_name, environ) if cloud_name else {}
-    variables = {name[3:].lower(): value for name, value in environ.items() if name.startswith("OS_") and value != ""}
+    variables = {
+        name.removeprefix("OS_").lower(): value
+        for name, value in environ.items()
+        if name.startswith("OS_") and value != ""
+    }
     auth = dict(entry.get("auth", {}))
     auth |= {name: value for name, value in variables.items() if name not in _NON_AUTH_OPTIONS}
     if "tenant_name" in auth:
@@ -141,7 +145,8 @@ def _load_cloud_entry(name: str, environ: Mapping[str, str]) -> dict[str, Any]:
     clouds = _load_clouds(path)
     if name not in clouds:
         raise SettingsError(
-            f"{path} has no cloud {name!r}", hint=f"set OS_CLOUD to one of its clouds: {', '.join(clouds) or 'none'}"
+            f"{path} has no cloud {name!r}",
+            hint=f"set OS_CLOUD to one of the clouds in that file: {', '.join(clouds) or 'none'}",
         )
     entry = _require_mapping(clouds[name], f"cloud {name} of {path}")
     secure_file = path.with_name("secure.yaml")
@@ -180,7 +185,7 @@ def _find_clouds_file(environ: Mapping[str, str]) -> Path:
     if explicit_path and not Path(explicit_path).is_file():
         raise SettingsError(
             f"OS_CLIENT_CONFIG_FILE points to {explicit_path}, which is not a file",
-            hint="set it to the path of a clouds.yaml",
+            hint="set OS_CLIENT_CONFIG_FILE to the path of a clouds.yaml",
         )
     config_home = environ.get("XDG_CONFIG_HOME") or (f"{environ['HOME']}/.config" if environ.get("HOME") else None)
     candidates = [
@@ -192,7 +197,8 @@ def _find_clouds_file(environ: Mapping[str, str]) -> Path:
     path = next((candidate for candidate in candidates if candidate.is_file()), None)
     if path is None:
         raise SettingsError(
-            "OS_CLOUD is set, but there is no clouds.yaml", hint="set OS_CLIENT_CONFIG_FILE to its path"
+            "OS_CLOUD is set, but there is no clouds.yaml",
+            hint="set OS_CLIENT_CONFIG_FILE to the path of your clouds.yaml",
         )
     if not has_trusted_owner(path.stat()):
         # Anyone may own the working directory, and whoever writes this file chooses which server receives the password.
@@ -205,7 +211,7 @@ def _load_clouds(path: Path) -> dict[str, Any]:
         content = yaml.safe_load(path.read_bytes())
     except (OSError, yaml.YAMLError, UnicodeDecodeError) as error:
         raise SettingsError(
-            f"{path} cannot be read: {type(error).__name__}", hint="check that it is readable and valid YAML"
+            f"{path} cannot be read: {type(error).__name__}", hint="check that the file is readable and valid YAML"
         ) from None
     return _require_mapping(_require_mapping(content, str(path)).get("clouds", {}), f"clouds of {path}")
 

@@ -263,23 +263,23 @@ def choose_version_url(configured: str, reported: str, version: tuple[int, ...])
     configured_parts = urlsplit(configured)
     try:
         reported_parts = urlsplit(reported)
-        is_same_server = (configured_parts.scheme, configured_parts.netloc.lower()) == (
-            reported_parts.scheme,
-            reported_parts.netloc.lower(),
+        is_same_server = (
+            configured_parts.scheme == reported_parts.scheme
+            and configured_parts.netloc.lower() == reported_parts.netloc.lower()
         )
-        is_tls_upgrade = (configured_parts.scheme, reported_parts.scheme, configured_parts.hostname) == (
-            "http",
-            "https",
-            reported_parts.hostname,
+        is_tls_upgrade = (
+            configured_parts.scheme == "http"
+            and reported_parts.scheme == "https"
+            and configured_parts.hostname == reported_parts.hostname
         )
         _ = reported_parts.port  # Raises ValueError if the port is invalid.
     except ValueError:
         is_same_server = is_tls_upgrade = False
-    mount = _VERSION_SUFFIX.sub("", configured_parts.path.rstrip("/"))
-    if is_tls_upgrade or (is_same_server and reported_parts.path.startswith(f"{mount}/")):
+    base_path = _VERSION_SUFFIX.sub("", configured_parts.path.rstrip("/"))
+    if is_tls_upgrade or (is_same_server and reported_parts.path.startswith(f"{base_path}/")):
         return reported
-    name = "v2.0" if version[0] == 2 else f"v{version[0]}"
-    return urlunsplit((configured_parts.scheme, configured_parts.netloc, f"{mount}/{name}", "", ""))
+    version_segment = "v2.0" if version[0] == 2 else f"v{version[0]}"
+    return urlunsplit((configured_parts.scheme, configured_parts.netloc, f"{base_path}/{version_segment}", "", ""))
 
 
 class _PinnedUrlMixin:
@@ -306,6 +306,7 @@ _PINNED_PLUGINS: dict[type[Any], type[BaseIdentityPlugin]] = {generic.Password: 
 
 
 def _pin_loader(loader: Any) -> Any:
+    """Return a plugin loader whose plugin stays on the configured URL, instead of the one that Keystone reports."""
     pinned_class = _PINNED_PLUGINS.get(loader.plugin_class)
     return loader if pinned_class is None else type("Loader", (type(loader),), {"plugin_class": pinned_class})()
 
@@ -326,7 +327,7 @@ def _translate_error(url: str, error: exceptions.ClientException) -> Unavailable
         # keystoneauth discovers the versions first. The cause of that failure is the real error.
         inner = error.__context__
         return (
-            _build_not_keystone_error(url, "it does not list any API versions")
+            _build_not_keystone_error(url, "the response does not list any API versions")
             if _is_foreign_response(inner)
             else _translate_error(url, inner)
         )
@@ -346,7 +347,7 @@ def _translate_error(url: str, error: exceptions.ClientException) -> Unavailable
     elif _is_foreign_response(error):
         status = getattr(error, "http_status", None)
         return _build_not_keystone_error(
-            url, f"it returned HTTP {status}" if status else "the response has an unexpected format"
+            url, f"the request returned HTTP {status}" if status else "the response has an unexpected format"
         )
     return UnexpectedResponseError(message, hint=hint)
 

@@ -121,7 +121,7 @@ def _needs_new_password(api: KeystoneApi, user: KeystoneObject, registration: Re
     if not registration.new_password:
         raise AccessError(
             f"user {registration.user!r} already exists with a different password",
-            hint="pass `new_password=True` to change it",
+            hint="pass `new_password=True` to change the password",
         )
     return True
 
@@ -177,7 +177,7 @@ def _get_by_name(api: KeystoneApi, kind: str, name: str, **filters: str) -> Keys
     if not resources:
         raise SettingsError(
             f"Keystone {api.display_url} has no {kind} {name!r}",
-            hint=f"choose another with `{kind}`, or create it with `openstack {kind} create`",
+            hint=f"choose another {kind} with `{kind}`, or create this one with `openstack {kind} create`",
         )
     return resources[0]
 

@@ -45,7 +45,8 @@ def test_get_is_retried_with_backoff() -> None:
     )
     assert session.call(GET) == OK
     assert len(transport.requests) == 4
-    assert waits == [0.2 * 0.75, 0.4 * 0.75, 0.8 * 0.75]
+    jitter_factor = 0.75  # the fake jitter lies halfway between half the delay and the full delay
+    assert waits == [0.2 * jitter_factor, 0.4 * jitter_factor, 0.8 * jitter_factor]
 
 
 def test_last_error_is_raised_after_all_attempts() -> None:
@@ -168,7 +169,8 @@ def test_debug_lines_have_no_token_and_no_body(caplog: pytest.LogCaptureFixture)
     )
     session.call(ApiCall("PUT", "/x?a=b", b'"CANARY-body"', idempotent=True))
     lines = [record.getMessage() for record in caplog.records if record.levelno == logging.DEBUG]
-    assert [line.rpartition(",")[0] for line in lines] == [
+    lines_without_duration = [line.rpartition(",")[0] for line in lines]
+    assert lines_without_duration == [
         "PUT http://configdb.example/x?a: no response",
         "PUT http://configdb.example/x?a: 200, 15 bytes",
     ]

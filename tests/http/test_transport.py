@@ -26,7 +26,8 @@ class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def do_GET(self) -> None:
-        self.server.requests.append((self.client_address[1], self.headers.get("X-Auth-Token")))  # type: ignore[attr-defined]
+        _, client_port = self.client_address
+        self.server.requests.append((client_port, self.headers.get("X-Auth-Token")))  # type: ignore[attr-defined]
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", "2")
@@ -40,6 +41,7 @@ class Handler(BaseHTTPRequestHandler):
 
 @contextlib.contextmanager
 def run_server(context: ssl.SSLContext | None = None) -> Iterator[tuple[int, list[tuple[int, str]]]]:
+    """Yield the server's port, and a list that receives the client port and token of each request."""
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         server.daemon_threads = True
         server.requests = []  # type: ignore[attr-defined]
@@ -77,6 +79,7 @@ def certificate(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
 
 @pytest.fixture
 def https_server(certificate: tuple[Path, Path]) -> Iterator[tuple[str, list[tuple[int, str]]]]:
+    """The URL of an HTTPS server, and the client port and token of each request that it has received."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*certificate)
     with run_server(context) as (port, requests):
@@ -96,7 +99,8 @@ def test_configured_ca_is_trusted(
     https_server: tuple[str, list[tuple[int, str]]], certificate: tuple[Path, Path]
 ) -> None:
     url, requests = https_server
-    with connect(url, token="CANARY", ca_file=certificate[0]) as client:
+    certificate_file, _ = certificate
+    with connect(url, token="CANARY", ca_file=certificate_file) as client:
         assert client.list_components() == []
     assert [token for _, token in requests] == ["CANARY"]
 
@@ -104,13 +108,15 @@ def test_configured_ca_is_trusted(
 def test_host_name_mismatch_is_rejected(
     https_server: tuple[str, list[tuple[int, str]]], certificate: tuple[Path, Path]
 ) -> None:
-    url = https_server[0].replace("127.0.0.1", "localhost")
-    with connect(url, ca_file=certificate[0]) as client, pytest.raises(TLSError):
+    url, _ = https_server
+    certificate_file, _ = certificate
+    with connect(url.replace("127.0.0.1", "localhost"), ca_file=certificate_file) as client, pytest.raises(TLSError):
         client.list_components()
 
 
 def test_insecure_disables_verification(https_server: tuple[str, list[tuple[int, str]]]) -> None:
-    with connect(https_server[0], insecure=True) as client:
+    url, _ = https_server
+    with connect(url, insecure=True) as client:
         assert client.list_components() == []
 
 
@@ -145,7 +151,7 @@ def test_connections_are_reused() -> None:
             thread.start()
         for thread in threads:
             thread.join()
-        assert len(requests) == 13
+        assert len(requests) == 5 + len(threads)
 
 
 def test_loopback_is_reached_without_a_proxy(monkeypatch: pytest.MonkeyPatch) -> None:

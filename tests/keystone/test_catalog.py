@@ -133,7 +133,7 @@ FIRST_URL, SECOND_URL = "http://one.example/config", "http://other.example/confi
 def test_ambiguous_catalog_lists_the_endpoints(
     mock_http: responses.RequestsMock, services: list[list[Endpoint]], expected: str
 ) -> None:
-    """R7."""
+    """With several matching endpoints, the error explains how to choose one (R7)."""
     serve_catalog(mock_http, *services)
     with pytest.raises(ConfigDBError) as caught:
         connect("catalog", environ=ENVIRON, fallback=lambda: pytest.fail("the fallback must not be used"))
@@ -175,7 +175,7 @@ def test_fallback_returning_404_counts_as_no_endpoint(mock_http: responses.Reque
 
 
 def test_rejected_token_is_renewed_once(mock_http: responses.RequestsMock) -> None:
-    """S06."""
+    """Each call logs in again at most once after a 401 (S06)."""
     keystone = FakeKeystone(mock_http)
 
     def respond(request: object) -> tuple[int, dict[str, str], str]:

@@ -39,13 +39,11 @@ def test_login_from_variables() -> None:
         }
     )
     assert cloud.auth == {"auth_url": "http://k/v3", "username": "u", "password": "CANARY", "project_name": "t"}
-    assert (cloud.auth_type, cloud.interface, cloud.region, cloud.ca_file, cloud.insecure) == (
-        "password",
-        "public",
-        None,
-        None,
-        False,
-    )
+    assert cloud.auth_type == "password"
+    assert cloud.interface == "public"
+    assert cloud.region is None
+    assert cloud.ca_file is None
+    assert cloud.insecure is False
     assert "CANARY" not in repr(cloud)
 
 
@@ -63,7 +61,7 @@ def test_variables_override_the_file(environ: dict[str, str]) -> None:
 
 
 def test_verification_is_turned_off_only_explicitly(environ: dict[str, str]) -> None:
-    """U12."""
+    """Certificates are verified unless the login has ``verify: false`` or ``OS_INSECURE`` (U12)."""
     assert clouds.read({**environ, "OS_CLOUD": "open"}).insecure
     assert clouds.read({"OS_AUTH_URL": "https://k", "OS_INSECURE": "true"}).insecure
     assert not clouds.read({"OS_AUTH_URL": "https://k", "OS_INSECURE": "no"}).insecure

@@ -23,6 +23,7 @@ FUEL, DEFAULT = Domain("name", "fuel"), Domain("id", "default")
 
 
 def resolve_login(root: Path, environ: dict[str, str], nailgun: str | None = None) -> dict[str, str]:
+    """Return the ``OS_*`` variables that a command uses on a machine whose file system is at ``root``."""
     return dict(add_master_defaults(read_settings({"nailgun": nailgun}, environ), Master(root), environ).login)
 
 
@@ -55,7 +56,9 @@ def test_a_domain_in_clouds_yaml_wins(tmp_path: Path, option: str | None) -> Non
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")  # keystonemiddleware's dependencies warn on import
 @pytest.mark.parametrize("extra", [{}, {"OS_AUTH_TYPE": "v3password"}, {"OS_USER_DOMAIN_NAME": "fuel"}], ids=str)
-def test_commands_services_and_page_log_in(keystone: Keystone, tmp_path: Path, extra: dict[str, str]) -> None:
+def test_commands_services_and_status_page_can_log_in_on_a_master(
+    keystone: Keystone, tmp_path: Path, extra: dict[str, str]
+) -> None:
     write_master_config(tmp_path)
     login = resolve_login(tmp_path, keystone.create_master_login() | extra)
     cloud = clouds.read(login)

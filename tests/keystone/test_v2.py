@@ -140,9 +140,8 @@ def test_a_token_about_to_expire_is_renewed_before_it_is_sent(mock_http: respons
     with connect("catalog", environ=V2) as client:
         for _ in range(2):
             assert client.list_components() == []
-    assert received_tokens == [
-        f"CANARY-{number}" for number in range(len(keystone.bodies) - 1, len(keystone.bodies) + 1)
-    ]
+    login_count = len(keystone.bodies)
+    assert received_tokens == [f"CANARY-{login_count - 1}", f"CANARY-{login_count}"]
 
 
 def test_rejected_token_is_renewed(mock_http: responses.RequestsMock) -> None:

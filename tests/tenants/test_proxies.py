@@ -86,12 +86,12 @@ MISTAKES: dict[str, dict[str, str]] = {
 @pytest.mark.parametrize(
     ("kind", "mistake", "diagnosis"),
     [
-        ("nginx", "a path", "decodes it"),
+        ("nginx", "a path", "decodes the path"),
         ("nginx", "compressed", "compresses"),
         ("nginx", "small buffers", "two long tenant IDs"),
         ("haproxy", "path-merge-slashes", "merges slashes"),
         ("haproxy", "path-strip-dotdot", "resolves dots"),
-        ("haproxy", "decoded", "decodes it"),
+        ("haproxy", "decoded", "decodes the path"),
     ],
 )
 def test_check_detects_a_harmful_setting(
