@@ -53,7 +53,7 @@ class RunDetails:
 
     Attributes:
         report: Its report as ``json``, ``text`` and ``markdown``, or None if it has none.
-        errors: If the last entry was requested, why a later change may be missing.
+        errors: Errors from reading the changes. If there are any, this run may not be the newest entry.
     """
 
     run: StoredRun
@@ -80,7 +80,7 @@ def merge_entries(*logs: Iterable[Entry]) -> list[Entry]:
 
 
 def read_details(documents: RawDocuments, histories: HistoryProvider, change: Change, masker: Masker) -> ChangeDetails:
-    """Look up what a change did to raw documents. Raises ``ConfigDBError``."""
+    """Return a change with the differences that it made to raw documents. Raises ``ConfigDBError``."""
     storage = documents.manager.storage
     differences: dict[BlockChange, Sequence[diff.LeafChange] | None] = dict.fromkeys(change.blocks)
     readable_blocks = [block for block in change.blocks if block.data_source in storage.definitions]

@@ -37,7 +37,7 @@ def find_change(rule_set: RuleSet, revision: int | None) -> Change:
             return change
     if revision is None:
         raise NoSuchEntryError(
-            "no change has been recorded", hint=f"{_LIST_HINT}; give `data_source` to undo a version of a document"
+            "no change has been recorded", hint=f"{_LIST_HINT}; pass `data_source` to undo a version of a document"
         )
     problem = "is no longer kept" if 0 < revision <= rule_set.revision else "does not exist"
     raise NoSuchEntryError(f"change {revision} {problem}", hint=_LIST_HINT)
@@ -46,9 +46,10 @@ def find_change(rule_set: RuleSet, revision: int | None) -> Change:
 def undo_change(
     documents: RawDocuments, histories: HistoryProvider, revision: int | None, *, reason: str | None, dry_run: bool
 ) -> RawResult:
-    """Reverse a change, or the last one for None. Restored rules keep their reason, author and expiry.
+    """Reverse change number ``revision``, or the last change if ``revision`` is None.
 
-    Raises ``NoSuchEntryError``, ``UndoConflictError`` and what ``RawDocuments.write`` raises.
+    Restored rules keep their reason, author and expiry. Raises ``NoSuchEntryError``, ``UndoConflictError`` and the
+    errors of ``RawDocuments.write``.
     """
     manager = documents.manager
     rule_set = manager.read_rules()
@@ -82,7 +83,10 @@ def group_blocks(
 def read_blocks(
     histories: HistoryProvider, address: DocumentAddress, kind: str, digests: dict[str, str]
 ) -> dict[str, JsonOrAbsent]:
-    """Find blocks in a document's versions, given their digests by key. Those that are no longer kept are omitted."""
+    """Search a document's versions for the top-level values whose digests are in ``digests``, and return them by key.
+
+    A key is omitted if no remaining version has its value.
+    """
     blocks: dict[str, JsonOrAbsent] = {key: ABSENT for key, digest in digests.items() if digest == _ABSENT_DIGEST}
     versions = _iter_versions(histories, address, kind)
     while (missing_keys := digests.keys() - blocks.keys()) and (document := next(versions, None)) is not None:
@@ -115,6 +119,7 @@ def _iter_versions(histories: HistoryProvider, address: DocumentAddress, kind: s
 
 
 def _reverse_rules(change: Change, current: RuleSet) -> list[Rule]:
+    """Return the current rules with ``change`` reversed. Raises ``UndoConflictError`` if its rules changed since."""
     current_rules = {rule.id: rule for rule in current.rules}
     added_rules = {rule.id: rule for rule in change.added}
     for rule in (*change.added, *change.removed):
@@ -126,6 +131,7 @@ def _reverse_rules(change: Change, current: RuleSet) -> list[Rule]:
 def _reverse_blocks(
     documents: RawDocuments, histories: HistoryProvider, rule_set: RuleSet, change: Change
 ) -> list[RawEdit]:
+    """Return the edits that restore the raw blocks that ``change`` replaced."""
     edits = []
     for (address, kind), blocks in group_blocks(documents, change.blocks).items():
         originals = read_blocks(histories, address, kind, {block.key: block.before for block in blocks})
@@ -133,7 +139,8 @@ def _reverse_blocks(
             if block.key not in originals:
                 raise NoSuchEntryError(
                     f"change {change.revision} cannot be undone: the earlier value of {block} is no longer kept",
-                    hint="set it again; with tuning-box, only the master that made a change has its versions",
+                    hint="set the earlier value by hand; if ConfigDB is tuning-box, try the undo on the master that"
+                    " made the change, because only that master stores the earlier value",
                 )
         update = partial(restore_blocks, blocks, originals, partial(_build_conflict, rule_set, change))
         edits.append(RawEdit(address, kind, update, tuple(originals)))
@@ -141,6 +148,7 @@ def _reverse_blocks(
 
 
 def _build_conflict(rule_set: RuleSet, change: Change, subject: Rule | BlockChange) -> UndoConflictError:
+    """Return the error for a rule or block that was modified after ``change``, naming the later change if known."""
     prefix = f"change {change.revision} cannot be undone: {subject} was changed again by"
     for later_change in reversed(rule_set.history):
         ids = {
@@ -154,7 +162,7 @@ def _build_conflict(rule_set: RuleSet, change: Change, subject: Rule | BlockChan
                 )
             return UndoConflictError(
                 f"{prefix} change {later_change.revision} ({later_change.action} by {later_change.author})",
-                hint=f"see `configdb-sync history show {later_change.revision}`, and undo that first",
+                hint=f"undo the later change first; see `configdb-sync history show {later_change.revision}`",
             )
     return UndoConflictError(
         f"{prefix} a sync or another tool",

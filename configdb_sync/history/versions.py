@@ -51,7 +51,7 @@ class DocumentVersions:
         return self.documents.manager.read_rules()
 
     def compare(self, old: int | None, new: int | None) -> VersionDiff:
-        """Return the differences between two versions. ``old`` defaults to the one that is kept before ``new``."""
+        """Return the differences between two versions. ``old`` defaults to the newest version before ``new``."""
         new = self._find(new).number
         if old is None:
             old = next((version.number for version in self.versions if version.number < new), 0)
@@ -61,8 +61,8 @@ class DocumentVersions:
         )
 
     def restore(self, number: int, *, reason: str | None, dry_run: bool) -> RawResult:
-        """Write a version's content as a new version, except for the blocks that rules had rendered in it."""
-        content = self._read_raw(number)
+        """Store an earlier version's content as a new version. Blocks that came from override rules are left out."""
+        content = self._read_without_rendered(number)
         request = build_request("restore", reason or f"revert to version {number}")
         result = self.documents.write([RawEdit(self.address, self.kind, lambda _: content)], request, dry_run=dry_run)
         notes = [
@@ -75,11 +75,11 @@ class DocumentVersions:
     def undo(self, number: int | None, *, reason: str | None, dry_run: bool) -> RawResult:
         """Reverse what one version changed. Raises ``UndoConflictError`` if a later one changed the same keys."""
         version = self._find(number)
-        before, after = self._read_raw(version.number - 1), self._read_raw(version.number)
+        before, after = self._read_without_rendered(version.number - 1), self._read_without_rendered(version.number)
         blocks = describe_blocks(DocumentEdit(self.address, self.kind, before, after))
         if version.comment == RENDER_COMMENT or not blocks:
             raise SettingsError(
-                f"version {version.number} changed only what override rules manage",
+                f"version {version.number} changed only keys that are managed by override rules",
                 hint="undo the rule change in `configdb-sync history list`, or use `version` to restore the document",
             )
         originals = {block.key: before.get(block.key, ABSENT) for block in blocks}
@@ -102,7 +102,8 @@ class DocumentVersions:
             self._contents[number] = self.histories.get_version(self.address, self.kind, self._find(number).number)
         return self._contents[number]
 
-    def _read_raw(self, number: int) -> dict[str, Json]:
+    def _read_without_rendered(self, number: int) -> dict[str, Json]:
+        """Return a version's content without the blocks that were rendered from override rules."""
         document = self._read(number)
         if self.kind != OVERRIDES or not self.address.innermost:
             return document
@@ -115,11 +116,12 @@ class DocumentVersions:
         }
 
     def _was_rendered(self, number: int, key: str) -> bool:
-        """Return whether a version's block came from rules. The ledger knows only the current blocks."""
+        """Return whether the value of ``key`` in version ``number`` was rendered from override rules."""
         origin = self._find_origin(number, key)
         if origin is not None and (origin.run or self.documents.manager.storage.client.keeps_versions):
             return origin.comment == RENDER_COMMENT
-        # The write is no longer kept, or may be another master's on tuning-box. If in doubt, do not freeze a rule.
+        # The origin is unknown: that version was pruned, or another master wrote it to tuning-box. Assume that a key
+        # with any rule was rendered, because restoring a rendered value would turn it into a raw override.
         past_rules = (rule for change in self._rule_set.history for rule in change.removed)
         return any(rule.key[0] == key for rule in (*self._rule_set.rules, *past_rules))
 
@@ -137,5 +139,5 @@ class DocumentVersions:
         writer = f"version {origin.number}" if origin and origin.number > number else "another writer"
         return UndoConflictError(
             f"version {number} cannot be undone: {format_key([block.key])} was changed again by {writer}",
-            hint="undo that first, or use `version` to restore the whole document",
+            hint="undo the later change first, or use `version` to restore the whole document",
         )

@@ -40,7 +40,7 @@ def select_in_source(
     reader = HieraReader()
     for snapshot in source.read(node_ids):
         if isinstance(snapshot, NodeSnapshot) and (facts := _read_facts(snapshot, reader)):
-            # Level values are names too, and the files do not contain them.
+            # A node's level value also works as a name. The files do not contain it, so keep the known levels.
             levels = nodes[snapshot.node_id].levels if snapshot.node_id in nodes else ()
             node = replace(Node.from_facts(facts, levels), id=snapshot.node_id)
             nodes[node.id] = node if facts.environment == environment_id else replace(node, roles=())

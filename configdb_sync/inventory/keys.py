@@ -14,6 +14,8 @@ _SYNTAX_HINT = 'write a.b, or a."b.c" if a segment contains a dot'
 _ASSIGNMENT = re.compile(r"""((?:"[^"]*"|'[^']*'|[^='"])+)=(.*)""", re.DOTALL)
 _MAX_SEGMENTS = 50
 _MAX_SUGGESTIONS = 5
+_MIN_SIMILARITY = 0.7
+_OTHER_BLOCK_SCORE = 0.5
 
 
 class NotAMappingError(ValueError):
@@ -35,7 +37,7 @@ def parse_key(key: str | Sequence[str]) -> KeyPath:
     else:
         path = tuple(key)
     if not 0 < len(path) <= _MAX_SEGMENTS:
-        raise SettingsError(f"the key has {len(path)} segments", hint=f"use 1 to {_MAX_SEGMENTS}")
+        raise SettingsError(f"the key has {len(path)} segments", hint=f"use 1 to {_MAX_SEGMENTS} segments")
     if not all(isinstance(segment, str) and is_valid_unicode(segment) and "\0" not in segment for segment in path):
         raise SettingsError(f"the key {key!a} is not UTF-8 text without NUL characters", hint=_SYNTAX_HINT)
     return path
@@ -107,12 +109,12 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
             parent = get_value(document, path[:depth])
             if not isinstance(parent, Mapping):
                 break
-            for name in difflib.get_close_matches(segment, list(parent), _MAX_SUGGESTIONS, 0.7):
+            for name in difflib.get_close_matches(segment, list(parent), _MAX_SUGGESTIONS, _MIN_SIMILARITY):
                 candidate = (*path[:depth], name, *path[depth + 1 :])
                 if get_value(document, candidate) is not ABSENT:
                     scores[candidate] = difflib.SequenceMatcher(None, segment, name).ratio()
         for top_key, block in document.items():
             if isinstance(block, dict) and path[-1] in block and (top_key, path[-1]) != path:
-                scores.setdefault((top_key, path[-1]), 0.5)
+                scores.setdefault((top_key, path[-1]), _OTHER_BLOCK_SCORE)
     ranked_paths = sorted(scores, key=lambda candidate: (-scores[candidate], candidate))
     return [format_key(candidate) for candidate in ranked_paths[:_MAX_SUGGESTIONS]]

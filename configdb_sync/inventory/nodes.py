@@ -49,7 +49,8 @@ class Node:
     def aliases(self) -> tuple[str, ...]:
         """Every name of the node: ID, ``node-<ID>``, FQDN, host name, UI name and level value."""
         hostname = self.fqdn and self.fqdn.partition(".")[0]
-        names = (self.id, f"node-{self.id}", self.fqdn, hostname, self.name, *dict(self.levels[-1:]).values())
+        level_value = get_innermost_value(self.levels) if self.levels else None
+        names = (self.id, f"node-{self.id}", self.fqdn, hostname, self.name, level_value)
         return tuple(dict.fromkeys(name for name in names if name))
 
     def has_name(self, name: str) -> bool:
@@ -59,6 +60,18 @@ class Node:
     def has_role(self, role: str) -> bool:
         """Return whether the node has a role. A ``primary-controller`` is also a ``controller``."""
         return role in self.roles or f"primary-{role}" in self.roles
+
+
+def get_innermost_name(levels: LevelPath) -> str:
+    """Return the name of the last level in a path, such as ``nodes`` for ``/cluster/5/nodes/46/``."""
+    name, _ = levels[-1]
+    return name
+
+
+def get_innermost_value(levels: LevelPath) -> str:
+    """Return the value of the last level in a path, such as ``46`` for ``/cluster/5/nodes/46/``."""
+    _, value = levels[-1]
+    return value
 
 
 def is_node_id(name: str) -> bool:
@@ -163,10 +176,13 @@ class Inventory:
         for level, value in levels:
             if level != self.addresses.node_level and (level, value) not in node.levels:
                 actual_levels = ",".join(map("=".join, node.levels))
-                raise SettingsError(f"node {node.id} is not in {level}={value}", hint=f"its levels are {actual_levels}")
+                raise SettingsError(
+                    f"node {node.id} is not in {level}={value}", hint=f"the node's levels are {actual_levels}"
+                )
         return node.levels
 
     def _locate_new_node(self, name: str, levels: LevelPath) -> LevelPath:
+        """Return the full level path of a node that has not been synced, filling in the levels that are constant."""
         addresses = self.addresses
         node_value = name if addresses.is_node_value(name) else addresses.get_level_value(self.resolve_id(name), None)
         values = {**addresses.constant_levels, **dict(levels), addresses.node_level: node_value}

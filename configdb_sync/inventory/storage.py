@@ -20,7 +20,7 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Definition, DocumentAddress, StoredEnvironment
 from configdb_sync.errors import NodeError, UnsupportedError
 from configdb_sync.hiera.layers import BASE_SOURCES, identify_node
-from configdb_sync.inventory.nodes import Inventory, Node
+from configdb_sync.inventory.nodes import Inventory, Node, get_innermost_name
 from configdb_sync.settings.parsers import Levels
 
 _INDEX_KEY = "inventory"
@@ -39,7 +39,7 @@ def load_inventory(
     """Read the inventory of an environment.
 
     Args:
-        levels, data_sources: The settings to use if no sync has recorded any.
+        levels, data_sources: Fallback settings, used if no sync has recorded them.
         fqdns: The FQDNs that this master has seen, by node ID, for a server that cannot list its nodes.
 
     Raises ``UnknownNameError`` if the environment does not exist, and ``ConfigDBError``.
@@ -56,7 +56,7 @@ def load_inventory(
         path for path in _list_levels(client, environment, addresses, fqdns) if path[-1] not in indexed_levels
     ]
     for path in unindexed_paths:
-        if path[-1][0] == addresses.node_level:
+        if get_innermost_name(path) == addresses.node_level:
             with suppress(NodeError):
                 node = _read_node(client, definitions, addresses, path)
                 nodes.setdefault(node.id, node)
@@ -71,7 +71,7 @@ def load_inventory(
 
 
 def load_addresses(client: ConfigDBClient, environment_id: int, levels: Levels) -> Addresses:
-    """Return only the ``addresses`` of ``load_inventory``, without looking for nodes."""
+    """Return the mapping of an environment's nodes to their levels. Unlike ``load_inventory``, this reads no nodes."""
     definitions = client.get_definitions(changes.require_environment(client, environment_id))
     return Addresses(environment_id, read_recorded_levels(_read_records(client, environment_id, definitions)) or levels)
 
@@ -81,7 +81,7 @@ def add_to_index(
 ) -> dict[str, Json]:
     """Return an environment's records with these nodes added to the index, or updated in it.
 
-    Nodes that are not among ``existing_ids`` are marked as missing. With None, the other nodes keep their marks.
+    Indexed nodes that are not in ``existing_ids`` are marked as missing. If it is None, the marks do not change.
     """
     index = _parse_index(records)
     node_ids, node_levels = {node.id for node in nodes}, {node.levels[-1:] for node in nodes}
@@ -151,6 +151,7 @@ def _list_levels(
 def _read_node(
     client: ConfigDBClient, definitions: Mapping[str, Definition], addresses: Addresses, path: LevelPath
 ) -> Node:
+    """Identify the node whose base documents are stored at ``path``. Raises ``NodeError`` if there is none."""
     documents = {
         name: client.get_values(addresses.environment, path, definitions[name].id)
         for name in BASE_SOURCES

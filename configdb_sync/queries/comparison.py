@@ -35,7 +35,9 @@ def group_by_value(node_values: Iterable[tuple[str, JsonOrAbsent]]) -> tuple[Val
     """Group (node ID, value) pairs by value. The smallest group comes first, because it is the likeliest mistake."""
     groups: dict[str, tuple[JsonOrAbsent, list[str]]] = {}
     for node_id, value in node_values:
-        groups.setdefault("" if value is ABSENT else dumps_canonical(value), (value, []))[1].append(node_id)
+        value_text = "" if value is ABSENT else dumps_canonical(value)
+        _, group_ids = groups.setdefault(value_text, (value, []))
+        group_ids.append(node_id)
     value_groups = (ValueGroup(value, tuple(node_ids)) for value, node_ids in groups.values())
     return tuple(sorted(value_groups, key=lambda group: len(group.nodes)))
 

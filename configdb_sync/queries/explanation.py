@@ -33,7 +33,7 @@ class LayerOutcome(StrEnum):
 
 
 class ExplainedLayer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A document that has the top-level key. The value is omitted if that block lacks the rest of the key."""
+    """A document that has the key's first segment. ``value`` is omitted if the document lacks the full key."""
 
     data_source: str
     level: str
@@ -92,7 +92,7 @@ def explain(
             documents: Iterator[tuple[str, str, Document]] = iter([("/", "file", layer.document)])
         else:
             documents = _read_documents(client, environment.id, settings.levels, definitions[layer.name].id)
-        outcome = LayerOutcome.MERGED if is_merged else LayerOutcome.HIDDEN if rank else LayerOutcome.WINS
+        outcome = LayerOutcome.MERGED if is_merged else LayerOutcome.WINS if rank == 0 else LayerOutcome.HIDDEN
         for level, kind, document in documents:
             if path[0] not in document:
                 continue

@@ -27,7 +27,7 @@ class LookupResult:
     """What Puppet reads for a key.
 
     Attributes:
-        node_ids: The selected nodes, which all read the same.
+        node_ids: The selected nodes, which all have the same value.
         explanation: If requested, the documents of the first node that have the key.
         notes: Why Hiera on the node might give another result.
         error: Set if the key does not exist.
@@ -69,7 +69,9 @@ class KeyCounts(NamedTuple):
 
     @classmethod
     def from_keys(cls, keys: Sequence[tuple[Difference, ...]]) -> KeyCounts:
-        """Count entries of ``Comparison.keys``."""
+        """Count entries of ``Comparison.keys``. Each has one ``Difference`` per environment, empty if the key is
+        absent.
+        """
         only_in_first = sum(not sides[-1].groups for sides in keys)
         only_in_second = sum(not sides[0].groups for sides in keys)
         return cls(len(keys) - only_in_first - only_in_second, only_in_first, only_in_second)
@@ -94,11 +96,14 @@ class Comparison:
 
     @property
     def has_differences(self) -> bool:
-        """Whether any key differs. A key that was asked for by name is reported even if it does not."""
+        """Whether any key differs. ``keys`` may also hold a key that was requested by name and is equal everywhere."""
         return any(len(sides) > 1 or len(sides[0].groups) > 1 for sides in self.keys)
 
     def count_by_block(self) -> dict[tuple[str, KeyPath], KeyCounts]:
-        """Count the differences by data source and top-level key, or direct subkey of ``key``, the most first."""
+        """Count the differences in each block, starting with the block that has the most.
+
+        A block is a data source with a top-level key or, if ``key`` is set, with a direct subkey of it.
+        """
         depth = len(self.key or ()) + 1
         blocks = defaultdict(list)
         for sides in self.keys:

@@ -80,7 +80,7 @@ class Search:
         self._block_matches: dict[tuple[str, str], tuple[Json, list[tuple[KeyPath, Json]]]] = {}
 
     def find_matches(self, data_source: str, document: Mapping[str, Json]) -> Iterator[tuple[KeyPath, Json]]:
-        """Yield the matching keys of a document with their values. Subkeys of a match must match on their own."""
+        """Yield each matching key of a document with its value. A match does not include its subkeys."""
         for key, block in document.items():
             cached_block, matches = self._block_matches.get((data_source, key), (ABSENT, []))
             if cached_block is not block:

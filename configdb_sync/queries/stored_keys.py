@@ -64,13 +64,12 @@ def find_stored_keys(
 
 
 def _merge_levels(stored_keys: Iterable[StoredKey]) -> list[StoredKey]:
-    """Merge the entries that differ only in their levels, if these have the same depth."""
+    """Combine entries that have the same key, kind and value at different levels of the same depth."""
     groups: dict[tuple[str, KeyPath, int, bool, str], list[StoredKey]] = {}
     for stored_key in stored_keys:
         depth, is_override = len(stored_key.levels[0]), stored_key.kind == OVERRIDES
         group_key = (stored_key.data_source, stored_key.path, depth, is_override, dumps_canonical(stored_key.value))
         groups.setdefault(group_key, []).append(stored_key)
-    return [
-        replace(group[0], levels=tuple(member.levels[0] for member in group))
-        for _, group in sorted(groups.items(), key=lambda entry: entry[0][:-1])
-    ]
+    sorted_keys = sorted(groups, key=lambda group_key: group_key[:-1])  # Sort by everything except the value.
+    sorted_groups = (groups[group_key] for group_key in sorted_keys)
+    return [replace(group[0], levels=tuple(member.levels[0] for member in group)) for group in sorted_groups]

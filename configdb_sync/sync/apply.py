@@ -30,6 +30,7 @@ from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.report import NodeReport
 
 _MAX_COMMENT_CHARS = 1000
+_MAX_LISTED_KEYS = 3
 
 
 def apply_node(context: RunContext, work: NodeWork) -> NodeReport:
@@ -131,7 +132,7 @@ class _NodeApplier:
             self._fail_documents(error.with_context(phase="render"), affected_documents)
 
     def record_synced(self) -> None:
-        """Record what the files now hold for the overridden keys."""
+        """Store in the node's ledger the digests of the values that its files now have for overridden keys."""
         rendering = self.work.rendering
         if rendering is None:
             return
@@ -147,7 +148,10 @@ class _NodeApplier:
             self._fail_documents(error, [])
 
     def _record_stale_values(self) -> None:
-        # They are found by comparing with the stored values, so they must be recorded before the upload.
+        """Store in the ledger the values that overrides hold back, or that were copied to ``globals``.
+
+        Call this before the upload, which replaces the stored values that they were detected from.
+        """
         if self.work.rendering is not None:
             ledger = self.work.rendering.data.ledger
             self._update_ledger(partial(replace, held_back=ledger.held_back, copied=ledger.copied))
@@ -266,6 +270,7 @@ class _NodeApplier:
             self.transferred_bytes += len(content)
 
     def _fail_documents(self, error: ConfigDBSyncError, documents: Sequence[DocumentWork] | None = None) -> None:
+        """Report an error and skip the remaining steps of ``documents``, by default of all active documents."""
         self.context.breaker.record_failure(error)
         failed_documents = self.active_documents if documents is None else documents
         self.problems.append(error.with_context(node=self.node_id))
@@ -339,7 +344,7 @@ def check_effective(
         raise UnexpectedResponseError(
             "ConfigDB's effective data does not match its values and overrides:"
             f" {_describe_difference(decision.effective, effective)}",
-            hint="the file was not written; if someone just changed an override, run again",
+            hint="the file was not written; if someone just changed an override, run the sync again",
         )
 
 
@@ -350,8 +355,8 @@ def _omit_keys(document: Document, keys: Collection[str]) -> dict[str, Json]:
 def _describe_difference(expected: Document, actual: Document) -> str:
     keys = [key for key in {**expected, **actual} if key not in expected or key not in actual]
     keys += [key for key in expected if key in actual and dumps(expected[key]) != dumps(actual[key])]
-    examples = ", ".join(map(repr, keys[:3]))
-    return f"{len(keys)} keys differ ({examples}{', ...' if len(keys) > 3 else ''})"
+    examples = ", ".join(map(repr, keys[:_MAX_LISTED_KEYS]))
+    return f"{len(keys)} keys differ ({examples}{', ...' if len(keys) > _MAX_LISTED_KEYS else ''})"
 
 
 def move_override(client: ConfigDBClient, remote: RemoteEnvironment, environment: int, move: OverrideMove) -> None:
@@ -370,7 +375,7 @@ def move_override(client: ConfigDBClient, remote: RemoteEnvironment, environment
         source = _get_move_address(remote, environment, move.directory, move.source, move)
         target = _get_move_address(remote, environment, move.data_source, move.target, move)
         source_overrides = changes.read(client, source, OVERRIDES)
-        if not _has_override(source_overrides, move):
+        if not _is_move_pending(source_overrides, move):
             return
         reason = _build_move_comment(client, source, move)
         if source == target:
@@ -392,7 +397,7 @@ def move_override(client: ConfigDBClient, remote: RemoteEnvironment, environment
         ):
             raise UnexpectedResponseError(
                 f"the copy of the override {_format_origin(move)} could not be read back; the original was kept",
-                hint="run again",
+                hint="run the sync again",
             )
         failpoints.hit("override-confirmed")
         removal_reason = f"moved to {move.data_source}"
@@ -408,13 +413,14 @@ def _get_move_address(
     definition = remote.get_definition_id(data_source)
     if definition is None:
         raise UnexpectedResponseError(
-            f"ConfigDB has no data source {data_source}, so {_format_origin(move)} was not moved",
-            hint="run again",
+            f"ConfigDB has no data source {data_source}, so the override {_format_origin(move)} was not moved",
+            hint="run the sync again",
         )
     return DocumentAddress(environment, level, data_source, definition, innermost=remote.is_innermost(level))
 
 
-def _has_override(overrides: dict[str, Json], move: OverrideMove) -> bool:
+def _is_move_pending(overrides: dict[str, Json], move: OverrideMove) -> bool:
+    """Return whether a directory document's overrides still have exactly the content that ``move`` is to move."""
     return move.stem in overrides and is_json_equal(overrides[move.stem], dict(move.content))
 
 
@@ -425,14 +431,14 @@ def _add_override(overrides: dict[str, Json], move: OverrideMove) -> dict[str, J
     if conflicting_keys:
         raise AmbiguousError(
             f"{', '.join(conflicting_keys)}: someone just set an override that conflicts with {_format_origin(move)}",
-            hint="remove one with `configdb-sync config rm-override --node NODE -r NAME --key KEY`",
+            hint="remove one of the two with `configdb-sync config rm-override --node NODE -r NAME --key KEY`",
         )
     return {**overrides, **move.content}
 
 
 def _remove_override(overrides: dict[str, Json], move: OverrideMove) -> dict[str, Json]:
     # If someone has changed the override since it was copied, leave it for the next run.
-    return _omit_keys(overrides, {move.stem}) if _has_override(overrides, move) else overrides
+    return _omit_keys(overrides, {move.stem}) if _is_move_pending(overrides, move) else overrides
 
 
 def _format_origin(move: OverrideMove) -> str:

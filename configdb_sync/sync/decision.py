@@ -201,11 +201,12 @@ def _is_passthrough(
         bool(node_values.values)
         and node_values.values is file.values
         and not overrides
-        and not any(map(any, outer_levels))
+        and not any(any(level_documents) for level_documents in outer_levels)
     )
 
 
 def _find_overridden_keys(node_values: NodeValues, file_values: Document, target: Document) -> dict[str, OverriddenKey]:
+    """Return the keys whose value in the file differs from the node's own, before or after ``target`` is written."""
     overridden = dict(node_values.unresolved)
     for key in dict.fromkeys([*node_values.values, *file_values, *target]):
         if key in node_values.unresolved:
@@ -222,6 +223,9 @@ def confirm_overridden_keys(decision: Decision) -> dict[str, OverriddenKey]:
     """Return the keys that are overridden after a successful write, without the file's previous content."""
     overridden = dict(decision.node_values.unresolved)
     for key, state in decision.overridden.items():
-        if key not in overridden and not is_json_equal(state.node_value, state.written_values[-1]):
-            overridden[key] = OverriddenKey(state.node_value, state.written_values[-1:])
+        if key in decision.node_values.unresolved:
+            continue
+        final_value = state.written_values[-1]
+        if not is_json_equal(state.node_value, final_value):
+            overridden[key] = OverriddenKey(state.node_value, (final_value,))
     return overridden

@@ -76,7 +76,8 @@ def _is_outage(problem: ConfigDBSyncError) -> bool:
 
 
 def _has_fatal_node(failed_ids: Collection[str], policy: FailurePolicy, statuses: Mapping[str, str] | None) -> bool:
-    # Any other status (provisioned, stopped, error) is that of a node which this deployment does not include (F6).
+    # A node with any other status (provisioned, stopped, error) is not part of this deployment (F6).
+    """Return whether the policy makes the failure of any of these nodes fatal, given their statuses in Nailgun."""
     kinds = {DEPLOYING: FailureKind.DEPLOYING, READY: FailureKind.READY}
     return any(kinds.get((statuses or {}).get(node_id, DEPLOYING)) in policy for node_id in failed_ids)
 
@@ -94,7 +95,7 @@ def format_stage_log(report: Report, result: DeploymentResult) -> Iterator[str]:
         f" {format_count(report.uploads, 'document')} uploaded,"
         f" {format_count(report.writes, 'file')} written in {report.seconds:.0f} s"
     )
-    for note, node_ids in find_shared_notes(skipped_plans, 1).items():
+    for note, node_ids in find_shared_notes(skipped_plans, min_nodes=1).items():
         yield format_note(node_ids, note)
     warnings = format_warnings((node.plan for node in report.nodes), report.warnings)
     for warning in warnings[:MAX_LOGGED_PROBLEMS]:
@@ -145,6 +146,6 @@ def _suggest_next_step(report: Report) -> str:
         ExitCode.CONFIGDB: "ConfigDB is unreachable or returned an error: check that it is running, and deploy again",
         ExitCode.BUSY: "another run is active: wait until it finishes, and deploy again",
         ExitCode.OUT_OF_TIME: "the time limit was reached: the next attempt continues with the remaining nodes",
-        ExitCode.CHANGED: "something changed after the plan was created: review it with `configdb-sync plan`",
+        ExitCode.CHANGED: "something changed after the plan was created: review the new plan with `configdb-sync plan`",
     }.get(report.exit_code, f"nodes {failed_ids} have problems: fix the errors above, and deploy again")
     return f"{advice} (full report: configdb-sync history show {report.run_id})"

@@ -46,7 +46,7 @@ def diff_documents(before: Document, after: Document, masker: Masker) -> tuple[L
 def add_provenance(
     file_changes: Iterable[LeafChange], data_source: str, rendering: Rendering
 ) -> tuple[LeafChange, ...]:
-    """Add to each change of a data source's file the rule that causes it."""
+    """Return the changes of a data source's file, each annotated with the override rule that causes it, if any."""
     changes = []
     for change in file_changes:
         rules = reversed(rendering.applied.get(change.path[0], ()))

@@ -72,7 +72,7 @@ class RecordWriter:
         self._data_sources = data_sources
         self._outdated_sources = set(outdated_sources)
         self._hierarchy = hierarchy
-        self._is_published = remote is None or remote.has_records or not self._records
+        self._is_published = remote is None or remote.may_have_records or not self._records
 
     def save(self, records: Mapping[str, Record]) -> None:
         """Store records durably. Call this before making the changes that they describe. Raises ``StateError``."""
@@ -207,11 +207,11 @@ def reconcile_records(
     """Combine a local record with a different one that was recovered from ConfigDB's digests.
 
     The digests are published before and after each write, so they are never older than the file. The local record may
-    be, if a backup was restored or another master has run. It still supplies the values that match the digests, and the
-    original YAML texts, which are restored only where they fit.
+    be outdated, if a backup was restored or another master has run. It still supplies the values that match the
+    digests, and the original YAML texts.
 
     However, the digests may describe another copy of the node's files. A key that only the local record considers
-    overridden is therefore marked as ambiguous. Otherwise the override would become the node's own value for good.
+    overridden is therefore marked as ambiguous. Otherwise the override would permanently become the node's own value.
     """
     file_values = {} if file is None else file
     overridden = dict(recovered_record.overridden)

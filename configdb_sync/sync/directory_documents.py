@@ -95,11 +95,11 @@ class DirectoryDocuments:
         return self.node_map.get_path(directory) is not None
 
     def has_file(self, directory: str) -> bool:
-        """Return whether the node has the single file of that name."""
+        """Return whether the node has the file whose data source is named like this directory."""
         return self.node_map.get_path(directory) in self.files
 
     def _is_file_inside(self, directory: str) -> bool:
-        """Return whether the single file of that name lies in the directory itself (``override/node/<fqdn>.yaml``)."""
+        """Return whether the data source named like a directory is a file inside it (``override/node/<fqdn>.yaml``)."""
         return (self.node_map.get_path(directory) or "").startswith(f"{directory}/")
 
     def is_directory_document(self, directory: str, values: Document) -> bool:
@@ -124,10 +124,11 @@ class DirectoryDocuments:
         node_levels: LevelPath,
         shadowed_stems: Collection[str],
     ) -> tuple[list[OverrideMove], list[StrandedOverride]]:
-        """Return the movable and the stranded overrides of a document at one level.
+        """Sort a directory document's overrides at one level into those to move and those that cannot be moved.
 
-        All others belong to the single file of the same name. ``directory_values`` are the values at the node's level
-        if they hold a directory. ``shadowed_stems`` are the keys that a deeper level also has.
+        Overrides of the single file that shares the directory's name are in neither list. ``directory_values`` are the
+        values at the node's level if they hold a directory. ``shadowed_stems`` are the keys that a deeper level also
+        has.
         """
         moves: list[OverrideMove] = []
         stranded_overrides: list[StrandedOverride] = []
@@ -143,7 +144,7 @@ class DirectoryDocuments:
             if not isinstance(content, dict):
                 reason = "its value is not a mapping"
             elif not content:
-                reason = "it empties the file, which overrides of single keys cannot do"
+                reason = "the override would empty the file, which per-key overrides cannot do"
             if reason:
                 stranded_overrides.append(StrandedOverride(directory, stem, level_path, reason))
                 continue
@@ -152,6 +153,10 @@ class DirectoryDocuments:
         return moves, stranded_overrides
 
     def _is_stranded(self, directory: str, stem: str, content: Json, directory_values: Document) -> bool:
+        """Return whether an override key that maps to no data source was meant as a file name, and so reaches no node.
+
+        Otherwise it is an ordinary key of the single file that shares the directory's name.
+        """
         if not self.is_also_file(directory) or stem in directory_values:
             return True
         if self._is_file_inside(directory):
@@ -169,7 +174,7 @@ class DirectoryDocuments:
         # names.
         if not _UNIQUE_FACTS & set(facts):
             return node_levels, f"several nodes share the file; override {data_source} for each of them"
-        return node_levels, "it is shadowed by the node's own level" if is_shadowed else None
+        return node_levels, "the override is shadowed by the node's own level" if is_shadowed else None
 
 
 def detect_directory_documents(
@@ -177,8 +182,9 @@ def detect_directory_documents(
 ) -> DirectoryDocuments | None:
     """Return an environment's directory documents, or None if it has none.
 
-    They are detected by a data source that is named after one of the node's directories and cannot be a file, since
-    this package never creates one. If there is one, any data source with a directory's name may hold a directory.
+    This package never creates a data source that has the name of a node's directory and belongs to no file. If such a
+    data source exists, fuel-plugin-lcm filled the environment, and any data source named after a directory may hold
+    one.
     """
     directories = {path.rpartition("/")[0] for path in [*node_map.sources.values(), *files]} | node_map.families
     names = frozenset(name for name in definitions if name in directories)
@@ -221,4 +227,5 @@ def _to_ruby_json(value: Value) -> Json:
 
 
 def _is_file_content(value: Json) -> bool:
+    """Return whether a value could be a parsed YAML file. Ruby parses an empty file as null or false."""
     return isinstance(value, dict) or value is None or value is False

@@ -73,14 +73,15 @@ def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf
     for key in dict.fromkeys([*effective, *values, *overrides]):
         block, override_level = overrides.get(key, (ABSENT, None))
         _, effective_level = origins.get(key, (ABSENT, None))
-        rows = _walk((key,), values.get(key, ABSENT), block, effective.get(key, ABSENT))
+        rows = _zip_leaves((key,), values.get(key, ABSENT), block, effective.get(key, ABSENT))
         leaves += [Leaf(*row, effective_level, override_level) for row in rows]
     return sorted(leaves, key=lambda leaf: (not leaf.is_overridden, leaf.override_level is None))
 
 
-def _walk(
+def _zip_leaves(
     path: Path, value: JsonOrAbsent, override: JsonOrAbsent, effective: JsonOrAbsent
 ) -> Iterator[tuple[Path, JsonOrAbsent, JsonOrAbsent, JsonOrAbsent]]:
+    """Descend into three values together while all that exist are mappings. Yield each leaf's path and three values."""
     present_sides = [side for side in (value, override, effective) if side is not ABSENT]
     if present_sides and all(isinstance(side, dict) and side for side in present_sides):
         for key in dict.fromkeys(
@@ -89,6 +90,6 @@ def _walk(
             sides = [
                 side.get(key, ABSENT) if isinstance(side, dict) else ABSENT for side in (value, override, effective)
             ]
-            yield from _walk((*path, key), *sides)
+            yield from _zip_leaves((*path, key), *sides)
     else:
         yield path, value, override, effective

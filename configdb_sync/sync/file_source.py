@@ -44,7 +44,11 @@ class FileSource:
         return derive_node_values(document, record, None, {}), ()
 
     def store_baseline_records(self, work: NodeWork, record_writer: RecordWriter) -> None:
-        """Store a record of each file of a new node, so that the next run does not assume they were lost (U18)."""
+        """Record a new node's files before its first upload.
+
+        If the run is killed after the upload, values without records would make the next run assume that the records
+        were lost (U18).
+        """
         if not work.is_new or not any(document.change for document in work.documents):
             return
         records = {
@@ -58,7 +62,10 @@ class FileSource:
 
 
 def _probe_effective(source: SourceDocument, remote: RemoteNode, rule_set: RuleSet) -> None:
-    """Save requests to a server without ETags if the document is probably empty or unchanged."""
+    """Fetch the effective data of a document that is probably empty or unchanged.
+
+    On a server without ETags, this one request replaces those for the values and overrides at every level.
+    """
     name, document, record = source.data_source, source.document, source.record
     if record is None:
         remote.probe_effective(name, None)

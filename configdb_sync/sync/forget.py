@@ -24,7 +24,7 @@ from configdb_sync.configdb import changes
 from configdb_sync.configdb.document_cache import DocumentCache
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, OverrideSummary
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, SettingsError
-from configdb_sync.inventory.nodes import Node
+from configdb_sync.inventory.nodes import Node, get_innermost_name, get_innermost_value
 from configdb_sync.inventory.storage import remove_from_index
 from configdb_sync.nodes.node_files import NAILGUN_LOCATION
 from configdb_sync.overrides.ledger import Ledger
@@ -43,8 +43,8 @@ class Census:
 
     Attributes:
         source: The location of the directory that was listed, or None if the list came from Nailgun.
-        is_partial: The user did not choose the directory, so it proves only the removal of nodes that were synced from
-            nowhere else.
+        is_partial: The directory is that of the last sync rather than the user's choice, so it may omit nodes. A node
+            that it lacks counts as removed only if the node was never synced from another directory.
     """
 
     nodes: Sequence[Node]
@@ -123,29 +123,30 @@ class NodeCollector:
         rules = self._manager.read_rules().rules
         candidates = self._select_candidates(names) if names else self._list_candidates()
         indexed_ids = {node.id for node in self._manager.inventory.nodes}
-        nodes, unproven_ids = [], []
+        nodes, unconfirmed_ids = [], []
         for candidate in candidates:
             removed_node = self._inspect(candidate, rules)
             has_data = any(document.digests or document.has_record for document in removed_node.documents)
-            has_name_only = any(not self._records[candidate.id][source] for source in removed_node.sources)
-            if not (has_data or has_name_only or removed_node.rules or candidate.id in indexed_ids):
+            has_fqdn_only = any(not self._records[candidate.id][source] for source in removed_node.sources)
+            if not (has_data or has_fqdn_only or removed_node.rules or candidate.id in indexed_ids):
                 continue
             has_other_source = bool(set(removed_node.other_sources) - {NAILGUN_LOCATION})
             if self._census.is_partial and (has_other_source or not removed_node.sources):
-                unproven_ids.append(candidate.id)
+                unconfirmed_ids.append(candidate.id)
             else:
                 nodes.append(removed_node)
         notes = []
-        if unproven_ids:
-            message = f"the last sync's directory cannot show that these nodes are gone: {format_names(unproven_ids)}"
-            error = SettingsError(message, hint="list the existing nodes with `source` or `nailgun`")
+        if unconfirmed_ids:
+            node_list = format_names(unconfirmed_ids)
+            message = f"cannot confirm from the last sync's directory that these nodes are gone: {node_list}"
+            error = SettingsError(message, hint="pass `source` or `nailgun` to provide the list of existing nodes")
             if names:
                 raise error
             notes.append(str(error))
         unknown_ids = {node.id for node in candidates} - {removed_node.node.id for removed_node in nodes}
         if names and unknown_ids:
             raise SettingsError(
-                f"there is nothing to forget about node {format_names(sorted(unknown_ids))}",
+                f"no data is stored for node {format_names(sorted(unknown_ids))}, so there is nothing to forget",
                 hint="see `configdb-sync node list`",
             )
         if not self._client.get_capabilities().supports_level_listing:
@@ -153,7 +154,7 @@ class NodeCollector:
         return ForgetResult(tuple(nodes), self._census.is_environment_gone, tuple(notes))
 
     def forget(self, names: Sequence[str] = (), *, remove_overrides: bool) -> ForgetResult:
-        """Delete the data of the nodes that ``find`` returns. Nodes with overrides need ``remove_overrides``."""
+        """Delete the data of removed nodes. Those with overrides are kept unless ``remove_overrides`` is set."""
         result = self.find(names)
         skipped_ids = [
             removed_node.node.id for removed_node in result.nodes if removed_node.has_overrides and not remove_overrides
@@ -161,7 +162,7 @@ class NodeCollector:
         if names and skipped_ids:
             raise SettingsError(
                 f"node {format_names(skipped_ids)} still has overrides",
-                hint="move them with `configdb-sync node replace OLD NEW`, or pass `remove_overrides`",
+                hint="move the overrides with `configdb-sync node replace OLD NEW`, or pass `remove_overrides`",
             )
         nodes = [removed_node for removed_node in result.nodes if removed_node.node.id not in skipped_ids]
         # Remove the rules first. Without the node's data, they would look like rules for a future node.
@@ -176,21 +177,29 @@ class NodeCollector:
         return replace(result, forgotten_ids=forgotten_ids, errors=tuple(errors))
 
     def _select_candidates(self, names: Sequence[str]) -> list[Node]:
+        """Return the absent nodes with these names. Raises ``SettingsError`` if one of them still exists."""
         candidates = self._list_candidates()
         nodes_by_id = {node.id: node for node in (*self._census.nodes, *candidates, *self._manager.inventory.nodes)}
         inventory = replace(self._manager.inventory, nodes=tuple(nodes_by_id.values()))
         selected_nodes = []
         for node_id in dict.fromkeys(map(inventory.resolve_id, names)):
             if any(node.id == node_id for node in self._census.nodes):
-                raise SettingsError(f"node {node_id} still exists", hint="remove it from the environment first")
+                raise SettingsError(f"node {node_id} still exists", hint="remove the node from the environment first")
             selected_nodes += [node for node in candidates if node.id == node_id] or [Node(node_id)]
         return selected_nodes
 
     def _list_candidates(self) -> list[Node]:
-        """Return the absent nodes. A level that belongs to no known node counts as a node with its value as the ID."""
+        """Return the known nodes that are missing from the census.
+
+        A level that belongs to no known node is returned as a node too, with the level's value as its ID.
+        """
         inventory, addresses = self._manager.inventory, self._manager.inventory.addresses
         present_ids = {node.id for node in self._census.nodes}
-        vacant_levels = {path[-1][1]: path for path in inventory.vacant_levels if path[-1][0] == addresses.node_level}
+        vacant_levels = {
+            get_innermost_value(path): path
+            for path in inventory.vacant_levels
+            if get_innermost_name(path) == addresses.node_level
+        }
         nodes = {node.id: node for node in inventory.nodes if node.id not in present_ids}
         for node_id in sorted(self._records.keys() - present_ids - nodes.keys()):
             fqdn = next(reversed(self._fqdns.get(node_id, ())), None)
@@ -205,13 +214,14 @@ class NodeCollector:
         return sorted(candidates, key=lambda node: natural_sort_key(node.id))
 
     def _is_occupied(self, levels: LevelPath) -> bool:
-        return bool(levels) and levels[-1][1] in self._occupied_values
+        """Return whether a level path belongs to a node that still exists."""
+        return bool(levels) and get_innermost_value(levels) in self._occupied_values
 
     @cached_property
     def _occupied_values(self) -> set[str]:
         """The level values of the nodes that exist. A replacement may have inherited one with the old node's FQDN."""
         inventory = self._manager.inventory
-        indexed_values = {node.id: node.levels[-1][1] for node in inventory.nodes}
+        indexed_values = {node.id: get_innermost_value(node.levels) for node in inventory.nodes}
         occupied_values = set()
         for node in self._census.nodes:
             derived_values = [
@@ -237,6 +247,7 @@ class NodeCollector:
         }
 
     def _inspect(self, node: Node, rules: Collection[Rule]) -> RemovedNode:
+        """Collect the documents, rules and records that are stored for a removed node."""
         all_sources = sorted(self._records.get(node.id, ()))
         sources = tuple(source for source in all_sources if self._census.source in {None, source})
         return RemovedNode(
@@ -248,6 +259,7 @@ class NodeCollector:
         )
 
     def _inspect_documents(self, node: Node, sources: Collection[str]) -> Iterator[StaleDocument]:
+        """Yield each data source in which a removed node still has values, overrides or a record."""
         cache = DocumentCache(self._client, self._environment_id)
         etags = self._client.get_etags(self._environment_id, node.levels) if node.levels else None
 
@@ -269,7 +281,7 @@ class NodeCollector:
             retained_keys = {
                 key for record in records if record for key in (*record.overridden, *record.ambiguous_keys)
             }
-            # Without its ID, the rest of a base document no longer counts as a node.
+            # Always remove the uid, so that the retained keys are no longer recognized as a node.
             retained_keys.discard("uid")
             removable_keys = values.keys() - retained_keys
             digests = {OVERRIDES: hash_document(overrides)} if overrides else {}
@@ -306,7 +318,7 @@ class NodeCollector:
         def clear(stored: Document) -> dict[str, Json]:
             if hash_document(stored) != document.digests[kind]:
                 raise ConcurrentChangeError(
-                    f"the {kind} were changed concurrently and were not removed", hint="run again"
+                    f"the {kind} were changed concurrently and were not removed", hint="run the command again"
                 )
             return _keep_keys(stored, document.retained_keys if kind == VALUES else ())
 
@@ -314,8 +326,11 @@ class NodeCollector:
         changes.rewrite(self._client, self._locate(levels, document.data_source), clear, kind=kind, reason=_REASON)
 
     def _remove_records(self, removed_node: RemovedNode) -> None:
-        # The ledger outlives the blocks, which would otherwise turn into raw overrides. The index and the local
-        # records go last, because they lead the next attempt to the node if this one is interrupted.
+        """Remove a node's ledger, its records in ConfigDB, its index entry and its local records, in that order.
+
+        Call this after clearing the overrides: without the ledger, rendered blocks would look like raw overrides. The
+        index entry and the local records go last, so that an interrupted attempt can find the node again.
+        """
         node = removed_node.node
         if RECORDS_DATA_SOURCE in self._storage.definitions:
             if node.levels:

@@ -80,7 +80,7 @@ class Deadline:
         """Return the error for a run that is out of time."""
         limit = "" if self._limit is None else f" of {self._limit:g} s"
         return OutOfTimeError(
-            f"the time limit{limit} is too short for the next step",
+            f"too little of the time limit{limit} is left for the next step",
             hint="run again to continue with the remaining nodes, or increase `time_limit`",
         )
 

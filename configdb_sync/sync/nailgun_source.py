@@ -158,7 +158,8 @@ def split_node_data(
 
 
 def _split_value(value: Json, node_value: Json, cluster_value: Json) -> tuple[Json, Json]:
+    """Split the value of a key that both files had into the parts for ``node`` and ``cluster``."""
     if all(isinstance(side, Mapping) for side in (value, node_value, cluster_value)):
         return split_node_data(value, (), node_value, cluster_value)
-    # Values that were equal stay equal. Otherwise the node's value hides the cluster's in Nailgun's data.
+    # If both files had the same value, update both. Otherwise Nailgun shows only the node's, so keep the cluster's.
     return value, value if is_json_equal(node_value, cluster_value) else cluster_value

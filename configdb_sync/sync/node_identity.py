@@ -41,7 +41,7 @@ class NodeIdentifier:
             raise EnvironmentMismatchError(
                 f"the node belongs to environment {facts.environment} (fact deployment_id),"
                 f" not {self.options.environment}",
-                hint=f"sync it with `configdb-sync sync --env {facts.environment}`",
+                hint=f"sync the node with `configdb-sync sync --env {facts.environment}`",
                 file=base_files,
             )
         if self.roster is not None:
@@ -70,11 +70,11 @@ class IdentityGuard:
     identify: Callable[[Mapping[str, Document]], object]
 
     def check(self, path: str, decision: Decision) -> None:
-        """Raise ``NodeFileError`` if the write would change the identity that the node's own values give it."""
+        """Raise ``NodeFileError`` if writing the file would change the node's identity or its apparent Fuel release."""
         if decision.file_action is FileAction.CREATE and would_change_layout(path, self.layout):
             raise NodeFileError(
-                "the file has overrides but was not created, because it would make the node look like one of"
-                " another Fuel release",
+                "the file has overrides but was not created, because the node would then seem to run another Fuel"
+                " release",
                 hint="remove these overrides, and override a file that the node has instead",
             )
         if (

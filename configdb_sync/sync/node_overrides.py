@@ -12,7 +12,7 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_level_path, format_names
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import get_value
-from configdb_sync.inventory.nodes import Inventory, Node
+from configdb_sync.inventory.nodes import Inventory, Node, get_innermost_value
 from configdb_sync.overrides.derived_values import GLOBALS, find_copies, is_input_source, is_present
 from configdb_sync.overrides.ledger import HeldBackValue, Ledger
 from configdb_sync.overrides.node_data import Documents, NodeData
@@ -36,9 +36,10 @@ class RunRules:
         self.masker = self.rule_set.extend_masker(masker)
 
     def refresh(self, ledger: Ledger) -> RuleSet:
-        """Return the rules to render for a node. Raises ``DamagedRulesError`` if they have been lost.
+        """Return the rules to render for a node. Raises ``DamagedRulesError`` if the stored rules have been lost.
 
-        They are read again if another master has rendered a newer revision, which this run must not undo.
+        If the node's ledger shows that another master has rendered a newer revision, the rules are read again, so that
+        this run does not revert it.
         """
         with self._lock:
             if ledger.revision > self.rule_set.revision:
@@ -47,10 +48,11 @@ class RunRules:
             return self.rule_set
 
     def catch_up(self, storage: OverrideStorage, rendering: Rendering, revision: int, sources: Collection[str]) -> None:
-        """Render a node again if another master changed the rules before ``revision`` was rendered for it.
+        """Render a node's overrides again if the rules have changed since ``revision``, which this run just wrote.
 
-        That master may have found nothing to write, as when it renews an expired rule whose block is still stored.
-        If the result differs, the run's verification of the effective data keeps the outdated file from being written.
+        The master that changed the rules may not have updated this node itself: renewing an expired rule writes nothing
+        if its block is still stored. If the new rendering differs, the run's verification of the effective data fails,
+        so the outdated file is not written.
         """
         with self._lock:
             self._reload(storage)
@@ -73,7 +75,10 @@ class RunRules:
 
 
 def track_stale_values(data: NodeData, stored_values: Documents, records: Mapping[str, Record]) -> Ledger:
-    """Return the node's ledger, updated with what this run's uploads reveal.
+    """Return the node's ledger, updated with the values that overrides make stale.
+
+    These are Fuel's new values that a raw override holds back, and overridden values that Fuel has copied to
+    ``globals``.
 
     Args:
         stored_values: The stored values of the data sources that are about to be uploaded.
@@ -85,11 +90,12 @@ def track_stale_values(data: NodeData, stored_values: Documents, records: Mappin
         if override.hidden_by is None:
             held_back.update(find_held_back(data, override, stored_values.get(source, data.values[source])))
     copies = {copy for copy in data.ledger.copied if is_present(copy, data.values)}
-    for source in filter(is_input_source, records) if GLOBALS in stored_values else ():
+    input_sources = filter(is_input_source, records) if GLOBALS in stored_values else ()
+    for source in input_sources:
         for top_key, state in records[source].overridden.items():
             for block in state.written_values:
                 for key in find_changed_paths(state.node_value, block, (top_key,)):
-                    value = get_value(block, key[1:])
+                    value = get_value(block, key[1:])  # The block is the value of the key's first segment.
                     copies.update(find_copies(source, key, value, stored_values[GLOBALS], data.values[GLOBALS]))
     return replace(data.ledger, held_back=frozenset(held_back), copied=frozenset(copies))
 
@@ -110,7 +116,7 @@ def find_orphans(
             message = f"{rule} reaches no node; {_ORPHAN_HINT}"
             yield OverrideWarning(WarningKind.ORPHANED, rule.key, message, rule.scope, rule.data_source)
     addresses = inventory.addresses
-    level_values = {node.id: node.levels[-1][1] for node in (*inventory.nodes, *examined_nodes)}
+    level_values = {node.id: get_innermost_value(node.levels) for node in (*inventory.nodes, *examined_nodes)}
     occupied_values = {level_values.get(node_id) or addresses.get_level_value(node_id, None) for node_id in node_ids}
     if None in occupied_values:
         return  # Any raw override might belong to the node whose level is unknown.

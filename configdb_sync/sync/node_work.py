@@ -197,11 +197,15 @@ def _render_file(work: DocumentWork) -> Rewrite | None:
 
 
 def _was_created(work: DocumentWork) -> bool:
+    """Return whether the file exists only because an earlier run created it for an override."""
     return work.file is not None and work.record is not None and work.record.created
 
 
 def _collect_type_marks(work: DocumentWork, overridden_keys: Collection[str]) -> Mapping[str, Json]:
-    """Return the type marks of the node's own values of overridden keys. Recorded marks win over the file's."""
+    """Return the Ruby types, such as Symbol, in the node's own values of the overridden keys.
+
+    Recorded type marks take precedence, because the file may contain the override instead of the node's value.
+    """
     recorded_marks = {} if work.record is None else work.record.marks
     file_marks = {} if work.document is None else work.document.get_type_marks()
     return {key: mark for key, mark in {**file_marks, **recorded_marks}.items() if key in overridden_keys}

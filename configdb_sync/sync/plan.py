@@ -200,14 +200,14 @@ class ExpectedPlan:
         """Raise ``PlanChangedError`` if the node's current plan differs from the expected one."""
         if _collect_intents(plan, self.approved_documents) != self.intents.get(plan.node, frozenset()):
             raise PlanChangedError(
-                f"node {plan.node}: its files or its documents in ConfigDB changed after the plan was created;"
+                f"the files or documents of node {plan.node} changed after the plan was created;"
                 " this node and the remaining ones were not synced",
                 hint="review the new plan with `configdb-sync plan`",
             )
 
 
 def pin_plan(plan: Plan, digest: str, approved_changes: Collection[UnsafeChange]) -> ExpectedPlan:
-    """Return the changes that a run must keep to. Raises ``PlanChangedError`` if the plan has a different digest."""
+    """Return the changes that a run is allowed to make. Raises ``PlanChangedError`` if the plan has another digest."""
     if plan.digest != digest:
         raise PlanChangedError(
             f"the plan no longer has the digest {digest[:40]}; nothing was changed",
@@ -219,5 +219,6 @@ def pin_plan(plan: Plan, digest: str, approved_changes: Collection[UnsafeChange]
 
 
 def _collect_intents(plan: NodePlan, approved_documents: Collection[tuple[str, str]]) -> frozenset[Intent]:
+    """Return the identifying fields of each change and move in a node's plan, except for the approved documents."""
     intents = {change.intent for change in plan.changes if (plan.node, change.data_source) not in approved_documents}
     return frozenset(intents | {move.intent for move in plan.moves})

@@ -106,7 +106,11 @@ class NodePlanner:
         return RemoteNode(self._context.client, self._context.remote, self._context.options.environment, levels)
 
     def _plan_from_fingerprint(self, node_id: str, files_digest: str) -> tuple[NodeWork | None, RemoteNode | None]:
-        """Return empty work if the node's fingerprint still matches, and the ``RemoteNode`` if one was opened."""
+        """Try to plan a node without parsing its files.
+
+        Return work without changes if the node's fingerprint still matches, else None. The second result is the
+        ``RemoteNode`` if one was opened, so that the caller can reuse its cached responses.
+        """
         context, encoded_fingerprint = self._context, self._fingerprints.get(node_id)
         fingerprint = None if encoded_fingerprint is None else decode_fingerprint(encoded_fingerprint)
         if fingerprint is None or fingerprint.rules_digest != context.rules.compute_digest(fingerprint.node):
@@ -218,7 +222,7 @@ class NodePlanner:
         plan.moves = tuple(move for move in plan.moves if move.data_source in work_by_source)
         if rendering is not None and self._context.source.supports_writes:
             documents = tuple(_inherit_type_marks(rendering, documents))
-            plan.warnings += self._check_overrides(rendering, rule_set, documents)
+            plan.warnings += self._find_override_warnings(rendering, rule_set, documents)
         return rule_set, rendering, documents
 
     def _try_each(self, node: _NodeInputs, paths: Mapping[str, str], step: Callable[[str, str], T]) -> dict[str, T]:
@@ -297,9 +301,10 @@ class NodePlanner:
         ledger = track_stale_values(data, replaced_values, records)
         return rule_set, render(replace(data, ledger=ledger), rule_set.rules, rules.now)
 
-    def _check_overrides(
+    def _find_override_warnings(
         self, rendering: Rendering, rule_set: RuleSet, documents: Sequence[DocumentWork]
     ) -> Iterator[OverrideWarning]:
+        """Yield warnings about overrides that are expired, have no effect, or leave stale values on the node."""
         files = {work.data_source: work.document.values for work in documents if work.document}
         yield from check_expiry(rendering, rule_set.rules, files, self._context.rules.now)
         yield from check_states(rendering)
@@ -337,6 +342,7 @@ class NodePlanner:
             raise error.with_context(node=snapshot.node_id, file=path) from error
 
     def _decide(self, node: _NodeInputs, loaded: _LoadedDocument, rendering: Rendering | None) -> DocumentWork:
+        """Decide what to upload and write for one document, and add the outcome to the node's plan."""
         context, remote, plan = self._context, node.remote, node.plan
         source, node_values = loaded
         name, document = source.data_source, source.document
@@ -375,6 +381,7 @@ class NodePlanner:
     def _check_safety(
         self, node: _NodeInputs, change: DocumentChange, document: HieraDocument, decision: Decision
     ) -> None:
+        """Raise ``UnsafeError`` and note the change in the plan if it removes too many keys and is not approved."""
         unsafe_change = find_unsafe_change(
             node.plan.node,
             change,
@@ -397,7 +404,10 @@ def _list_file_notes(loaded: _LoadedDocument, stored_digest: str) -> Iterator[st
 
 
 def _inherit_type_marks(rendering: Rendering, documents: Sequence[DocumentWork]) -> Iterator[DocumentWork]:
-    """Keep Ruby's types in blocks that are copied between files: Puppet's ``:undef`` must not become a string (U19)."""
+    """Give each block that rendering copied from another file the Ruby types that it has there.
+
+    For example, Puppet's ``:undef`` must not become a string (U19).
+    """
     files = {work.data_source: work.document for work in documents if work.document}
     for work in documents:
         marks = {}

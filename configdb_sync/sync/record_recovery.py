@@ -54,19 +54,21 @@ class RecordResolver:
         return not self.local and not self.remote.get_records()
 
     @functools.cached_property
-    def _is_in_sync(self) -> bool:
+    def _matches_published_records(self) -> bool:
+        """Whether the local records match the digests in ConfigDB, or ConfigDB has no digests."""
         return self.remote.is_consistent_with(
             {name: serialize_record(record) for name, record in self.local.items()}, self.hierarchy
         )
 
     @functools.cached_property
     def _is_restored(self) -> bool:
+        """Whether any local record was restored from a backup."""
         return any(record.restored for record in self.local.values())
 
     def attach_record(self, source: SourceDocument) -> SourceDocument:
         """Return a copy of the document with the record that applies to it."""
         local_record, foreign_record = self.local.get(source.data_source), self.foreign.get(source.data_source)
-        record = local_record if self._is_in_sync else _choose_record(local_record, source, self.remote)
+        record = local_record if self._matches_published_records else _choose_record(local_record, source, self.remote)
         source = replace(source, record=record)
         if self._is_restored:
             source = _distrust_restored_record(source, self.remote)
@@ -170,7 +172,10 @@ def _recover_foreign_record(digests: DigestRecord, file: Document, values: Docum
 
 
 def _is_unverifiable(digests: DigestRecord, key: str) -> bool:
-    # An override that only removes keys has no leaves to recognize it by.
+    """Return whether the digests cannot show if a key's value in the file contains an override.
+
+    An override that only removes keys writes no leaves that could be recognized.
+    """
     return key in digests.ambiguous_keys or not digests.overridden[key].leaves
 
 

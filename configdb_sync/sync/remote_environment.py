@@ -108,9 +108,8 @@ class RemoteEnvironment:
         definitions = self._client.get_definitions(environment, all_components)
         self._component_names = {component.id: component.name for component in all_components}
         records_definition = definitions.get(RECORDS_DATA_SOURCE)
-        if records_definition is not None and self._get_component_name(
-            records_definition
-        ) == format_records_component_name(self._environment_id):
+        records_component = format_records_component_name(self._environment_id)
+        if records_definition is not None and self._get_component_name(records_definition) == records_component:
             self._records_id = records_definition.id
             definitions = {name: definition for name, definition in definitions.items() if name != RECORDS_DATA_SOURCE}
         self._definitions = definitions
@@ -157,7 +156,7 @@ class RemoteEnvironment:
     def index_nodes(
         self, nodes: Collection[Node], data_sources: Sequence[Json], existing_ids: Collection[str] | None
     ) -> None:
-        """Update the inventory as ``add_to_index`` does. No request is sent if it is up to date."""
+        """Add or update nodes in the environment's index, unless it is up to date. See ``add_to_index``."""
         update = partial(add_to_index, nodes=nodes, data_sources=data_sources, existing_ids=existing_ids)
         if self._records_id is not None and nodes and not is_json_equal(update(self._root_records), self._root_records):
             address = DocumentAddress(self._environment_id, (), RECORDS_DATA_SOURCE, self._records_id, innermost=False)
@@ -216,7 +215,7 @@ class RemoteEnvironment:
             )
 
     def require(self, data_sources: Iterable[str]) -> None:
-        """Add the data sources that do not exist yet to ``planned_change``."""
+        """Note that the run needs these data sources. Those that do not exist become part of ``planned_change``."""
         with self._lock:
             self._missing_sources.update(name for name in data_sources if name not in self._definitions)
 
@@ -342,6 +341,7 @@ class RemoteEnvironment:
         return tuple(self._read_level(levels[:depth], definition) for depth in range(len(levels)))
 
     def _read_level(self, levels: LevelPath, definition: int) -> LevelDocuments:
+        """Return a data source's values and overrides at an outer level. Each document is fetched at most once."""
         if not self.may_have_documents(levels):
             return {}, {}
         with self._lock:

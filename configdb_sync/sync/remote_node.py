@@ -83,11 +83,11 @@ class RemoteNode:
         return compute_state_digest(files_digest, [*outer_etags, self._remote.filter_etags(self.levels, node_etags)])
 
     def probe_effective(self, data_source: str, synced_digest: str | None) -> None:
-        """On a server without ETags, try to infer the digests of a data source from one request for its effective data.
+        """On a server without ETags, try to infer a data source's digests from its effective data, with one request.
 
-        If the effective data is empty, nothing is stored at any level. If its digest is ``synced_digest``, the digest
-        of the last upload to a data source without overrides, the values are unchanged. In all other cases the
-        documents are fetched later as usual.
+        If the effective data is empty, nothing is stored at any level. If its digest equals ``synced_digest`` (that of
+        the last upload), the values are unchanged and have no overrides. Otherwise the documents are fetched later as
+        usual.
         """
         definition = self._remote.get_definition_id(data_source)
         if definition is None or not self._may_have_documents or self._etags is not None:
@@ -188,14 +188,14 @@ class RemoteNode:
         if (
             self._records is None
             and etags is not None
-            and etags.values == _compute_record_digests(records, hierarchy)[-1]
+            and etags.values == hash_document({**records, HIERARCHY_KEY: hierarchy})
         ):
             return False
         return not is_json_equal(self._get_records_document().get(HIERARCHY_KEY), hierarchy)
 
     @property
-    def has_records(self) -> bool:
-        """Whether ConfigDB may have records of this node. True if that cannot be known without a request."""
+    def may_have_records(self) -> bool:
+        """Whether ConfigDB may have records of this node. Sends no request, so it is true when in doubt."""
         definition = self._remote.records_id
         etags = None if self._etags is None or definition is None else self._etags.get(definition)
         return self._may_have_documents and (etags is None or etags.values != EMPTY_DIGEST)
@@ -325,10 +325,14 @@ class TakeoverNode(RemoteNode):
         )
 
     def _get_raw_overrides(self, data_source: str, level: LevelPath) -> dict[str, Json]:
+        """Return the overrides that are stored at a level now, before any move."""
         if level == self.levels:
             return super().get_overrides(data_source)
         outer_levels = super().get_outer_levels(data_source)
-        return dict(outer_levels[len(level)][1]) if len(level) < len(outer_levels) else {}
+        if len(level) >= len(outer_levels):
+            return {}
+        _, overrides = outer_levels[len(level)]
+        return dict(overrides)
 
     @property
     def moves(self) -> tuple[OverrideMove, ...]:
@@ -356,7 +360,7 @@ class TakeoverNode(RemoteNode):
                 raise AmbiguousError(
                     f"{', '.join(keys)}: overridden at {move.target_path}, and with a different value in the directory"
                     f" document {move.directory} (key {move.stem}, at {move.source_path}); nothing was changed",
-                    hint="remove one with `configdb-sync config rm-override --node NODE -r NAME --key KEY`",
+                    hint="remove one of the two with `configdb-sync config rm-override --node NODE -r NAME --key KEY`",
                     data_source=data_source,
                 )
 
@@ -395,8 +399,8 @@ class TakeoverNode(RemoteNode):
     def has_lost_record(self, data_source: str, document: HieraDocument, *, is_unknown_node: bool) -> bool:
         """Return whether a file without a record may contain overrides, also considering its directory document.
 
-        On an unknown node, that is the case if ConfigDB has any data for the file. On a known node, this document may
-        have failed in the first run, so the file may still contain an override that an older plugin wrote.
+        If the node has no records at all (``is_unknown_node``), that is the case if ConfigDB has any data for the file.
+        Otherwise this file may have failed in the first run, and may still contain an override from fuel-plugin-lcm.
         """
         self._documents[data_source] = document
         if is_unknown_node:
@@ -413,11 +417,13 @@ class TakeoverNode(RemoteNode):
         """
         values, location = self._get_own_values(data_source), self.directories.locate(data_source)
         if not values and location is not None and data_source in self._pending_sources:
-            values = normalize_content(self._get_directory_values(location[0]).get(location[1]))
+            directory, stem = location
+            values = normalize_content(self._get_directory_values(directory).get(stem))
         document = self._documents.get(data_source)
         return values if document is None else restore_symbols(values, document.values, document.get_type_marks())
 
     def _get_own_values(self, data_source: str) -> dict[str, Json]:
+        """Return the values stored at the node's level, or an empty mapping if they hold a directory."""
         return {} if self._get_directory_values(data_source) else self.get_raw_values(data_source)
 
     def get_overrides(self, data_source: str) -> dict[str, Json]:
@@ -438,6 +444,7 @@ class TakeoverNode(RemoteNode):
         )
 
     def _predict_overrides(self, data_source: str, level: LevelPath, overrides: Mapping[str, Json]) -> dict[str, Json]:
+        """Return a data source's overrides at one level as they will be after the moves."""
         directory_keys = self.get_directory_keys(data_source)
         predicted_overrides = {key: value for key, value in overrides.items() if key not in directory_keys}
         for move in self.moves:

@@ -59,19 +59,18 @@ class NodeReport:
     def applied_changes(self) -> tuple[DocumentChange, ...]:
         """The plan's changes, reduced to what was actually uploaded and written."""
         failed_sources = {problem.data_source for problem in self.problems}
+        has_node_failed = None in failed_sources  # A problem without a data source concerns the whole node.
         changes = []
         for change in self.plan.changes:
-            was_uploaded, was_written = (
-                change.data_source in self.uploaded_sources,
-                change.data_source in self.written_sources,
-            )
+            was_uploaded = change.data_source in self.uploaded_sources
+            was_written = change.data_source in self.written_sources
+            has_failed = change.data_source in failed_sources or has_node_failed
             changes.append(
                 replace(
                     change,
                     digests=change.digests if was_uploaded else replace(change.digests, values=change.digests.stored),
                     file_action=change.file_action if was_written else FileAction.NONE,
-                    updates_overrides=change.updates_overrides
-                    and failed_sources.isdisjoint({None, change.data_source}),
+                    updates_overrides=change.updates_overrides and not has_failed,
                 )
             )
         return tuple(changes)
@@ -221,11 +220,9 @@ class RunProgress:
         get_planned_change: Callable[[], EnvironmentChange],
     ) -> None:
         """Set the nodes to process, and the functions that return the applied and planned environment changes."""
-        self._node_ids, self._get_applied_change, self._get_planned_change = (
-            tuple(node_ids),
-            get_applied_change,
-            get_planned_change,
-        )
+        self._node_ids = tuple(node_ids)
+        self._get_applied_change = get_applied_change
+        self._get_planned_change = get_planned_change
 
     def add_node(self, node_id: str, report: NodeReport) -> None:
         """Add the report of a finished node."""

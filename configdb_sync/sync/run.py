@@ -95,7 +95,7 @@ class Run:
                 raise outcome
             self.listener.on_node_done(node_id, len(outcome.problems), has_changes=outcome.has_changes)
             plans.append(outcome)
-        warnings = self._find_orphans(context, plans, all_node_ids) + self._check_legacy(context)
+        warnings = self._find_orphans(context, plans, all_node_ids) + self._find_legacy_warnings(context)
         return Plan(self.options.environment, context.remote.planned_change, sort_node_plans(plans), warnings)
 
     def sync(
@@ -119,7 +119,7 @@ class Run:
         context, node_ids = self._prepare(node_ids, approved_changes)
         planner = NodePlanner(context)
         progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
-        progress.warnings = self._check_legacy(context)
+        progress.warnings = self._find_legacy_warnings(context)
         context.remote.register()
         self.owners.mark_run_started(options.environment, self.run_id)
         failpoints.hit("run-started")
@@ -154,6 +154,7 @@ class Run:
     def _update_inventory(
         self, context: RunContext, plans: list[NodePlan], progress: RunProgress, existing_ids: list[str] | None
     ) -> None:
+        """Add the processed nodes to the index in ConfigDB, unless the run has lost ConfigDB or its lock."""
         if isinstance(progress.fatal_error, ConfigDBError | BusyError):
             return
         nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
@@ -186,7 +187,7 @@ class Run:
         )
         return context, node_ids
 
-    def _check_legacy(self, context: RunContext) -> tuple[OverrideWarning, ...]:
+    def _find_legacy_warnings(self, context: RunContext) -> tuple[OverrideWarning, ...]:
         return LegacyStore(context.remote.overrides, self.database).find_warnings(context.remote.root_records)
 
     def _find_orphans(
@@ -221,7 +222,10 @@ class RunSession:
     keep_runs: int = 50
 
     def sync(self) -> Report:
-        """Execute and record the run. Raises ``BusyError`` if the lock stays taken, and what ``Run.sync`` raises."""
+        """Execute and record the run.
+
+        Raises ``BusyError`` if the lock is not released in time, and the errors of ``Run.sync``.
+        """
         with self._lock_environment() as deadline:
             journal = self._open_journal()
             journal.begin()
@@ -275,6 +279,7 @@ class RunSession:
         return changes
 
     def _update_approvals(self, report: Report) -> None:
+        """Use up the approvals of the changes that were applied, and store the changes that were withheld."""
         approvals, environment = Approvals(self.run.database, self.run.clock), self.run.options.environment
         changed_documents = {
             (node.plan.node, name) for node in report.nodes for name in (*node.uploaded_sources, *node.written_sources)
@@ -284,6 +289,7 @@ class RunSession:
         approvals.withhold(environment, report.run_id, report.unsafe_changes)
 
     def _resolve_findings(self, report: Report) -> None:
+        """Close the findings of ``watch`` that this run has fixed."""
         synced_ids = {node.plan.node for node in report.nodes if not node.problems and not node.plan.is_skipped}
         # The value of an expired rule stays in every file that this run left out.
         is_complete = self.run.options.stage is not Stage.PRE and synced_ids.issuperset(self.run.nodes.list_ids())

@@ -11,6 +11,8 @@ from configdb_sync.sync.decision import Decision
 from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.plan import DocumentChange
 
+_MAX_LISTED_KEYS = 5
+
 
 def find_excessive_loss(before: Document, after: Document, max_share: float) -> tuple[str, ...]:
     """Return the removed keys if they are all keys or more than ``max_share`` of them, else an empty tuple."""
@@ -57,10 +59,12 @@ def find_unsafe_change(
 
 def build_unsafe_error(change: UnsafeChange) -> UnsafeError:
     """Return the error for a change that is withheld as unsafe."""
-    keys = ", ".join(change.removed_keys[:5]) + (", ..." if len(change.removed_keys) > 5 else "")
+    keys = ", ".join(change.removed_keys[:_MAX_LISTED_KEYS])
+    if len(change.removed_keys) > _MAX_LISTED_KEYS:
+        keys += ", ..."
     return UnsafeError(
         f"withheld a change that {change.reason} ({keys})",
-        hint="review it with `configdb-sync plan`, which shows how to approve it",
+        hint="run `configdb-sync plan` to review the change and get the command that approves it",
     )
 
 
@@ -69,7 +73,7 @@ def build_ambiguous_error(source: SourceDocument, key: str, node_id: str, enviro
     command = f"configdb-sync sync --env {environment_id} --node {node_id}"
     return AmbiguousError(
         f"the file and ConfigDB disagree on {key!r}, and it is unknown which is newer; neither was changed",
-        hint=f"choose a side with `{command} --accept-node` or `{command} --accept-configdb`",
+        hint=f"choose the value to keep with `{command} --accept-node` or `{command} --accept-configdb`",
         node=node_id,
         file=source.path,
         data_source=source.data_source,

@@ -74,9 +74,9 @@ def _merge(node_value: JsonOrAbsent, written_values: Sequence[JsonOrAbsent], fil
 
 
 def _has_written_leaf(written_value: JsonOrAbsent, node_value: JsonOrAbsent, file_value: JsonOrAbsent) -> bool:
-    """Return whether ``file_value`` still has a leaf that only ``written_value`` had.
+    """Return whether ``file_value`` still has a leaf that ``written_value`` has and ``node_value`` lacks.
 
-    If there is no such leaf, because the override only removes keys, every leaf of ``written_value`` counts.
+    If the override only removes keys, it adds no such leaf. Every leaf of ``written_value`` then counts.
     """
     written_leaves = dict(_iter_leaves(written_value))
     node_leaves = dict(_iter_leaves(node_value))

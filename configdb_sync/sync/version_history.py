@@ -58,7 +58,8 @@ class LocalHistory:
 
     def list_versions(self, address: DocumentAddress, kind: str) -> list[DocumentVersion]:
         """Return a document's versions, newest first."""
-        return self._read_versions(address, kind)[0]
+        versions, _ = self._read_versions(address, kind)
+        return versions
 
     def get_version(self, address: DocumentAddress, kind: str, number: int) -> dict[str, Json]:
         """Return the content of one version."""

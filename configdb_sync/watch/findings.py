@@ -26,9 +26,11 @@ FIXED_BY_SYNC_KINDS = frozenset({FindingKind.DRIFT, FindingKind.OVERRIDE_EXPIRED
 """The findings that a sync resolves."""
 _RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
 _MAX_LISTED_NAMES = 5
+_MAX_NAME_LENGTH = 60
 _MAX_CHANGE_LINES = 20
 _MAX_LINE_LENGTH = 200
 _MAX_TEXT_LENGTH = 500
+_PENDING_MOVES_TEXT = "overrides in a directory document need to be moved to this data source"
 
 
 def collect_plan_findings(plan: Plan) -> list[Finding]:
@@ -52,7 +54,7 @@ def collect_run_findings(
     findings = []
     started_at = format_time(last_run.started)
     if last_run.outcome not in {ExitCode.OK.name, RUNNING}:
-        text = f"the last run {last_run.id} of {started_at} ended with {last_run.outcome}"
+        text = f"the last run ({last_run.id}, started {started_at}) ended with {last_run.outcome}"
         findings.append(Finding(environment_id, FindingKind.RUN_FAILED, text))
     if last_run.started < now - max_run_age:
         return [*findings, Finding(environment_id, FindingKind.RUN_MISSING, f"the last run was on {started_at}")]
@@ -124,14 +126,16 @@ def _find_drift(plan: Plan) -> Iterator[Finding]:
         for change in node.changes:
             text, count = _describe_change(change)
             has_moves = bool(moves.pop(change.data_source, None))
-            text += "; overrides need to be moved here" if has_moves else ""
+            if has_moves:
+                text += f"; {_PENDING_MOVES_TEXT}"
             lines = tuple(_format_change_lines(change))
             yield Finding(
                 environment, FindingKind.DRIFT, text, node.node, change.data_source, count=count, changes=lines
             )
         for source, level_paths in moves.items():
-            text = "overrides need to be moved here"
-            yield Finding(environment, FindingKind.DRIFT, text, node.node, source, count=len(level_paths))
+            yield Finding(
+                environment, FindingKind.DRIFT, _PENDING_MOVES_TEXT, node.node, source, count=len(level_paths)
+            )
 
 
 def _describe_change(change: DocumentChange) -> tuple[str, int]:
@@ -180,6 +184,6 @@ def is_unreadable(node: NodePlan) -> bool:
 
 def abbreviate_names(names: Iterable[str]) -> str:
     """Return the first few names, followed by the number of omitted ones."""
-    short_names = [sanitize_line(name, 60) for name in names]
+    short_names = [sanitize_line(name, _MAX_NAME_LENGTH) for name in names]
     suffix = f" and {len(short_names) - _MAX_LISTED_NAMES} more" if len(short_names) > _MAX_LISTED_NAMES else ""
     return f"{', '.join(short_names[:_MAX_LISTED_NAMES])}{suffix}"

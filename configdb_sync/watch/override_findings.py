@@ -62,7 +62,7 @@ class OverrideFindings:
         return [*self._find_per_override(), *self._find_orphans(), *self._find_per_node()]
 
     def may_still_hold(self, finding: Finding) -> bool:
-        """Return whether a finding concerns overrides on a node that the plan could not examine."""
+        """Return whether a finding must stay open, because it concerns a node that the plan could not examine."""
         if finding.kind in _PER_NODE_KINDS.values():
             return finding.node in self._unexamined_nodes
         labels = (finding.data_source, finding.level, finding.key)
@@ -80,6 +80,7 @@ class OverrideFindings:
         return {subject.labels for subject in subjects if any(map(subject.may_reach, self._unexamined_nodes.values()))}
 
     def _find_per_override(self) -> Iterator[Finding]:
+        """Yield one finding for each override that is blocked, shadowed or expired, listing the affected nodes."""
         groups: dict[tuple[FindingKind, _Subject], dict[str, str]] = defaultdict(dict)
         for node in self.plan.nodes:
             for warning in node.warnings:
@@ -87,13 +88,17 @@ class OverrideFindings:
                     subject = _Subject(warning.data_source, warning.scope, warning.key)
                     groups[_PER_OVERRIDE_KINDS[warning.kind], subject][node.node] = warning.message
         for (kind, subject), messages in groups.items():
-            # A rule promises its value to every node in its scope. A raw override above the nodes is only a default.
+            # A rule must work on every node in its scope. A raw override at an outer level is only a default, so it is
+            # reported only if it works on no node.
             other_nodes = (node for node in self.plan.nodes if node.node not in messages)
-            if isinstance(subject.scope, Scope) or not any(_is_reader(node, subject) for node in other_nodes):
-                text = f"node{'s' * (len(messages) > 1)} {format_names(messages)}: {next(iter(messages.values()))}"
-                yield Finding(self.plan.environment, kind, text, "", *subject.labels, count=len(messages))
+            if isinstance(subject.scope, Scope) or not any(_is_reached_by(node, subject) for node in other_nodes):
+                text = (
+                    f"node{'' if len(messages) == 1 else 's'} {format_names(messages)}: {next(iter(messages.values()))}"
+                )
+                yield self._build_finding(kind, text, subject, count=len(messages))
 
     def _find_orphans(self) -> Iterator[Finding]:
+        """Yield a finding for each override whose node is no longer in the environment."""
         for warning in self.plan.warnings:
             if warning.kind is not WarningKind.ORPHANED:
                 continue
@@ -107,9 +112,14 @@ class OverrideFindings:
                     if levels[-1:] == warning.scope[-1:]
                 }
             for subject, text in texts.items():
-                yield Finding(self.plan.environment, FindingKind.OVERRIDE_WITHOUT_EFFECT, text, "", *subject.labels)
+                yield self._build_finding(FindingKind.OVERRIDE_WITHOUT_EFFECT, text, subject)
+
+    def _build_finding(self, kind: FindingKind, text: str, subject: _Subject, count: int = 1) -> Finding:
+        data_source, level, key = subject.labels
+        return Finding(self.plan.environment, kind, text, data_source=data_source, level=level, key=key, count=count)
 
     def _find_per_node(self) -> Iterator[Finding]:
+        """Yield a finding for each value on a node that an override holds back or has made stale."""
         for node in self.plan.nodes:
             for warning in node.warnings:
                 if kind := _PER_NODE_KINDS.get(warning.kind):
@@ -117,7 +127,7 @@ class OverrideFindings:
                     yield Finding(self.plan.environment, kind, warning.message, node.node, source, key=key)
 
 
-def _is_reader(node: NodePlan, subject: _Subject) -> bool:
-    """Return whether the plan examined a file of the node that a raw override applies to."""
+def _is_reached_by(node: NodePlan, subject: _Subject) -> bool:
+    """Return whether the node is in a raw override's scope, and the plan examined the override's data source on it."""
     sources = (*node.unchanged_sources, *(change.data_source for change in node.changes))
     return subject.data_source in sources and subject.may_reach(node.inventory_node)

@@ -42,7 +42,12 @@ _LOG = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class WatchLimits:
-    """The time without a run that counts as a finding, and how soon an override must expire to count as expiring."""
+    """Thresholds of the watch.
+
+    Attributes:
+        max_run_age: An environment or node that has not been synced for this long is reported.
+        expiry_window: An override that expires within this time is counted as expiring.
+    """
 
     max_run_age: timedelta = timedelta(days=30)
     expiry_window: timedelta = timedelta(days=7)
@@ -155,7 +160,7 @@ class Watch:
 
     def _save_round(self, watch_round: WatchRound, exit_code: ExitCode) -> WatchResult:
         self._store.save_round(watch_round)
-        # The stored round keeps the counts of the last one that had a plan.
+        # Read the round back: if this one had no plan, the store keeps the counts of the last round that did.
         stored_round = self._store.read_rounds()[watch_round.environment]
         open_findings = tuple(self._store.list_open(watch_round.environment))
         return WatchResult(stored_round, open_findings, exit_code, has_plan=watch_round.last_completed is not None)

@@ -34,7 +34,7 @@ class ChangeGroup:
 
     @property
     def ranked_changes(self) -> list[tuple[str, list[str]]]:
-        """The changes with their node IDs, most common first. The list is empty if all nodes have the change."""
+        """Pairs of a change and its node IDs, most common first. The IDs are omitted if all nodes have the change."""
         changes = sorted(self.changes.items(), key=lambda change: -len(change[1]))
         return [(text, [] if len(node_ids) == len(self.nodes) else node_ids) for text, node_ids in changes]
 
@@ -50,6 +50,7 @@ def group_changes(nodes: Iterable[NodePlan]) -> list[ChangeGroup]:
 
 
 def _list_actions(document: DocumentChange) -> Iterator[tuple[str, str, Sequence[LeafChange]]]:
+    """Yield the subject (data source or file), the action's label and the changed keys of each planned action."""
     if document.uploads_values and document.is_first_upload:
         yield document.data_source, "first upload", ()
     elif document.uploads_values:

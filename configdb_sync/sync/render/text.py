@@ -35,7 +35,7 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
         f" {format_count(plan.uploads, 'document')} to upload, {format_count(plan.writes, 'file')} to write"
     )
     yield from _render_environment_change(plan.environment_change, "will create", "will add")
-    shared_notes = find_shared_notes(plan.nodes, 1 if brief else 2)
+    shared_notes = find_shared_notes(plan.nodes, min_nodes=1 if brief else 2)
     if brief:
         yield from _render_groups(group_changes(plan.nodes))
     else:
@@ -72,11 +72,11 @@ def _render_idle_summary(report: Report) -> Iterator[str]:
     """Yield at most one line, which shows the first warning and counts the other warnings and the notes."""
     plans = [node.plan for node in report.nodes]
     warnings = [
-        *append_node_ids(find_shared_notes((plan for plan in plans if plan.is_skipped), 1)),
+        *append_node_ids(find_shared_notes((plan for plan in plans if plan.is_skipped), min_nodes=1)),
         *format_warnings(plans, report.warnings),
         *format_override_moves(plans),
     ]
-    notes = find_shared_notes((plan for plan in plans if not plan.is_skipped), 1)
+    notes = find_shared_notes((plan for plan in plans if not plan.is_skipped), min_nodes=1)
     counts = {"more warning": len(warnings[1:]), "note": len(notes)}
     omitted_text = " and ".join(format_count(count, noun) for noun, count in counts.items() if count)
     sentences = [f"Warning: {sanitize_line(warnings[0])}"] if warnings else []
@@ -116,12 +116,12 @@ def summarize_outcome(report: Report) -> str:
     if not report.problems:
         return "all in sync."
     if report.fatal_error is not None:
-        return f"stopped early: {sanitize_line(report.fatal_error.message)}. It is safe to run it again."
+        return f"stopped early: {sanitize_line(report.fatal_error.message)}. It is safe to sync again."
     failed_ids = [node.plan.node for node in report.nodes if node.problems]
     others = "; the others are in sync" if len(failed_ids) < len(report.nodes) else ""
     return (
         f"{format_count(len(failed_ids), 'node')} with problems ({format_names(failed_ids)}){others}."
-        " It is safe to run it again."
+        " It is safe to sync again."
     )
 
 

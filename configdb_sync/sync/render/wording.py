@@ -92,10 +92,10 @@ def _format_move(move: OverrideMove) -> str:
     return f"{text}: {', '.join(map(repr, move.content))}"
 
 
-def format_warnings(nodes: Iterable[NodePlan], others: Iterable[OverrideWarning] = ()) -> list[str]:
-    """Return a line for each override warning with the nodes that it concerns, followed by ``others``."""
+def format_warnings(nodes: Iterable[NodePlan], environment_warnings: Iterable[OverrideWarning] = ()) -> list[str]:
+    """Return a line for each of the nodes' override warnings, with the node IDs, and then the remaining warnings."""
     node_ids: dict[str, list[str]] = defaultdict(list)
     for node in nodes:
         for warning in node.warnings:
             node_ids[warning.message].append(node.node)
-    return [*append_node_ids(node_ids), *(warning.message for warning in others)]
+    return [*append_node_ids(node_ids), *(warning.message for warning in environment_warnings)]
