@@ -27,7 +27,7 @@ pytest_plugins = (
 )
 
 WORKERS_PER_CORE = 1.5
-"""More than one, because tests spend part of their time waiting for other processes and for timeouts."""
+"""More than one worker per core, because tests spend part of their time waiting for processes and timeouts."""
 
 # Deadlines would measure the load of the machine rather than the code.
 hypothesis.settings.register_profile("untimed", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow])
@@ -73,7 +73,7 @@ def restore_log_levels() -> Iterator[None]:
 
 @pytest.fixture
 def environment(tmp_path: Path) -> Callable[[int], Path]:
-    """A function that returns a writable copy of a real environment's node trees. It skips without the data."""
+    """A function that returns a writable copy of a real environment's nodes, or skips if that data is absent."""
 
     def copy(number: int) -> Path:
         return fixtures.copy_environment(number, tmp_path / f"env-{number}")

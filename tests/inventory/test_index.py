@@ -29,7 +29,7 @@ def test_another_master_lists_nodes_without_reading_their_values(cloud: Cloud) -
     master = cloud.add_master()
     del master.settings["levels"]
     cloud.product.requests.clear()
-    assert [(node.name, node.levels[0][1]) for node in master.env.nodes.list()] == [
+    assert [(node.name, dict(node.levels)["role"]) for node in master.env.nodes.list()] == [
         ("Server 2", "compute"),
         ("Server 10", "cinder"),
     ]

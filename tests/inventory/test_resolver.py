@@ -16,6 +16,7 @@ INVENTORY = Inventory(Addresses(5, (("rack", "%{rack}"), ("nodes", "n-%{uid}")))
 
 @pytest.mark.parametrize("name", ["2", "node-2", "KVM.example.com", "kvm", "big box", "n-2"])
 def test_every_name_resolves_and_an_id_wins(name: str) -> None:
+    """The controller is named "2" in the Fuel UI, but "2" is also the compute node's ID."""
     assert INVENTORY.resolve(name) == COMPUTE
     assert INVENTORY.resolve_levels((("nodes", name),)) == COMPUTE.levels
 
@@ -33,7 +34,7 @@ def test_typos_get_suggestions() -> None:
 
 
 @pytest.mark.parametrize("name", ["07", "-7", "²", "node-", "new.example.com"])
-def test_only_an_id_names_an_unknown_node(name: str) -> None:
+def test_node_that_is_not_in_the_inventory_can_only_be_named_by_id(name: str) -> None:
     assert INVENTORY.resolve_id("7") == INVENTORY.resolve_id("node-7") == "7"
     with pytest.raises(UnknownNodeError):
         INVENTORY.resolve_id(name)

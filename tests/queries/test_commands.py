@@ -64,6 +64,8 @@ def test_explanation_lists_all_documents_with_the_key(cli: Product) -> None:
         assert result.code == ExitCode.OK
     explanation = cli("lookup", "debug", "--node", "node-1.example.com", "--explain", "-f", "json").json
     assert (explanation["exists"], explanation["value"], explanation["data_source"]) == (True, True, "globals")
+    fields = ("data_source", "level", "kind", "outcome", "value")
+    assert all(tuple(layer) == fields for layer in explanation["layers"])
     assert [tuple(layer.values()) for layer in explanation["layers"]] == [
         ("globals", "/nodes/1/", "overrides", "wins", True),
         ("globals", "/nodes/1/", "values", "covered", False),
@@ -96,7 +98,7 @@ def test_queries_mask_secrets(cli: Product) -> None:
         assert "s3cret" not in output
 
 
-def test_missing_keys_and_nodes_are_named(cli: Product, trees: Path) -> None:
+def test_errors_name_the_missing_key_or_node(cli: Product, trees: Path) -> None:
     result = cli("lookup", "none", "--node", 1)
     assert (result.code, result.out) == (ExitCode.USAGE, "")
     assert "no key none" in result.err
@@ -112,8 +114,9 @@ def test_missing_keys_and_nodes_are_named(cli: Product, trees: Path) -> None:
         assert "matches none" in result.err
 
 
-def test_find_stored_counts_the_levels_that_it_cannot_list(cli: Product) -> None:
-    assert " levels  " in cli("find", "*", "--stored").out.split("\n", 1)[1]
+def test_find_stored_abbreviates_long_level_lists_to_a_count(cli: Product) -> None:
+    _header, rows = cli("find", "*", "--stored").out.split("\n", 1)
+    assert " levels  " in rows  # As in "3 levels".
     assert "/nodes/1/, /nodes/2/" in cli("find", "*", "--stored", "-c", "levels").out
 
 
@@ -240,7 +243,7 @@ def test_queries_name_a_node_that_the_last_full_sync_did_not_find(cli: Product, 
     assert not has_note("find debug")
 
 
-def test_raw_override_says_that_it_reverts_a_rule_in_the_same_block(cli: Product) -> None:
+def test_raw_override_warns_that_it_blocks_a_rule_in_the_same_block(cli: Product) -> None:
     assert cli("override", "set", "nova.workers=8", "--all").code == ExitCode.OK
     result = cli("config", "override", "--node", 1, "--set", "nova.debug=true")
     assert "Blocked rule: nova.workers" in result.out
@@ -253,7 +256,8 @@ def test_large_diff_is_summarized_unless_details_are_requested(cli: Product) -> 
     add_second_environment(cli, GLOBALS | blocks | {"largest": dict.fromkeys("abc", 1)})
     lines = cli("diff", "--env", "5,6").out.splitlines()
     assert "207 keys" in lines[0]
-    assert lines[4].split() == ["globals", "largest", "0", "0", "3"]
+    largest_block_row = lines[4]  # Its counts are: different, only in 5, only in 6.
+    assert largest_block_row.split() == ["globals", "largest", "0", "0", "3"]
     assert "--details" in lines[-1]
     assert len(lines) <= 25
     assert max(map(len, lines)) <= 80

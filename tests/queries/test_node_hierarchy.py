@@ -137,6 +137,7 @@ def test_hierarchy_is_stored_only_when_it_changes(product: Product, trees: Path,
 
 
 def test_hierarchy_is_added_by_a_later_sync_and_kept(product: Product, trees: Path) -> None:
+    """A sync that finds no hiera.yaml keeps the stored hierarchy. ``debug`` is true only if astute comes first."""
     path = trees / "node-2/etc/hiera.yaml"
     text = path.read_text()
     path.unlink()
@@ -150,7 +151,7 @@ def test_hierarchy_is_added_by_a_later_sync_and_kept(product: Product, trees: Pa
     assert look_up_debug(product, 2) == "true"
 
 
-def test_records_and_hierarchy_are_independent(product: Product, trees: Path) -> None:
+def test_storing_the_hierarchy_keeps_the_records_and_vice_versa(product: Product, trees: Path) -> None:
     sync(product, trees)
     file = trees / "node-2/etc/hiera/astute.yaml"
     astute = yaml.safe_load(file.read_bytes())
@@ -238,9 +239,9 @@ def test_sync_works_on_a_server_without_records(product: Product, trees: Path, l
     for node in ("1", "2"):
         file = trees / f"node-{node}/etc/hiera/astute.yaml"
         file.write_text(file.read_text().replace("deployment_id: 5", "deployment_id: 7501"))
-    lookup_options = ("--env", 7501, "--configdb", legacy_url)
+    server_options = ("--env", 7501, "--configdb", legacy_url)
     for _ in range(2):
-        result = product("sync", *lookup_options, "--from", trees)
+        result = product("sync", *server_options, "--from", trees)
         assert result.code == ExitCode.OK, result.err
-    assert get_notes(product("sync", *lookup_options, "--from", trees, "--format", "json").json, "2") == ""
+    assert get_notes(product("sync", *server_options, "--from", trees, "--format", "json").json, "2") == ""
     assert product("lookup", "debug", "--env", 7501, "--node", 2, "--from", trees).out == "true\n"

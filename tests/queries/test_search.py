@@ -102,7 +102,8 @@ def test_environments_are_compared_by_their_sets_of_values() -> None:
     second_nodes = {"9": {"g": {"a": 1, "b": 3}}, "8": {"g": {"c": 1}}}
     differences = compare_environments(first_nodes, second_nodes)
     assert [difference.path for difference, _ in differences] == [("b",), ("c",)]
-    assert [group.value for group in differences[0][1].groups] == [3]
+    _, b_in_second_environment = differences[0]
+    assert [group.value for group in b_in_second_environment.groups] == [3]
 
 
 def test_fuel10_node_is_merged_over_cluster_for_a_comparison_with_fuel9() -> None:

@@ -44,7 +44,7 @@ class Cloud:
         root: The directory of node trees.
         product: Holds the state directory, and records the requests to an embedded ConfigDB.
         settings: The settings of both ``env`` and ``cli``. A test may change them at any time.
-        clock: The clock of both. It starts on 2026-01-01 UTC.
+        clock: The clock of ``env`` and ``cli``. It starts on 2026-01-01 UTC.
     """
 
     root: Path
@@ -70,7 +70,7 @@ class Cloud:
         return self._workspaces.enter_context(workspace).environment(self.environment_id, self.root)
 
     def cli(self, *arguments: object, stdin: str = "") -> Result:
-        """Run a command. It needs neither ``--env`` nor, after the first sync, a source."""
+        """Run a command against this cloud. ``--env`` is implied, and so is ``--from`` after the first sync."""
         settings_file = self.product.state.with_suffix(".yaml")
         settings_file.touch(0o600)
         settings_file.write_text(yaml.safe_dump({"env": self.environment_id, **self.settings}))
@@ -156,11 +156,11 @@ class Cloud:
 
     @contextmanager
     def _open_document(self, node_id: int | None, source: str) -> Iterator[tuple[ConfigDBClient, LevelPath, int]]:
-        current = self.env.session
-        with current.open_client() as client:
+        workspace_session = self.env.session
+        with workspace_session.open_client() as client:
             levels: LevelPath = ()
             if node_id is not None:
-                levels = current.load_inventory(client, self.environment_id).resolve(str(node_id)).levels
+                levels = workspace_session.load_inventory(client, self.environment_id).resolve(str(node_id)).levels
             yield client, levels, OverrideStorage.open(client, self.environment_id).definitions[source]
 
     def _get_original_path(self, node_id: int, source: str) -> Path:

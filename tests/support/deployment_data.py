@@ -25,16 +25,16 @@ def read_recording(release: str) -> str:
 def serialize_plugin(values: Mapping[str, Any], metadata: Mapping[str, Any] | None = None) -> dict[str, Any]:
     """Return the plugin's section, given the ``values`` set in the UI and edits to the plugin's ``metadata``."""
     fields = yaml.safe_load((ROOT / "environment_config.yaml").read_text())["attributes"]
-    declared = fields.pop("metadata") | dict(metadata or {})
+    declared_metadata = fields.pop("metadata") | dict(metadata or {})
     assert values.keys() <= fields.keys(), "the Fuel UI has no such field"
-    # The order is Nailgun's: what the plugin declares replaces the state of the switch in the UI.
-    merged = {"class": "plugin", "toggleable": True, "enabled": True} | declared
-    merged |= {"plugin_id": 1, "plugin_version": "0.1.0", "hot_pluggable": True}
-    return {name: field["value"] for name, field in fields.items()} | dict(values) | {"metadata": merged}
+    # As in Nailgun, the plugin's own metadata takes precedence over the state of its switch in the UI.
+    merged_metadata = {"class": "plugin", "toggleable": True, "enabled": True} | declared_metadata
+    merged_metadata |= {"plugin_id": 1, "plugin_version": "0.1.0", "hot_pluggable": True}
+    return {name: field["value"] for name, field in fields.items()} | dict(values) | {"metadata": merged_metadata}
 
 
 def serialize_environment(env: int, node_ids: Iterable[str] = ("1", "2", "3")) -> dict[str, Any]:
-    """Return the keys of the master's deployment data that the product reads, without the plugin's section."""
+    """Return the keys of the master's deployment data that the plugin reads, without the plugin's section."""
     return {
         "deployment_id": env,
         "nodes": [{"uid": uid, "fqdn": f"node-{uid}.example.com", "role": "compute"} for uid in node_ids],
@@ -49,7 +49,7 @@ def write_yaml(path: Path, data: Mapping[str, Any], quote: str | None = None) ->
 
 
 def write_master_config(root: Path, address: str = "10.20.0.2") -> None:
-    """Write the master's own ``/etc/fuel/astute.yaml`` below ``root``, with the keys that the product reads."""
+    """Write the master's own ``/etc/fuel/astute.yaml`` below ``root``, with the keys that the plugin reads."""
     config = {"ADMIN_NETWORK": {"ipaddress": address}, "HOSTNAME": "fuel", "DNS_DOMAIN": "domain.tld"}
     # Fuel's set-up menu quotes every key.
     write_yaml(root / "etc/fuel/astute.yaml", config, quote='"')

@@ -44,14 +44,15 @@ def parse_commands(document: str) -> list[Command]:
 
 
 def _parse_block(lines: list[str], first_line: int) -> Iterable[Command]:
+    """Yield the commands of one ``console`` block, whose first line has the number ``first_line`` in the document."""
     if not lines or not lines[0].startswith("$ "):
         raise ValueError(f"line {first_line}: a console block must start with '$ '")
     index = 0
     while index < len(lines):
-        start, text = index, lines[index][2:]
+        start, text = index, lines[index].removeprefix("$ ")
         while text.endswith("\\") and index + 1 < len(lines):
             index += 1
-            text = text[:-1].rstrip() + " " + lines[index].strip()
+            text = text.removesuffix("\\").rstrip() + " " + lines[index].strip()
         index += 1
         end = index
         while end < len(lines) and not lines[end].startswith("$ "):

@@ -7,7 +7,6 @@ versions at a different URL, which clients must not follow.
 from __future__ import annotations
 
 import json
-import re
 import threading
 from dataclasses import dataclass, field
 from typing import Any
@@ -49,14 +48,14 @@ class StubKeystone:
             )
         if request.method == "GET" and version in self.versions:
             return _json_response({"version": self._describe_version(version)})
-        match = re.fullmatch(r"/(v3)/auth/tokens|/(v2\.0)/tokens", path)
-        if match is None or (match[1] or match[2]) not in self.versions:
+        login_version = {"/v3/auth/tokens": "v3", "/v2.0/tokens": "v2.0"}.get(path)
+        if login_version not in self.versions:
             return _error_response(404, "The resource could not be found.", "Not Found")
         if request.method != "POST":
             return _error_response(401, _UNAUTHORIZED_MESSAGE, "Unauthorized")
         body = request.get_json()
         self.logins.append((path, body))
-        return self._log_in_v3(body) if match[1] else self._log_in_v2(body)
+        return self._log_in_v3(body) if login_version == "v3" else self._log_in_v2(body)
 
     def _describe_version(self, name: str) -> dict[str, Any]:
         number = {"v3": "v3.6", "v2.0": "v2.0"}[name]

@@ -179,12 +179,14 @@ class Nailgun:
             "notifications": self._handle_notifications,
             "nodes": lambda *_: self._handle_nodes(request),
         }
-        name = [segment for segment in path.split("/") if segment and not segment.isdigit()][-1]
-        if name == "clusters":
-            handlers[name] = lambda *_: _build_response(self.cluster if "env" in match.groupdict() else [self.cluster])
-        if name not in handlers or (request.method != "GET" and name not in {"plugin_links", "notifications"}):
+        resource = [segment for segment in path.split("/") if segment and not segment.isdigit()][-1]
+        if resource == "clusters":
+            handlers[resource] = lambda *_: _build_response(
+                self.cluster if "env" in match.groupdict() else [self.cluster]
+            )
+        if resource not in handlers or (request.method != "GET" and resource not in {"plugin_links", "notifications"}):
             return _build_error(400, "this stub doesn't do that")
-        return handlers[name](request, match.groupdict())
+        return handlers[resource](request, match.groupdict())
 
     def _handle_nodes(self, request: Request) -> Response:
         cluster_id = request.args.get("cluster_id")
@@ -272,9 +274,8 @@ class Nailgun:
         if not all(change.get("status") in {"read", "unread"} for change in changes):
             return _build_error(400, "Bad status")
         for change in changes:
-            next(notification for notification in self.notifications if notification["id"] == change["id"])[
-                "status"
-            ] = change["status"]
+            notification = next(entry for entry in self.notifications if entry["id"] == change["id"])
+            notification["status"] = change["status"]
         return _build_response(matches[0] if "id" in path_args else matches)
 
 

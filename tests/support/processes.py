@@ -72,6 +72,7 @@ def fork(action: Callable[[], object], failpoint: str | None = None) -> int:
 
 def wait_for_child(process_id: int) -> bool:
     """Wait for a child process from ``fork``, and return whether it was killed."""
-    exit_code = os.waitstatus_to_exitcode(os.waitpid(process_id, 0)[1])
+    _, status = os.waitpid(process_id, 0)
+    exit_code = os.waitstatus_to_exitcode(status)
     assert exit_code in {0, -signal.SIGKILL}, "the child raised an exception; see standard error"
     return exit_code == -signal.SIGKILL

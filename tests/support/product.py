@@ -68,7 +68,7 @@ class Product:
     ) -> Result:
         """Run a command, by default with ``--state``, and validate any JSON that it prints.
 
-        Unless it ``is_misspelled`` on purpose, an unknown command fails even a test that expects a usage error.
+        An unknown command fails the test, even one that expects a usage error, unless ``is_misspelled`` is set.
         """
         self.is_remote = "--configdb" in arguments
         out, err = io.StringIO(), io.StringIO()
@@ -120,7 +120,7 @@ class _RecordingTransport:
 
 
 def create_product(state: Path, patch: pytest.MonkeyPatch) -> Product:
-    """Return a product whose requests to the embedded ConfigDB are recorded."""
+    """Return a ``Product`` that ignores this machine's settings and records its requests to the embedded ConfigDB."""
     for name in [name for name in os.environ if name.startswith(("OS_", "CONFIGDB_SYNC_"))]:
         if name != "CONFIGDB_SYNC_FIXTURES":
             patch.delenv(name)
@@ -154,11 +154,11 @@ def snapshot(root: Path) -> dict[str, tuple[object, ...]]:
             content = hashlib.sha256(path.read_bytes()).hexdigest()
         else:
             content = None
-        identity = (status.st_ino, status.st_mtime_ns) if content is not None else ()
-        entries[str(path.relative_to(root))] = (status.st_mode, status.st_uid, status.st_gid, content, *identity)
+        inode_and_time = (status.st_ino, status.st_mtime_ns) if content is not None else ()
+        entries[str(path.relative_to(root))] = (status.st_mode, status.st_uid, status.st_gid, content, *inode_and_time)
     return entries
 
 
 def snapshot_contents(root: Path) -> dict[str, tuple[object, ...]]:
     """Like ``snapshot``, but without inodes and times, which change when a file is rewritten."""
-    return {path: attributes[:4] for path, attributes in snapshot(root).items()}
+    return {path: (mode, owner, group, content) for path, (mode, owner, group, content, *_) in snapshot(root).items()}

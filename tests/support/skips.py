@@ -123,5 +123,7 @@ class SkipPolicy:
 
 
 def _get_reason(report: pytest.TestReport | pytest.CollectReport) -> str:
-    text = str(report.longrepr[2]) if isinstance(report.longrepr, tuple) else str(report.longrepr)
-    return text.removeprefix("Skipped: ")
+    if not isinstance(report.longrepr, tuple):
+        return str(report.longrepr).removeprefix("Skipped: ")
+    _path, _line, reason = report.longrepr
+    return str(reason).removeprefix("Skipped: ")

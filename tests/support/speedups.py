@@ -38,9 +38,13 @@ class SharedStatementCache:
 
     @staticmethod
     def _generalize(key: tuple[Any, ...]) -> tuple[Any, ...]:
-        # A compiled statement keeps using the cipher of the engine that compiled it.
-        cipher = get_cipher(key[0])
-        return (cipher.description, *key[1:]) if cipher.keyring is None else key
+        """Replace the dialect in a cache key with a description of its cipher, so that engines share statements.
+
+        A compiled statement keeps using the cipher that it was compiled with, so keys with a keyring are not shared.
+        """
+        dialect, *statement_key = key
+        cipher = get_cipher(dialect)
+        return (cipher.description, *statement_key) if cipher.keyring is None else key
 
 
 def share_statements(create_engine: Callable[..., sqlalchemy.Engine]) -> Callable[..., sqlalchemy.Engine]:

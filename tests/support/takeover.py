@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import yaml
 
@@ -32,16 +32,30 @@ FILES: dict[str, dict[str, Any]] = {
     "class/one": {"c": 1},
     "override/class/two": {"d": 1},
 }
+
+
+class DirectoryEntry(NamedTuple):
+    """A file in a directory document: the document's name, the file's key in it, and the file's own data source."""
+
+    directory: str
+    stem: str
+    data_source: str
+
+    @property
+    def path(self) -> str:
+        """The file's path below ``/etc/hiera``, without ``.yaml``."""
+        return f"{self.directory}/{self.stem}"
+
+
 DIRECTORY_ENTRIES = [
-    ("plugins", "ldap", "plugins/ldap"),
-    ("override", "plugins", "override/plugins"),
-    ("override/node", FQDN, "override/node"),
-    ("override/configuration", "cluster", "override/configuration/cluster"),
-    ("override/configuration", FQDN, "override/configuration/node"),
-    ("class", "one", "class/one"),
-    ("override/class", "two", "override/class/two"),
+    DirectoryEntry("plugins", "ldap", "plugins/ldap"),
+    DirectoryEntry("override", "plugins", "override/plugins"),
+    DirectoryEntry("override/node", FQDN, "override/node"),
+    DirectoryEntry("override/configuration", "cluster", "override/configuration/cluster"),
+    DirectoryEntry("override/configuration", FQDN, "override/configuration/node"),
+    DirectoryEntry("class", "one", "class/one"),
+    DirectoryEntry("override/class", "two", "override/class/two"),
 ]
-"""Triples of a directory's document, a key in it, and the data source of the corresponding file."""
 DIRECTORIES = ("plugins", "override", "override/node", "override/configuration", "class", "override/class")
 
 
@@ -71,14 +85,14 @@ class LcmCloud:
             lcm.upload_trees(client, self.env, self.trees)
         return self
 
-    def sync(self, *more: object) -> Any:
-        return self.product("sync", "--env", self.env, "--from", self.trees, *self.server_options, *more)
+    def sync(self, *options: object) -> Any:
+        return self.product("sync", "--env", self.env, "--from", self.trees, *self.server_options, *options)
 
-    def sync_json(self, *more: object) -> Any:
-        return self.sync("--format", "json", *more).json
+    def sync_json(self, *options: object) -> Any:
+        return self.sync("--format", "json", *options).json
 
-    def plan(self, *more: object) -> Any:
-        return self.product("plan", "--env", self.env, "--from", self.trees, *self.server_options, *more)
+    def plan(self, *options: object) -> Any:
+        return self.product("plan", "--env", self.env, "--from", self.trees, *self.server_options, *options)
 
     def put_overrides(
         self, data_source: str, document: dict[str, Any], node: str | None = "1", **author_fields: str

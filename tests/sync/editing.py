@@ -21,12 +21,12 @@ def add_comments(text: str) -> str:
 
 
 def create_restyler(number: int, indent: int, *, first: bool) -> Callable[[str], str]:
-    """Return an edit that rewrites the block ``other`` with this indentation, as the first or the last block."""
+    """Return an edit that rewrites the block ``other`` to hold ``number``, and makes it the first or the last block."""
 
     def edit(text: str) -> str:
         block = f"other:\n{' ' * indent}s: {number}\n"
-        rest = re.sub(r"(?m)^other:.*\n( +.*\n)*", "", text)
-        head = "---\n" if rest.startswith("---\n") else ""
-        return head + block + rest.removeprefix(head) if first else rest + block
+        other_blocks = re.sub(r"(?m)^other:.*\n( +.*\n)*", "", text)
+        head = "---\n" if other_blocks.startswith("---\n") else ""
+        return head + block + other_blocks.removeprefix(head) if first else other_blocks + block
 
     return edit

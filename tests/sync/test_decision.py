@@ -44,6 +44,7 @@ def make_decision(
     outer_levels: tuple[tuple[dict[str, Any], dict[str, Any]], ...] = (),
     accept: Accept = Accept.NEITHER,
 ) -> Decision:
+    """Decide on a file with these values (None if it is missing), given the node's ``overrides`` in ConfigDB."""
     content = None if file is None else FakeFile(file)
     stored_values = stored or {}
     stored_or_none = None if stored is None else stored_values
@@ -136,6 +137,7 @@ def test_accepting_a_side_resolves_an_ambiguous_key() -> None:
 
 
 def build_documents(low: int) -> st.SearchStrategy[dict[str, Any]]:
+    """Return a strategy for small documents whose leaves are integers from ``low`` to ``low + 2``."""
     leaf = st.integers(low, low + 2)
     block = st.one_of(leaf, st.dictionaries(st.sampled_from("xy"), leaf, min_size=1, max_size=2))
     return st.dictionaries(st.sampled_from("abc"), block, max_size=3)
@@ -185,15 +187,18 @@ def test_ambiguous_key_is_reevaluated_until_it_is_resolved() -> None:
     stored = {"a": 1, "b": 1}
     first_decision = make_decision({"a": 5, "b": 1}, {}, stored=stored)
     assert first_decision.node_values.ambiguous_keys == ("a",)
-    assert (first_decision.node_values.values, first_decision.target) == (stored, {"a": 5, "b": 1})
+    assert first_decision.node_values.values == stored
+    assert first_decision.target == {"a": 5, "b": 1}
     record = build_record(first_decision)
 
     decision = make_decision({"a": 5, "b": 7}, {}, record=record, stored=stored)
-    assert (decision.node_values.ambiguous_keys, decision.node_values.values) == (("a",), {"a": 1, "b": 7})
+    assert decision.node_values.ambiguous_keys == ("a",)
+    assert decision.node_values.values == {"a": 1, "b": 7}
     assert (decision.target, decision.file_action) == ({"a": 5, "b": 7}, FileAction.NONE)
 
     decision = make_decision({"a": 5, "b": 1}, {}, record=record, stored=stored, accept=Accept.NODE)
-    assert (decision.node_values.ambiguous_keys, decision.node_values.values) == ((), {"a": 5, "b": 1})
+    assert not decision.node_values.ambiguous_keys
+    assert decision.node_values.values == {"a": 5, "b": 1}
     assert decision.file_action is FileAction.NONE
 
     decision = make_decision({"a": 5, "b": 1}, {}, record=record, stored=stored, accept=Accept.CONFIGDB)
@@ -201,4 +206,5 @@ def test_ambiguous_key_is_reevaluated_until_it_is_resolved() -> None:
 
     # The ambiguity also ends if the node restores the stored value.
     decision = make_decision({"a": 1, "b": 1}, {}, record=record, stored=stored)
-    assert (decision.node_values.ambiguous_keys, decision.file_action) == ((), FileAction.NONE)
+    assert not decision.node_values.ambiguous_keys
+    assert decision.file_action is FileAction.NONE

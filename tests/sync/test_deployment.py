@@ -32,30 +32,31 @@ STATUSES = {"1": "ready", "2": "deploying", "3": "error"}
 def build_report(
     *nodes: tuple[str, errors.ConfigDBSyncError | None],
     fatal_error: errors.ConfigDBSyncError | None = None,
-    unattempted: str = "",
+    unattempted: tuple[str, ...] = (),
 ) -> Report:
+    """Return a report of the main stage. Each node is given as its ID and its error, or None if it succeeded."""
     reports = [NodeReport(NodePlan(node_id), problems=() if error is None else (error,)) for node_id, error in nodes]
     no_change = EnvironmentChange(False, "", ())
     started_at = datetime(2026, 1, 1, tzinfo=UTC)
-    return Report("req-1", 5, started_at, 2.0, no_change, tuple(reports), fatal_error, tuple(unattempted), "main")
+    return Report("req-1", 5, started_at, 2.0, no_change, tuple(reports), fatal_error, unattempted, "main")
 
 
 def test_deploying_nodes_fail_the_task_and_ready_nodes_warn() -> None:
-    ready, deploying, failed = (build_report((name, DOCUMENT_ERROR), ("4", None)) for name in "123")
-    assert evaluate_report(ready, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNING_RESULT
-    assert evaluate_report(deploying, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(ExitCode.PARTIAL)
-    assert evaluate_report(failed, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNING_RESULT, (
-        "not in this deployment (F6)"
-    )
-    assert evaluate_report(ready, Stage.MAIN, frozenset({FailureKind.READY}), STATUSES) == DeploymentResult(
-        ExitCode.PARTIAL
-    )
-    assert evaluate_report(deploying, Stage.MAIN, frozenset({FailureKind.READY}), STATUSES) == WARNING_RESULT
+    def evaluate_failure(status: str, policy: frozenset[FailureKind]) -> DeploymentResult:
+        report = build_report(("1", DOCUMENT_ERROR), ("4", None))
+        return evaluate_report(report, Stage.MAIN, policy, {"1": status})
+
+    failed_result = DeploymentResult(ExitCode.PARTIAL)
+    assert evaluate_failure("ready", DEFAULT_POLICY) == WARNING_RESULT
+    assert evaluate_failure("deploying", DEFAULT_POLICY) == failed_result
+    assert evaluate_failure("error", DEFAULT_POLICY) == WARNING_RESULT  # Not part of this deployment (F6).
+    assert evaluate_failure("ready", frozenset({FailureKind.READY})) == failed_result
+    assert evaluate_failure("deploying", frozenset({FailureKind.READY})) == WARNING_RESULT
 
 
 def test_node_without_a_status_counts_as_deploying() -> None:
-    ready = build_report(("1", DOCUMENT_ERROR), ("4", None))
-    assert evaluate_report(ready, Stage.PRE, DEFAULT_POLICY, None) == DeploymentResult(ExitCode.PARTIAL)
+    report = build_report(("1", DOCUMENT_ERROR), ("4", None))
+    assert evaluate_report(report, Stage.PRE, DEFAULT_POLICY, None) == DeploymentResult(ExitCode.PARTIAL)
     assert evaluate_report(
         build_report(("9", DOCUMENT_ERROR)), Stage.PRE, DEFAULT_POLICY, STATUSES
     ) == DeploymentResult(ExitCode.PARTIAL)
@@ -63,7 +64,7 @@ def test_node_without_a_status_counts_as_deploying() -> None:
 
 @pytest.mark.parametrize(("error", "code"), [(OUTAGE_ERROR, ExitCode.CONFIGDB), (ACCESS_ERROR, ExitCode.ACCESS)])
 def test_configdb_outage_has_its_own_policy_setting(error: errors.ConfigDBSyncError, code: ExitCode) -> None:
-    report = build_report(("1", error), fatal_error=error, unattempted="2")
+    report = build_report(("1", error), fatal_error=error, unattempted=("2",))
     assert evaluate_report(report, Stage.PRE, DEFAULT_POLICY, STATUSES) == DeploymentResult(code)
     assert (
         evaluate_report(report, Stage.PRE, frozenset({FailureKind.DEPLOYING, FailureKind.READY}), STATUSES)
@@ -74,11 +75,11 @@ def test_configdb_outage_has_its_own_policy_setting(error: errors.ConfigDBSyncEr
 
 
 def test_unattempted_nodes_count_as_failed() -> None:
-    deploying_report = build_report(("1", None), fatal_error=errors.OutOfTimeError("late"), unattempted="2")
+    deploying_report = build_report(("1", None), fatal_error=errors.OutOfTimeError("late"), unattempted=("2",))
     assert evaluate_report(deploying_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(
         ExitCode.OUT_OF_TIME
     )
-    ready_report = build_report(("2", None), fatal_error=errors.OutOfTimeError("late"), unattempted="1")
+    ready_report = build_report(("2", None), fatal_error=errors.OutOfTimeError("late"), unattempted=("1",))
     assert evaluate_report(ready_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNING_RESULT
     empty_report = build_report(fatal_error=errors.OutOfTimeError("late"))
     assert evaluate_report(empty_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(ExitCode.OUT_OF_TIME)
@@ -119,7 +120,7 @@ def test_log_is_short_printable_and_ends_with_advice() -> None:
 
 
 def test_log_names_the_approve_command_for_withheld_changes() -> None:
-    change = UnsafeChange("1", "astute", "astute.yaml", ("a",), 1, "x", "y")
+    change = UnsafeChange("1", "astute", "astute.yaml", removed_keys=("a",), total_keys=1, before="x", after="y")
     node_report = NodeReport(NodePlan("1", unsafe_changes=(change,)), problems=(errors.UnsafeError("would remove"),))
     report = Report("req-1", 5, datetime(2026, 1, 1, tzinfo=UTC), 2.0, EnvironmentChange(False, "", ()), (node_report,))
     last_line = list(format_stage_log(report, evaluate_report(report, Stage.MAIN, DEFAULT_POLICY, None)))[-1]

@@ -36,7 +36,7 @@ def test_diff_is_empty_only_for_equal_documents(before: dict[str, Any], after: d
     assert (diff_documents(before, after, MASKER) == ()) == is_json_equal(before, after)
 
 
-def test_leaves_blocks_and_lists() -> None:
+def test_diff_lists_added_changed_and_removed_leaves() -> None:
     before = {"nova": {"debug": False, "workers": 4}, "gone": [1], "kind": 1, "n": 1, "was": {"a": {"b": 1}}, "e": {}}
     after = {
         "nova": {"debug": True, "workers": 4},

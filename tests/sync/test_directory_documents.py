@@ -16,14 +16,15 @@ FACTS = {"fqdn": "node-1.example.com", "hostname": "node-1"}
 NODE = (("nodes", "1"),)
 
 
-def detect(*files: str, names: tuple[str, ...] = lcm.DATA_SOURCES) -> DirectoryDocuments | None:
+def detect_for_node(*files: str, names: tuple[str, ...] = lcm.DATA_SOURCES) -> DirectoryDocuments | None:
+    """Detect directory documents for a Fuel 9 node with these files, if ConfigDB has the data sources ``names``."""
     paths = ["astute.yaml", *files]
     sources = DEFAULT_DATA_SOURCES[Layout.FUEL9]
     return detect_directory_documents(map_node(sources, FACTS, paths), sources, paths, names)
 
 
 @pytest.mark.parametrize("layout", list(Layout))
-def test_own_environment_has_no_directory_documents(layout: Layout) -> None:
+def test_environment_created_by_this_package_has_no_directory_documents(layout: Layout) -> None:
     sources = DEFAULT_DATA_SOURCES[layout]
     paths = [*layout.base_files, "plugins/ldap.yaml", "override/class/x.yaml", "custom/x.yaml"]
     node_map = map_node(sources, FACTS, paths)
@@ -31,19 +32,19 @@ def test_own_environment_has_no_directory_documents(layout: Layout) -> None:
 
 
 def test_detection_needs_a_directory_name_that_cannot_be_a_file() -> None:
-    assert detect(names=("astute", "override/node", "override/configuration")) is None
-    documents = detect(names=("astute", "override/node", "override/configuration", "class"))
+    assert detect_for_node(names=("astute", "override/node", "override/configuration")) is None
+    documents = detect_for_node(names=("astute", "override/node", "override/configuration", "class"))
     assert documents is not None
     assert documents.names == {"override/node", "override/configuration", "class"}
-    assert detect("custom/x.yaml", names=("astute", "custom")) is not None
-    assert detect(names=("astute", "custom")) is None
+    assert detect_for_node("custom/x.yaml", names=("astute", "custom")) is not None
+    assert detect_for_node(names=("astute", "custom")) is None
 
 
 VALUES: list[tuple[str, dict[str, Any], bool]] = [
     ("plugins", {}, False),
     ("plugins", {"anything": 1}, True),
     ("override/configuration", {"cluster": {"a": 1}}, True),
-    ("override/configuration", {"nobodys": {"a": 1}, "empty": False, "other": None}, True),
+    ("override/configuration", {"unknown": {"a": 1}, "empty": False, "other": None}, True),
     ("override/configuration", {"cluster": {"a": 1}, "b": 1}, False),
     ("override/node", {"node-1.example.com": {"a": 1}}, True),
     ("override/node", {"node-2.example.com": {"a": 1}}, True),
@@ -53,8 +54,10 @@ VALUES: list[tuple[str, dict[str, Any], bool]] = [
 
 
 @pytest.mark.parametrize(("directory", "values", "expected"), VALUES)
-def test_values_without_a_record(directory: str, values: dict[str, Any], *, expected: bool) -> None:
-    documents = detect()
+def test_directory_document_is_recognized_by_its_values(
+    directory: str, values: dict[str, Any], *, expected: bool
+) -> None:
+    documents = detect_for_node()
     assert documents is not None
     assert documents.is_directory_document(directory, values) is expected
 
@@ -70,64 +73,70 @@ OVERRIDES: list[tuple[str, str, Any, str]] = [
     ("override", "node-2", {"a": 1}, "stranded"),
     ("override/configuration", "role", {"a": 1}, "override/configuration/role"),
     ("override/configuration", "node-1.example.com", {"a": 1}, "override/configuration/node"),
-    ("override/configuration", "nobodys", {"a": 1}, "stranded"),
-    ("override/configuration", "a", 1, "own"),
+    ("override/configuration", "unknown", {"a": 1}, "stranded"),
+    ("override/configuration", "a", 1, "single file"),
     ("override/configuration", "role", 1, "stranded"),
     ("override/node", "node-1.example.com", {"a": 1}, "override/node"),
     ("override/node", "node-2.example.com", {"a": 1}, "stranded"),
-    ("override/node", "nova", {"a": 1}, "own"),
-    ("override/node", "debug", True, "own"),
+    ("override/node", "nova", {"a": 1}, "single file"),
+    ("override/node", "debug", True, "single file"),
 ]
 
 
 @pytest.mark.parametrize(("directory", "stem", "content", "expected"), OVERRIDES)
-def test_overrides_at_the_nodes_level(directory: str, stem: str, content: Any, expected: str) -> None:
-    documents = detect()
+def test_node_override_is_moved_stranded_or_left_to_the_single_file(
+    directory: str, stem: str, content: Any, expected: str
+) -> None:
+    """``expected`` is the data source that the override moves to, "stranded", or "single file" if it stays in use."""
+    documents = detect_for_node()
     assert documents is not None
     moves, stranded = documents.classify_overrides(
         directory, NODE, {stem: content}, directory_values={}, node_levels=NODE, shadowed_stems=()
     )
     outcomes = [move.data_source for move in moves] + ["stranded" for _ in stranded]
-    assert outcomes == ([] if expected == "own" else [expected])
+    assert outcomes == ([] if expected == "single file" else [expected])
     assert all(move.source == move.target == NODE for move in moves)
 
 
 def test_overrides_of_an_existing_single_file_are_not_moved() -> None:
-    documents = detect("override/configuration.yaml")
+    documents = detect_for_node("override/configuration.yaml")
     assert documents is not None
-    overrides = {"nobodys": {"a": 1}, "cluster": {"a": 1}}
+    overrides = {"unknown": {"a": 1}, "cluster": {"a": 1}}
     moves, stranded = documents.classify_overrides(
         "override/configuration", NODE, overrides, directory_values={}, node_levels=NODE, shadowed_stems=()
     )
-    assert ([move.stem for move in moves], stranded) == (["cluster"], [])
+    assert [move.stem for move in moves] == ["cluster"]
+    assert stranded == []
     _, stranded = documents.classify_overrides(
         "override/configuration",
         NODE,
         overrides,
-        directory_values={"nobodys": {"a": 0}},
+        directory_values={"unknown": {"a": 0}},
         node_levels=NODE,
         shadowed_stems=(),
     )
-    assert [override.stem for override in stranded] == ["nobodys"]
+    assert [override.stem for override in stranded] == ["unknown"]
 
 
 def test_outer_override_of_a_per_node_file_moves_to_the_node() -> None:
-    documents = detect()
+    documents = detect_for_node()
     assert documents is not None
     fqdn = "node-1.example.com"
     for directory, stem, target in (("plugins", "ldap", ()), ("override/node", fqdn, NODE)):
         moves, stranded = documents.classify_overrides(
             directory, (), {stem: {"a": 1}}, directory_values={}, node_levels=NODE, shadowed_stems=()
         )
-        assert ([move.target for move in moves], stranded) == ([target], [])
+        assert [move.target for move in moves] == [target]
+        assert stranded == []
     moves, stranded = documents.classify_overrides(
         "override/node", (), {fqdn: {"a": 1}}, directory_values={}, node_levels=NODE, shadowed_stems={fqdn}
     )
-    assert (moves, [override.stem for override in stranded]) == ([], [fqdn])
+    assert moves == []
+    assert [override.stem for override in stranded] == [fqdn]
 
 
 def test_move_lists_the_omitted_keys() -> None:
-    documents = detect()
+    documents = detect_for_node()
     assert documents is not None
     directory_values = {"ldap": {"a": 1, "b": 2}}
     [move], _ = documents.classify_overrides(

@@ -10,7 +10,7 @@ import hashlib
 import itertools
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -53,6 +53,13 @@ class Environment:
         return not self.digest_records or is_json_equal(self.digest_records, records)
 
 
+class SavedRecord(NamedTuple):
+    """An encoded local record. A higher ``order`` is newer."""
+
+    order: int
+    body: bytes
+
+
 class DocumentMachine(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
@@ -60,11 +67,11 @@ class DocumentMachine(RuleBasedStateMachine):
         self.order = itertools.count(1)
         self.environments = {number: Environment() for number in ENVIRONMENTS}
         self.env = ENVIRONMENTS[0]
-        self.records: dict[int, tuple[int, bytes]] = {}
+        self.records: dict[int, SavedRecord] = {}  # The local record of the file, by environment.
         self.known_environments: set[int] = set()  # The environments with a record of the node's base file.
-        self.file_text: str | None = None
-        self.own_text: str | None = None
-        self.is_text_known = True
+        self.file_text: str | None = None  # The file as it is on the node.
+        self.own_text: str | None = None  # The file as it would be without overrides.
+        self.is_text_known = True  # Removing all overrides must restore own_text byte for byte.
         self.is_in_sync = True  # The last run wrote all current overrides.
         self.are_writes_recorded = True  # Every write is described by a local record or by ConfigDB's digests.
         self.has_moved = False
@@ -76,6 +83,11 @@ class DocumentMachine(RuleBasedStateMachine):
     @property
     def current(self) -> Environment:
         return self.environments[self.env]
+
+    @property
+    def other_env(self) -> int:
+        """The ID of the environment that the node is not in."""
+        return next(env for env in ENVIRONMENTS if env != self.env)
 
     @property
     def own_values(self) -> dict[str, Any]:
@@ -99,9 +111,11 @@ class DocumentMachine(RuleBasedStateMachine):
         edit=st.one_of(st.sampled_from([reverse_blocks, add_comments]), st.tuples(st.integers(1, 4), st.booleans())),
     )
     def node_edits_other_blocks(self, edit: Any) -> None:
-        change: Callable[[str], str] = (
-            create_restyler(next(self.numbers), edit[0], first=edit[1]) if isinstance(edit, tuple) else edit
-        )
+        """Apply ``edit``, which is a function of the text or an (indent, first) pair for ``create_restyler``."""
+        change: Callable[[str], str] = edit
+        if isinstance(edit, tuple):
+            indent, first = edit
+            change = create_restyler(next(self.numbers), indent, first=first)
         if self.file_text is not None and self.file_text != EMPTY_FILE and change(self.file_text) != self.file_text:
             # A comment on a key that only an override added remains after the key is removed.
             has_flat, has_own_flat = "\nflat:" in self.file_text, "\nflat:" in (self.own_text or "")
@@ -112,6 +126,7 @@ class DocumentMachine(RuleBasedStateMachine):
 
     @rule(index=st.integers(0, 3))
     def node_changes_a_leaf(self, index: int) -> None:
+        """Replace one of the node's own numbers that no override hides with a new number."""
         file_text, own_text = self.file_text or "", self.own_text or ""
         own_numbers = [number for number in range(1000, 2000) if str(number) in file_text and str(number) in own_text]
         if own_numbers:
@@ -129,7 +144,7 @@ class DocumentMachine(RuleBasedStateMachine):
     )
     @rule()
     def node_moves(self) -> None:
-        self.env = sum(ENVIRONMENTS) - self.env
+        self.env = self.other_env
         self.is_in_sync, self.has_moved = False, True
         self.is_precise = self.is_precise and not self.has_lost_records
 
@@ -137,13 +152,14 @@ class DocumentMachine(RuleBasedStateMachine):
         """Return whether the file matches the newest record, which identifies it in any environment."""
         newest = max(self.records.values(), default=None)
         digest = None if self.file_text is None else hashlib.sha256(self.file_text.encode()).hexdigest()
-        return newest is None or digest in decode_record(newest[1]).file_digests
+        return newest is None or digest in decode_record(newest.body).file_digests
 
     # ConfigDB and the local records
 
     @rule(key=st.sampled_from(["flat", "block", "block.x", "block.y", "block.z", "added"]))
     def add_override(self, key: str) -> None:
         top, _, leaf = key.partition(".")
+        # Overrides are unique strings of letters, so they cannot be confused with the node's numbers.
         value: Any = "".join(chr(ord("a") + int(digit)) for digit in str(next(self.numbers)))
         if leaf:
             base = merge_levels([(self.current.values, self.current.overrides)]).get(top)
@@ -184,18 +200,22 @@ class DocumentMachine(RuleBasedStateMachine):
         if self.env in self.known_environments:
             local_records["astute"] = Record(values_digest=EMPTY_DIGEST, file_digests=("x",))
         if self.env in self.records:
-            local_records[DATA_SOURCE] = decode_record(self.records[self.env][1])
-        newest_env = max(self.records, key=lambda env: self.records[env][0], default=self.env)
-        foreign_records = {} if newest_env == self.env else {DATA_SOURCE: decode_record(self.records[newest_env][1])}
+            local_records[DATA_SOURCE] = decode_record(self.records[self.env].body)
+        newest_env = max(self.records, key=lambda env: self.records[env].order, default=self.env)
+        foreign_records = {} if newest_env == self.env else {DATA_SOURCE: decode_record(self.records[newest_env].body)}
         return local_records, foreign_records
 
     def find_foreign_digests(self, name: str) -> list[tuple[DigestRecord, dict[str, Any]]]:
         """Return the digests and the values in the environment that the node is not in."""
-        other_environment = self.environments[sum(ENVIRONMENTS) - self.env]
+        other_environment = self.environments[self.other_env]
         digest_records = parse_digest_record(other_environment.digest_records.get(name))
         return [] if digest_records is None else [(digest_records, other_environment.values)]
 
     def plan_document(self, accept: Accept) -> tuple[bool, Decision, PreparedWrite, Record | None]:
+        """Plan the file as a run would.
+
+        Return whether the node is new, the decision, the prepared write, and the record to store before a first upload.
+        """
         content = None if self.file_text is None else self.file_text.encode()
         document = None if content is None else READER.read(content)
         digest = "" if content is None else hashlib.sha256(content).hexdigest()
@@ -222,13 +242,14 @@ class DocumentMachine(RuleBasedStateMachine):
         return is_new, decision, prepare_write(work), baseline_record
 
     def save_record(self, record: Record) -> None:
-        self.records[self.env] = (next(self.order), encode_record(record))
+        self.records[self.env] = SavedRecord(next(self.order), encode_record(record))
         self.known_environments.add(self.env)
         self.current.digest_records = {"astute": {}, DATA_SOURCE: serialize_record(record)}
         if record == EMPTY_RECORD:
             del self.records[self.env], self.current.digest_records[DATA_SOURCE]
 
     def run_once(self, accept: Accept, stop: str = "") -> Decision:
+        """Carry out a run's steps. If ``stop`` names a step, end there as if the run had been killed."""
         if self.has_moved and (self.env in self.forgotten_environments or not self.is_file_recorded()):
             self.has_lost_records, self.is_precise = True, False
         is_new, decision, prepared, baseline_record = self.plan_document(accept)
@@ -263,6 +284,7 @@ class DocumentMachine(RuleBasedStateMachine):
 
     @rule(accept=st.sampled_from([Accept.NODE, Accept.CONFIGDB]))
     def run_to_completion(self, accept: Accept = Accept.NODE) -> None:
+        """Finish a run, accepting a side for ambiguous keys, and check that the file and ConfigDB match the model."""
         previous_text, previous_values = self.file_text, dict(self.current.values)
         decision = self.run_once(Accept.NEITHER)
         if decision.node_values.unresolved:
@@ -270,8 +292,12 @@ class DocumentMachine(RuleBasedStateMachine):
             file_values = {} if self.file_text is None else READER.read(self.file_text.encode()).values
             previous_file_values = {} if previous_text is None else READER.read(previous_text.encode()).values
             for key in decision.node_values.unresolved:
-                assert is_json_equal(get_slot(file_values, key), get_slot(previous_file_values, key))
-                assert is_json_equal(get_slot(self.current.values, key), get_slot(previous_values, key))
+                assert is_json_equal(
+                    get_optional_value(file_values, key), get_optional_value(previous_file_values, key)
+                )
+                assert is_json_equal(
+                    get_optional_value(self.current.values, key), get_optional_value(previous_values, key)
+                )
             self.run_once(accept)
             self.check_accepted_side(accept, previous_values)
         assert is_json_equal(self.current.values, self.own_values)
@@ -289,7 +315,7 @@ class DocumentMachine(RuleBasedStateMachine):
         elif self.is_precise:
             for key in {**current_values, **expected_values, **previous_values}:
                 assert any(
-                    is_json_equal(get_slot(current_values, key), get_slot(side, key))
+                    is_json_equal(get_optional_value(current_values, key), get_optional_value(side, key))
                     for side in (expected_values, previous_values)
                 ), key
         if not is_json_equal(current_values, expected_values):
@@ -345,7 +371,8 @@ class DocumentMachine(RuleBasedStateMachine):
         assert self.file_text is not None or self.own_text is None
 
 
-def get_slot(document: Mapping[str, Any], key: str) -> list[Any]:
+def get_optional_value(document: Mapping[str, Any], key: str) -> list[Any]:
+    """Return a key's value in a list, or an empty list if it is missing, so that missing keys compare too."""
     return [document[key]] if key in document else []
 
 
@@ -368,7 +395,8 @@ def test_original_text_is_restored_after_edits_to_other_blocks(edit: Any) -> Non
     machine.node_edits_other_blocks(edit=edit)
     machine.remove_overrides()
     machine.run_to_completion(accept=Accept.NODE)
-    assert (machine.file_text, machine.is_text_known) == (machine.own_text, True)
+    assert machine.is_text_known
+    assert machine.file_text == machine.own_text
 
 
 def test_created_file_is_kept_after_the_node_edits_it() -> None:

@@ -20,9 +20,12 @@ values = st.recursive(scalars, lambda inner: st.dictionaries(st.sampled_from("xy
 documents = st.dictionaries(st.sampled_from("abc"), values, max_size=3)
 
 
-def build_leaves(*pairs: tuple[dict[str, Json], dict[str, Json]]) -> list[Leaf]:
-    levels = [StoredLevel(path, *pair) for path, pair in zip(("/", "/nodes/1/"), pairs, strict=False)]
-    return list_leaves(levels, level_merge.merge_levels(pairs))
+def build_leaves(*level_documents: tuple[dict[str, Json], dict[str, Json]]) -> list[Leaf]:
+    """Return the leaves for the (values, overrides) of the root level and, if given, of node 1."""
+    levels = [
+        StoredLevel(path, *documents) for path, documents in zip(("/", "/nodes/1/"), level_documents, strict=False)
+    ]
+    return list_leaves(levels, level_merge.merge_levels(level_documents))
 
 
 def map_overridden(leaves: list[Leaf]) -> dict[tuple[str, ...], bool]:
@@ -40,25 +43,26 @@ def test_only_the_leaves_that_differ_are_overridden() -> None:
         ("x",): False,
     }
     leaf = leaves[0]
-    assert (leaf.values, leaf.override, leaf.effective) == (False, True, True)
+    assert leaf.path == ("nova", "debug")
+    assert leaf.values is False
+    assert leaf.override is leaf.effective is True
     assert (leaf.level, leaf.override_level) == ("/nodes/1/", "/nodes/1/")
 
 
 def test_override_above_the_nodes_level_is_shadowed() -> None:
     leaves = build_leaves(({}, {"a": 1, "b": 2}), ({"a": 3}, {}))
     assert map_overridden(leaves) == {("a",): False, ("b",): True}
-    assert (leaves[1].effective, leaves[1].level, leaves[1].override_level) == (3, "/nodes/1/", "/")
+    shadowed_leaf = next(leaf for leaf in leaves if leaf.path == ("a",))
+    assert (shadowed_leaf.effective, shadowed_leaf.level) == (3, "/nodes/1/")
+    assert shadowed_leaf.override_level == "/"
 
 
 def test_key_removed_by_an_override_counts_as_overridden() -> None:
     leaves = build_leaves(({"a": {"x": 1, "y": 2}}, {"a": {"x": 1}}))
     removed_leaf = next(leaf for leaf in leaves if leaf.path == ("a", "y"))
-    assert (removed_leaf.values, removed_leaf.override, removed_leaf.effective, removed_leaf.is_overridden) == (
-        2,
-        ABSENT,
-        ABSENT,
-        True,
-    )
+    assert removed_leaf.values == 2
+    assert removed_leaf.override is removed_leaf.effective is ABSENT
+    assert removed_leaf.is_overridden
 
 
 def test_secrets_are_masked_and_absent_values_omitted() -> None:
@@ -70,8 +74,8 @@ def test_secrets_are_masked_and_absent_values_omitted() -> None:
 
 
 @given(st.lists(st.tuples(documents, documents), min_size=1, max_size=2))
-def test_leaves_add_up_to_the_effective_data(pairs: list[tuple[dict[str, Json], dict[str, Json]]]) -> None:
-    leaves = build_leaves(*pairs)
+def test_leaves_add_up_to_the_effective_data(level_documents: list[tuple[dict[str, Json], dict[str, Json]]]) -> None:
+    leaves = build_leaves(*level_documents)
     assert len({leaf.path for leaf in leaves}) == len(leaves)
     document: dict[str, Any] = {}
     for leaf in leaves:
@@ -83,4 +87,4 @@ def test_leaves_add_up_to_the_effective_data(pairs: list[tuple[dict[str, Json], 
         if leaf.override_level is None:
             assert leaf.override is ABSENT
             assert is_json_equal(leaf.values, leaf.effective)
-    assert is_json_equal(document, level_merge.merge_levels(pairs))
+    assert is_json_equal(document, level_merge.merge_levels(level_documents))

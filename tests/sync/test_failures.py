@@ -7,6 +7,7 @@ import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
@@ -25,10 +26,17 @@ from tests.sync.helpers import (
 )
 
 
-def sync(product: Product, trees: Path, *options: object) -> tuple[int, str]:
+class SyncResult(NamedTuple):
+    """A sync's exit code, and its standard output and error combined."""
+
+    code: int
+    text: str
+
+
+def sync(product: Product, trees: Path, *options: object) -> SyncResult:
     result = product("sync", "--env", 5, "--from", trees, *options)
     assert "CANARY" not in result.out + result.err
-    return result.code, result.out + result.err
+    return SyncResult(result.code, result.out + result.err)
 
 
 def test_missing_directory_is_named(product: Product, tmp_path: Path) -> None:
@@ -61,7 +69,7 @@ def test_data_source_entry_is_checked_per_layout(product: Product, trees: Path) 
 
 @pytest.mark.parametrize("names", [("",), (",,", " ")])
 def test_empty_node_list_does_not_select_all_nodes(product: Product, trees: Path, names: tuple[str, ...]) -> None:
-    """U22: this is what an unset variable in a script produces."""
+    """U22: an unset shell variable in ``--node "$NODES"`` must not sync every node."""
     node_options = [word for name in names for word in ("--node", name)]
     for command in ("plan", "sync"):
         result = product(command, "--env", 5, "--from", trees, *node_options)
@@ -85,13 +93,14 @@ def test_report_path_that_is_a_directory_is_rejected_early(product: Product, tre
 
 
 def test_records_cannot_be_edited(product: Product, trees: Path) -> None:
-    """U18: they hold the digests of the written overrides."""
-    assert sync(product, trees)[0] == ExitCode.OK
+    """U18: the records hold the digests that distinguish written overrides from a node's own values."""
+    assert sync(product, trees).code == ExitCode.OK
     assignment = ("--env", 5, "-r", "records", "--level", "nodes=2", "--key", "astute", "--value", "1", "--type", "int")
     product.pop_writes()
     for command in ("set", "override"):
         result = product("config", command, *assignment)
-        assert (result.code, "records" in result.err) == (ExitCode.USAGE, True)
+        assert result.code == ExitCode.USAGE
+        assert "records" in result.err
     assert product.pop_writes() == []
 
 
@@ -178,17 +187,20 @@ def test_selection_with_unknown_node_or_missing_base_file(product: Product, tree
     """U22: nodes can be selected by ID or FQDN."""
     (trees / "node-2/etc/hiera/astute.yaml").unlink()
     code, text = sync(product, trees, "--node", "2,node-1.example.com,9")
-    assert (code, "there is no node '9'" in text, product.pop_writes()) == (ExitCode.USAGE, True, [])
+    assert code == ExitCode.USAGE
+    assert "there is no node '9'" in text
+    assert product.pop_writes() == []
     code, text = sync(product, trees, "--node", "2,node-1.example.com")
     assert code == ExitCode.PARTIAL
     assert "node 2" in text
     assert "no base file" in text
-    nodes = {request.path.partition("/nodes/")[2][:1] for request in product.pop_writes() if "/nodes/" in request.path}
-    assert nodes == {"1"}
+    node_paths = [request.path for request in product.pop_writes() if "/nodes/" in request.path]
+    assert node_paths
+    assert all("/nodes/1/" in path for path in node_paths)
 
 
 def test_unwritable_file_does_not_block_the_others(product: Product, trees: Path) -> None:
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     link_target = trees / "node-2/etc/elsewhere.yaml"
     (trees / "node-2/etc/hiera/globals.yaml").rename(link_target)
     (trees / "node-2/etc/hiera/globals.yaml").symlink_to("../elsewhere.yaml")
@@ -200,7 +212,7 @@ def test_unwritable_file_does_not_block_the_others(product: Product, trees: Path
     assert link_target.read_text() == GLOBALS
     assert "use_syslog: false" in (trees / "node-1/etc/hiera/globals.yaml").read_text()
     link_target.replace(trees / "node-2/etc/hiera/globals.yaml")
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert "use_syslog: false" in (trees / "node-2/etc/hiera/globals.yaml").read_text()
 
 
@@ -213,6 +225,8 @@ def test_unreachable_configdb_changes_nothing(product: Product, trees: Path) -> 
 
 
 def fail_uploads(path_part: str, status: int, body: bytes, content_type: str = "text/html") -> Interceptor:
+    """Return an interceptor that gives this response to every PUT whose path contains ``path_part``."""
+
     def intercept(request: HttpRequest) -> HttpResponse | None:
         if request.method == "PUT" and path_part in request.path:
             return HttpResponse(status, {"content-type": content_type}, body)
@@ -230,7 +244,7 @@ def test_rejected_credentials_stop_the_run(product: Product, trees: Path) -> Non
     assert "Not processed" in text
     assert snapshot_contents(trees) == before
     product.interceptor = None
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
 
 
 @pytest.mark.parametrize(
@@ -252,12 +266,12 @@ def test_invalid_response_fails_only_its_document(
     assert snapshot_contents(trees) == before
     product.interceptor = None
     assert get_effective(product, "globals", "3")["use_syslog"] is True
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
 
 
 def test_unexpected_effective_data_is_never_written(product: Product, trees: Path) -> None:
     """S01, U20: an empty but successful response must not empty the file."""
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     set_override(product, "globals", "2", "use_syslog", False)
     before = snapshot_contents(trees)
 
@@ -274,7 +288,7 @@ def test_unexpected_effective_data_is_never_written(product: Product, trees: Pat
 
 
 def test_emptied_file_is_withheld_until_approved(product: Product, trees: Path) -> None:
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     path = trees / "node-2/etc/hiera/globals.yaml"
     path.write_text("# nothing\n")
     code, text = sync(product, trees)
@@ -283,9 +297,9 @@ def test_emptied_file_is_withheld_until_approved(product: Product, trees: Path) 
     assert get_values(product, "globals", "2")["use_syslog"] is True
     digest = text.split("configdb-sync approve ")[1].split("`")[0]
     assert product("approve", "0123456789ab").code == ExitCode.OK
-    assert sync(product, trees)[0] == ExitCode.UNSAFE
+    assert sync(product, trees).code == ExitCode.UNSAFE
     assert product("approve", digest).code == ExitCode.OK
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert get_effective(product, "globals", "2") == {}
     assert path.read_text() == "# nothing\n"
 
@@ -293,7 +307,7 @@ def test_emptied_file_is_withheld_until_approved(product: Product, trees: Path) 
 def test_deleted_file_is_not_recreated(product: Product, tmp_path: Path) -> None:
     trees = tmp_path / "trees"
     hiera = create_node_tree(trees, "1", override__configuration__default_route="gateway: 10.0.0.1\n")
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     path = hiera / "override/configuration/default_route.yaml"
     path.unlink()
     code, text = sync(product, trees)
@@ -302,53 +316,53 @@ def test_deleted_file_is_not_recreated(product: Product, tmp_path: Path) -> None
     assert not path.exists()
     assert get_values(product, "override/configuration/default_route", "1") == {}
     product.pop_writes()
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert product.pop_writes() == []
 
 
 def test_file_is_created_for_an_override_and_removed_with_it(product: Product, trees: Path) -> None:
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     before = snapshot_contents(trees)
     path = trees / "node-2/etc/hiera/override/common.yaml"
     set_override(product, "override/common", "2", "puppet.pool", "p1")
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert path.stat().st_mode & 0o777 == 0o640
     assert "p1" in path.read_text()
     product.pop_writes()
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert product.pop_writes() == []
     remove_override(product, "override/common", "2", "puppet.pool")
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert snapshot_contents(trees) == before
 
 
 def test_undeclared_file_is_reported(product: Product, tmp_path: Path) -> None:
-    """S13. A declared file that no node has is normal (U7)."""
+    """S13: a file that belongs to no data source is ignored with a note, until it is declared (U7)."""
     trees = tmp_path / "trees"
     create_node_tree(trees, "1", extra="a: 1\n")
     code, text = sync(product, trees)
     assert code == ExitCode.OK
     assert "not a data source, ignored: extra.yaml" in text
-    assert sync(product, trees, "--data-sources", "extra")[0] == ExitCode.OK
+    assert sync(product, trees, "--data-sources", "extra").code == ExitCode.OK
     assert get_effective(product, "extra", "1") == {"a": 1}
 
 
 def test_missing_data_source_is_created_and_removed_key_leaves_the_file(product: Product, trees: Path) -> None:
     """W06."""
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     set_override(product, "globals", "2", "added", 1)
     create_node_tree(trees, "4", plugins__ldap="ldap: {enabled: true}\n")
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert "added: 1" in (trees / "node-2/etc/hiera/globals.yaml").read_text()
     assert get_effective(product, "plugins/ldap", "4") == {"ldap": {"enabled": True}}
     remove_override(product, "globals", "2", "added")
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert (trees / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
 
 def test_data_source_that_cannot_be_added_fails_alone(product: Product, trees: Path) -> None:
     """U6: tuning-box 0.1.0 cannot add definitions."""
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     plugins = trees / "node-2/etc/hiera/plugins"
     plugins.mkdir()
     (plugins / "new.yaml").write_text("new: 1\n")
@@ -367,7 +381,7 @@ def test_data_source_that_cannot_be_added_fails_alone(product: Product, trees: P
     assert "node 2, data source plugins/new" in text
     assert "3 documents uploaded" in text
     product.interceptor, product.mimics_tuning_box = None, False
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert get_effective(product, "plugins/new", "2") == {"new": 1}
 
 
@@ -388,14 +402,14 @@ def test_missing_levels_are_added(product: Product, trees: Path) -> None:
     product.state.mkdir(mode=0o700)
     with connect_embedded(f"sqlite:///{product.state}/configdb.sqlite") as client:
         client.create_environment(5, [], ["cluster"])
-        assert sync(product, trees, "--levels", "cluster=%{deployment_id},nodes=%{uid}")[0] == ExitCode.OK
+        assert sync(product, trees, "--levels", "cluster=%{deployment_id},nodes=%{uid}").code == ExitCode.OK
         environment = client.get_environment(5)
     assert environment is not None
     assert environment.levels == ("cluster", "nodes")
 
 
 def test_two_nodes_cannot_share_a_level_value(product: Product, trees: Path) -> None:
-    """They would overwrite each other's documents."""
+    """Two nodes with the same innermost level would overwrite each other's documents."""
     code, text = sync(product, trees, "--levels", "nodes=%{uid},role=%{role}")
     assert code == ExitCode.PARTIAL
     assert text.count("would share data") == 2
@@ -411,46 +425,46 @@ def delete_digest_records(product: Product, *nodes: str) -> None:
 @pytest.mark.parametrize("keeps_digests", [True, False])
 def test_override_stays_removable_after_records_are_lost(product: Product, trees: Path, keeps_digests: bool) -> None:
     """U18 on a new master, with and without ConfigDB's digests."""
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     set_override(product, "astute", "2", "nova.debug", True)
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     delete_local_records(product)
     if not keeps_digests:
         delete_digest_records(product, "1", "2", "3")
     product.pop_writes()
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert not keeps_digests or not any("/values" in request.path for request in product.pop_writes())
     assert get_values(product, "astute", "2")["nova"]["debug"] is False
     remove_override(product, "astute", "2", "nova.debug")
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert "debug: true" not in (trees / "node-2/etc/astute.yaml").read_text()
 
 
 def test_new_master_separates_a_nodes_change_from_a_removed_override(product: Product, trees: Path) -> None:
     """U18: the override is removed after the records are lost, so only ConfigDB's digests can identify it."""
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     set_override(product, "globals", "2", "use_syslog", False)
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     delete_local_records(product)
     remove_override(product, "globals", "2", "use_syslog")
     path = trees / "node-2/etc/hiera/globals.yaml"
     path.write_text(path.read_text().replace("- 2", "- 3"))
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert path.read_text() == GLOBALS.replace("- 2", "- 3")
     assert get_values(product, "globals", "2")["glance"]["rates"] == [1, 3]
 
 
 def test_override_stays_removable_after_restoring_old_records(product: Product, trees: Path) -> None:
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     backup = (product.state / "configdb-sync.sqlite").read_bytes()
     set_override(product, "globals", "2", "use_syslog", False)
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     delete_local_records(product)
     (product.state / "configdb-sync.sqlite").write_bytes(backup)
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert get_values(product, "globals", "2")["use_syslog"] is True
     remove_override(product, "globals", "2", "use_syslog")
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert (trees / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
 
@@ -459,11 +473,11 @@ def test_local_database_failure_stops_the_run(
     product: Product, trees: Path, table: str, expected_code: ExitCode, caplog: pytest.LogCaptureFixture
 ) -> None:
     """U14: the error shows no SQL or values, and no file is written without a record."""
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     set_override(product, "globals", "2", "use_syslog", False)
     path = trees / "node-2/etc/hiera/globals.yaml"
     path.write_text(path.read_text().replace("- 2", "- 3"))
-    text = path.read_text()
+    original_text = path.read_text()
 
     def drop_table(request: HttpRequest) -> HttpResponse | None:
         if request.method == "PUT":
@@ -477,13 +491,13 @@ def test_local_database_failure_stops_the_run(
     assert code == expected_code
     assert "the state database" in output
     assert "SQL" not in output.replace("sqlite", "") + caplog.text
-    assert table == "nodes" or path.read_text() == text
+    assert table == "nodes" or path.read_text() == original_text
 
 
 def test_configdb_database_failure_reveals_no_value(
     product: Product, trees: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     with closing(sqlite3.connect(product.state / "configdb.sqlite")) as database:
         database.execute("DROP TABLE contents")
     assignment = ("-k", "a", "--type", "str", "--value-file", "-")
@@ -502,7 +516,7 @@ def test_override_cannot_change_a_nodes_layout(product: Product, tmp_path: Path)
     (hiera / "node.yaml").write_text(facts)
     (hiera / "cluster.yaml").write_text(f"{facts}debug: false\n")
     arguments = (product, tmp_path / "trees", "--data-sources", "astute")
-    assert sync(*arguments)[0] == ExitCode.OK
+    assert sync(*arguments).code == ExitCode.OK
     for name in ("astute", "cluster"):
         set_override(product, name, "1", "debug", True)
     code, text = sync(*arguments)
@@ -511,7 +525,7 @@ def test_override_cannot_change_a_nodes_layout(product: Product, tmp_path: Path)
     assert not (hiera / "astute.yaml").exists()
     assert "debug: true" in (hiera / "cluster.yaml").read_text()
     remove_override(product, "astute", "1", "debug")
-    assert sync(*arguments)[0] == ExitCode.OK
+    assert sync(*arguments).code == ExitCode.OK
 
 
 @pytest.mark.parametrize(
@@ -526,9 +540,9 @@ def test_override_cannot_change_a_nodes_layout(product: Product, tmp_path: Path)
     ],
 )
 def test_override_cannot_change_a_nodes_identity(product: Product, trees: Path, key: str, value: object) -> None:
-    """U18: otherwise the override could never be removed again."""
+    """U18: the next run would reject a node with a changed identity, so it could never remove the override."""
     levels = ("--levels", "role=%{role},nodes=%{uid}")
-    assert sync(product, trees, *levels)[0] == ExitCode.OK
+    assert sync(product, trees, *levels).code == ExitCode.OK
     before = snapshot_contents(trees)
     address = ("--env", 5, "-r", "astute", "--level", "role=compute", "--level", "nodes=2")
     text = json.dumps({key: value, "debug": True})
@@ -539,7 +553,7 @@ def test_override_cannot_change_a_nodes_identity(product: Product, trees: Path, 
         assert "node 2, file astute.yaml" in output
         assert snapshot_contents(trees) == before
     assert product("config", "rm-override", *address, "--key", key).code == 0
-    assert sync(product, trees, *levels)[0] == ExitCode.OK
+    assert sync(product, trees, *levels).code == ExitCode.OK
     assert "debug: true" in (trees / "node-2/etc/astute.yaml").read_text()
 
 
@@ -547,34 +561,34 @@ def test_removing_an_override_takes_one_run(product: Product, tmp_path: Path) ->
     """U13: the following run sends nothing, not even records."""
     trees = tmp_path / "trees"
     path = create_node_tree(trees, "1", globals="since: 2016-03-01\nkeep: 1\n") / "globals.yaml"
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     for key in ("since", "keep"):
         set_override(product, "globals", "1", key, 7)
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     remove_override(product, "globals", "1", "since")
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert path.read_text() == "since: 2016-03-01\nkeep: 7\n"
     product.pop_writes()
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert product.pop_writes() == []
 
 
 def test_override_stays_removable_with_two_copies_of_the_files(product: Product, trees: Path, tmp_path: Path) -> None:
     """U18: the last run removed the override from the other copy, but this one still has it."""
     other_trees = shutil.copytree(trees, tmp_path / "other", symlinks=True)
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     set_override(product, "globals", "2", "use_syslog", False)
     for directory in (trees, other_trees):
-        assert sync(product, directory)[0] == ExitCode.OK
+        assert sync(product, directory).code == ExitCode.OK
     remove_override(product, "globals", "2", "use_syslog")
-    assert sync(product, other_trees)[0] == ExitCode.OK
+    assert sync(product, other_trees).code == ExitCode.OK
     code, text = sync(product, trees)
     assert code == ExitCode.PARTIAL
     assert "'use_syslog'" in text
     assert get_values(product, "globals", "2")["use_syslog"] is True
-    assert sync(product, trees, "--accept-configdb")[0] == ExitCode.OK
+    assert sync(product, trees, "--accept-configdb").code == ExitCode.OK
     for directory in (trees, other_trees):
-        assert sync(product, directory)[0] == ExitCode.OK
+        assert sync(product, directory).code == ExitCode.OK
         assert (directory / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
 
@@ -582,9 +596,9 @@ def test_override_stays_removable_with_two_copies_of_the_files(product: Product,
 def test_ambiguous_key_is_unchanged_until_a_side_is_accepted(
     product: Product, trees: Path, keeps_digests: bool
 ) -> None:
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     set_override(product, "globals", "2", "use_syslog", False)
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     delete_local_records(product)
     if not keeps_digests:
         delete_digest_records(product, "2")
@@ -600,12 +614,12 @@ def test_ambiguous_key_is_unchanged_until_a_side_is_accepted(
     assert product(*suggested_command.split()[1:]).code == ExitCode.OK
     assert get_values(product, "globals", "2")["use_syslog"] == 7
     remove_override(product, "globals", "2", "use_syslog")
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert "use_syslog: 7" in path.read_text()
 
 
 def test_level_accepts_an_fqdn(product: Product, trees: Path) -> None:
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     options = ("--env", 5, "-r", "globals", "--key", "use_syslog", "--level")
     assert product("config", "get", *options, "nodes=node-2.example.com").out == "true\n"
     result = product("config", "get", *options, "nodes=node-9.example.com")
@@ -614,7 +628,7 @@ def test_level_accepts_an_fqdn(product: Product, trees: Path) -> None:
 
 
 def test_external_change_to_values_is_reported_and_replaced(product: Product, trees: Path) -> None:
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     address = ("--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog")
     assert product("config", "set", *address, "--type", "bool", "--value", "false").code == 0
     code, text = sync(product, trees)
@@ -625,7 +639,7 @@ def test_external_change_to_values_is_reported_and_replaced(product: Product, tr
 
 def test_report_file_is_private_and_masked(product: Product, trees: Path, tmp_path: Path) -> None:
     report = tmp_path / "report.json"
-    assert sync(product, trees, "--report", report)[0] == ExitCode.OK
+    assert sync(product, trees, "--report", report).code == ExitCode.OK
     path = trees / "node-2/etc/astute.yaml"
     path.write_text(path.read_text().replace("CANARY-old", "CANARY-new"))
     code, text = sync(product, trees, "--report", report)
@@ -638,5 +652,5 @@ def test_report_file_is_private_and_masked(product: Product, trees: Path, tmp_pa
 
 def test_sync_leaves_no_temporary_files(product: Product, trees: Path) -> None:
     names = {path.name for path in trees.rglob("*")}
-    assert sync(product, trees)[0] == ExitCode.OK
+    assert sync(product, trees).code == ExitCode.OK
     assert {path.name for path in trees.rglob("*")} == names

@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.rules import Scope
@@ -43,7 +44,7 @@ def trees(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def parsed_files(monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """The size of each file that has been parsed."""
+    """Gets one entry, the file's size, whenever a file is parsed."""
     sizes: list[int] = []
     read = HieraReader.read
 
@@ -67,11 +68,11 @@ def test_second_run_parses_nothing_and_has_the_same_notes(
     create_node_tree(trees, "3", extra="a: 1\n", globals="a: 1\na: 2\n")
     sync(product, trees)
     parsed_files.clear()
-    second = sync(product, trees)
+    report = sync(product, trees)
     assert parsed_files == []
-    assert [node["undeclared_files"] for node in second["nodes"]] == [[], [], ["extra.yaml"]]
-    assert "duplicate key" in str(second["nodes"][2]["notes"])
-    assert [node["fqdn"] for node in second["nodes"]] == [f"node-{node}.example.com" for node in "123"]
+    assert [node["undeclared_files"] for node in report["nodes"]] == [[], [], ["extra.yaml"]]
+    assert "duplicate key" in str(report["nodes"][2]["notes"])
+    assert [node["fqdn"] for node in report["nodes"]] == [f"node-{node}.example.com" for node in "123"]
     plan = product("plan", "--env", 5, "--from", trees, "--format", "json")
     assert parsed_files == []
     assert plan.json["uploads"] == plan.json["writes"] == 0
@@ -149,7 +150,7 @@ def test_node_with_problems_gets_no_fingerprint(product: Product, trees: Path, p
     (trees / "node-2/etc/hiera/globals.yaml").write_text("a: [\n")
     for _ in range(2):
         parsed_files.clear()
-        assert product("sync", "--env", 5, "--from", trees).code == 3
+        assert product("sync", "--env", 5, "--from", trees).code == ExitCode.PARTIAL
         assert parsed_files != []
 
 

@@ -42,7 +42,8 @@ def override(product: Product, node: str) -> None:
 def get_stored_json(product: Product, node: str, data_source: str, kind: str = "values") -> str:
     with Workspace(product.state) as workspace, workspace.session.open_client() as client:
         definition = OverrideStorage.open(client, 5).definitions[data_source]
-        return dumps(client.get_with_etag(5, (("nodes", node),), definition, kind)[0])
+        document, _etag = client.get_with_etag(5, (("nodes", node),), definition, kind)
+        return dumps(document)
 
 
 def test_nothing_to_forget_while_all_nodes_exist(product: Product, trees: Path, nailgun: Nailgun) -> None:
@@ -139,7 +140,9 @@ def test_records_from_another_source_are_kept(product: Product, trees: Path, tmp
     assert get_stored_json(product, "3", "astute") != "{}"
 
 
-def test_environment_deleted_from_nailgun(product: Product, trees: Path, nailgun: Nailgun) -> None:
+def test_all_nodes_are_forgotten_if_nailgun_lacks_the_environment(
+    product: Product, trees: Path, nailgun: Nailgun
+) -> None:
     sync(product, trees)
     set_override(product, "globals", None, "x", 1)
     nailgun.cluster["id"] = 6
@@ -198,7 +201,9 @@ def test_bus_cannot_prove_that_a_node_is_gone(product: Product, trees: Path) -> 
         workspace.environment(5, "mcollective").nodes.forget(remove=True)
 
 
-def test_last_directory_is_evidence_only_for_its_own_nodes(product: Product, trees: Path, tmp_path: Path) -> None:
+def test_default_directory_only_proves_the_removal_of_nodes_synced_from_it(
+    product: Product, trees: Path, tmp_path: Path
+) -> None:
     sync(product, trees)
     subset = create_node_trees(tmp_path / "subset", "7", "8", "9")
     sync(product, subset)
@@ -206,10 +211,11 @@ def test_last_directory_is_evidence_only_for_its_own_nodes(product: Product, tre
     shutil.rmtree(subset / "node-9")
     assert forget(product, "node-9", "--remove")["forgotten"] == ["9"]
     result = forget(product, "--remove")
-    assert (result["forgotten"], "1, 2, 3" in result["notes"][0]) == (["8"], True)
+    assert result["forgotten"] == ["8"]
+    assert "1, 2, 3" in result["notes"][0]
 
 
-def test_server_without_etags_or_history(product: Product, trees: Path) -> None:
+def test_forget_works_without_etags_or_history(product: Product, trees: Path) -> None:
     """tuning-box lists the level values that it has seen, but records no authors."""
     product.mimics_tuning_box = True
     sync(product, trees)
@@ -222,7 +228,7 @@ def test_server_without_etags_or_history(product: Product, trees: Path) -> None:
     assert get_stored_json(product, "2", "astute") != "{}"
 
 
-def test_hierarchy_with_outer_levels(product: Product, trees: Path) -> None:
+def test_forget_works_with_outer_levels(product: Product, trees: Path) -> None:
     levels = ("--levels", "cluster=%{deployment_id},nodes=%{uid}")
     assert product("sync", "--env", 5, "--from", trees, *levels).code == ExitCode.OK
     shutil.rmtree(trees / "node-3")

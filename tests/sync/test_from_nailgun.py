@@ -74,7 +74,7 @@ class TestFuel9:
         assert "no node files synced" in result.out
         assert "Nailgun" in result.err
 
-    def test_single_node(self, product: Product, mitaka: Nailgun) -> None:
+    def test_one_node_can_be_selected(self, product: Product, mitaka: Nailgun) -> None:
         report = run_from_nailgun(product, mitaka, "--node", "node-47.example.com")
         assert [node["node"] for node in report["nodes"]] == ["47"]
         assert report["uploads"] == 1
@@ -105,7 +105,7 @@ class TestFuel9:
         assert values["debug"] is False
         assert "only_nailgun" not in values
         assert values["puppet_debug"] is True
-        changed_paths = [path for path, facts in snapshot_contents(trees).items() if facts != before[path]]
+        changed_paths = [path for path, attributes in snapshot_contents(trees).items() if attributes != before[path]]
         assert changed_paths == ["node-46/etc/fuel/cluster/16/astute.yaml"]
 
     def test_rule_follows_nailguns_data_and_reaches_the_first_deployment(
@@ -243,13 +243,13 @@ class TestFuel10:
         assert product("sync", "--env", 7, "--from", trees).code == ExitCode.OK
         expected = {name: get_values(product, name, "19", env=7) for name in ("node", "cluster")}
         plan = run_from_nailgun(product, newton, command="plan")
-        moved_keys = {
+        changed_keys = {
             (document["data_source"], change["key"][0])
             for node in plan["nodes"]
             for document in node["documents"]
             for change in document["value_changes"]
         }
-        assert moved_keys == set()
+        assert changed_keys == set()
         assert "glance" in expected["node"]
         assert "glance" in expected["cluster"]
         newton.get_deployment_data("19")["glance"]["db_password"] = "CANARY-new"
@@ -269,7 +269,9 @@ class TestFuel10:
         assert "image_cache_max_size" in get_values(product, "node", "19", env=7)["glance"]
         assert "image_cache_max_size" not in get_values(product, "cluster", "19", env=7)["glance"]
 
-    def test_single_node_keeps_its_identity_in_node(self, product: Product, newton: Nailgun) -> None:
+    def test_only_node_of_an_environment_keeps_uid_and_fqdn_in_node_yaml(
+        self, product: Product, newton: Nailgun
+    ) -> None:
         newton.nodes = [newton.get_node("19")]
         run_from_nailgun(product, newton)
         assert get_values(product, "node", "19", env=7) == {"uid": "19", "fqdn": "node-1.example.com"}

@@ -103,7 +103,9 @@ def test_run_killed_during_write_leaves_valid_files_and_removable_overrides(
         run_until_killed(product, trees, point)
     assert product(*arguments).code == ExitCode.OK
     # A killed run may leave a temporary file, but nothing else.
-    assert {name: facts for name, facts in snapshot_contents(trees).items() if name in original_files} == original_files
+    assert {
+        name: attributes for name, attributes in snapshot_contents(trees).items() if name in original_files
+    } == original_files
 
 
 def test_active_run_blocks_others_and_appears_in_history(product: Product, tmp_path: Path) -> None:
@@ -112,7 +114,8 @@ def test_active_run_blocks_others_and_appears_in_history(product: Product, tmp_p
     with freeze_run(product.state, trees, "after-upload") as process:
         start_time = time.monotonic()
         result = product(*arguments, "--wait", 1)
-        assert (result.code, time.monotonic() - start_time > 0.9) == (ExitCode.BUSY, True)
+        assert result.code == ExitCode.BUSY
+        assert time.monotonic() - start_time > 0.9
         assert "--wait" in result.err
         assert product(*arguments, "--wait", 600, "--time-limit", 1).code == ExitCode.BUSY
         assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "RUNNING"
@@ -133,19 +136,19 @@ def test_masters_that_share_the_database_wait_for_each_other(
         *("--database", f"sqlite:///{product.state}/configdb-sync.sqlite"),
         *("--configdb-database", f"sqlite:///{product.state}/configdb.sqlite"),
     )
-    arguments = ("sync", "--env", 5, "--from", trees, "--wait", 0)
+    arguments = ("sync", "--env", 5, "--from", trees)
     with freeze_run(tmp_path / "other", trees, "after-upload", *database_options) as process:
-        result = product(*arguments)
+        result = product(*arguments, "--wait", 0)
         assert result.code == ExitCode.BUSY
         assert f"on {socket.gethostname()}" in result.err
         process.kill()
         process.wait()
         # This master cannot know that the other one died, so it must wait for the lease to expire.
-        assert product(*arguments).code == ExitCode.BUSY
+        assert product(*arguments, "--wait", 0).code == ExitCode.BUSY
         sleeps: list[float] = []
         monkeypatch.setattr(SystemClock, "sleep", lambda _, seconds: sleeps.append(seconds))
         monkeypatch.setattr(SystemClock, "monotonic", lambda _: time.monotonic() + sum(sleeps))
-        assert product(*arguments[:-1], LEASE_SECONDS + 2).code == ExitCode.OK
+        assert product(*arguments, "--wait", LEASE_SECONDS + 2).code == ExitCode.OK
         assert LEASE_SECONDS - 2 < sum(sleeps) < LEASE_SECONDS + 2
 
 

@@ -14,16 +14,14 @@ from tests.support.nailgun import Nailgun
 from tests.support.product import Product, Result, snapshot_contents
 from tests.support.trees import create_node_tree
 
-KEY_OPTIONS = ("--env", 5, "-r", "globals", "--key", "use_syslog")
+DOCUMENT_OPTIONS = ("--env", 5, "-r", "globals")
+KEY_OPTIONS = (*DOCUMENT_OPTIONS, "--key", "use_syslog")
 FALSE_OPTIONS = ("--type", "bool", "--value", "false")
-HIERARCHIES = (
-    "nodes=%{uid}",
-    "nodes=%{fqdn}",
-    "nodes=%{::fqdn}",
-    "nodes=n-%{uid}",
-    "cluster=%{deployment_id},nodes=%{fqdn}",
-    "region=one,cluster=%{deployment_id},hosts=%{uid}",
-)
+FLAT_HIERARCHIES = ("nodes=%{fqdn}", "nodes=%{::fqdn}", "nodes=n-%{uid}")
+"""Hierarchies of one level whose values are not node IDs."""
+TWO_LEVELS = "cluster=%{deployment_id},nodes=%{fqdn}"
+THREE_LEVELS = "region=one,cluster=%{deployment_id},hosts=%{uid}"
+HIERARCHIES = ("nodes=%{uid}", *FLAT_HIERARCHIES, TWO_LEVELS, THREE_LEVELS)
 
 
 def format_fqdn(node: str) -> str:
@@ -62,7 +60,7 @@ class Scenario:
 
     def get_path(self, node: str) -> str:
         """Return a node's level path as ConfigDB shows it."""
-        templates = [part.partition("=")[::2] for part in self.levels.replace("%{::", "%{").split(",")]
+        templates = [part.split("=") for part in self.levels.replace("%{::", "%{").split(",")]
         facts = {"%{uid}": node, "%{fqdn}": format_fqdn(node), "%{deployment_id}": "5"}
         path = ""
         for name, template in templates:
@@ -84,7 +82,7 @@ class Scenario:
         return (self.trees / f"node-{node}/etc/hiera/globals.yaml").read_text()
 
 
-@pytest.fixture(params=[HIERARCHIES[4], pytest.param(HIERARCHIES[5], marks=pytest.mark.long)])
+@pytest.fixture(params=[TWO_LEVELS, pytest.param(THREE_LEVELS, marks=pytest.mark.long)])
 def scenario(request: pytest.FixtureRequest, product: Product, trees: Path) -> Scenario:
     scenario = Scenario(product, trees, request.param)
     scenario.sync()
@@ -106,6 +104,7 @@ def fqdn_scenario(product: Product, trees: Path) -> Scenario:
 def test_override_reaches_only_its_node_and_is_reversible(
     scenario: Scenario, format_name: Callable[[str], str]
 ) -> None:
+    """The node is named differently from its level: by FQDN if levels hold IDs, and by ID if they hold FQDNs."""
     before = snapshot_contents(scenario.trees)
     level = scenario.get_level_option(format_name("2"))
     path = scenario.get_path("2")
@@ -116,23 +115,22 @@ def test_override_reaches_only_its_node_and_is_reversible(
     scenario.sync("--node", format_name("2"))
     assert "use_syslog: false" in scenario.read_globals("2")
     assert "use_syslog: true" in scenario.read_globals("3")
-    document_options = KEY_OPTIONS[:4]
-    assert len(scenario("history", "list", *document_options, *level, "-f", "json").json["versions"]) == 1
-    scenario("history", "undo", "last", *document_options, *level)
+    assert len(scenario("history", "list", *DOCUMENT_OPTIONS, *level, "-f", "json").json["versions"]) == 1
+    scenario("history", "undo", "last", *DOCUMENT_OPTIONS, *level)
     assert scenario("config", "get", *KEY_OPTIONS, *level).out == "true\n"
-    scenario("history", "undo", "last", *document_options, *level)
+    scenario("history", "undo", "last", *DOCUMENT_OPTIONS, *level)
     assert scenario("config", "get", *KEY_OPTIONS, *level).out == "false\n"
     scenario("config", "rm-override", *KEY_OPTIONS, *level)
     scenario.sync()
     assert snapshot_contents(scenario.trees) == before
 
 
-@pytest.mark.parametrize("scenario", HIERARCHIES[1:4], indirect=True)
+@pytest.mark.parametrize("scenario", FLAT_HIERARCHIES, indirect=True)
 def test_raw_level_value_is_accepted(scenario: Scenario) -> None:
     assert scenario.get_path("2") in scenario.override(scenario.get_level_value("2")).out
 
 
-def test_level_of_no_node_is_rejected(scenario: Scenario) -> None:
+def test_override_for_an_unknown_node_is_rejected(scenario: Scenario) -> None:
     """U16: an override there would silently have no effect."""
     name = "node-99.example.com" if "uid" in scenario.levels else "99"
     assert repr(name) in scenario.override(name, code=ExitCode.USAGE).err
@@ -144,7 +142,7 @@ def test_rule_for_all_nodes_includes_future_nodes(scenario: Scenario) -> None:
     scenario("override", "set", "use_syslog=false", "--all")
     create_node_tree(scenario.trees, "4")
     scenario.sync()
-    assert ["use_syslog: false" in scenario.read_globals(node) for node in "1234"] == [True, False, True, True]
+    assert [node for node in "1234" if "use_syslog: false" in scenario.read_globals(node)] == ["1", "3", "4"]
     scenario("override", "unset", "use_syslog", "--all")
     scenario("override", "unset", "use_syslog", "--node", scenario.get_level_value("2"))
     scenario.sync()
@@ -158,7 +156,8 @@ def test_overrides_of_removed_nodes_are_orphans(scenario: Scenario) -> None:
     shutil.rmtree(scenario.trees / "node-2")
     create_node_tree(scenario.trees, "7")
     (warning,) = scenario.plan()["warnings"]
-    assert (warning["kind"], "node replace" in warning["message"]) == ("orphaned", True)
+    assert warning["kind"] == "orphaned"
+    assert "node replace" in warning["message"]
     scenario("node", "replace", scenario.get_level_value("2"), 7, "--new-node")
     scenario.sync()
     assert "use_syslog: false" in scenario.read_globals("7")
@@ -243,7 +242,8 @@ def test_level_template_can_be_changed_explicitly(fqdn_scenario: Scenario) -> No
     fqdn_scenario.levels = "nodes=%{uid}"
     fqdn_scenario.sync()
     (warning,) = fqdn_scenario.plan()["warnings"]
-    assert (warning["kind"], format_fqdn("2") in warning["message"]) == ("orphaned", True)
+    assert warning["kind"] == "orphaned"
+    assert format_fqdn("2") in warning["message"]
     assert "at /nodes/2/" in fqdn_scenario.override(format_fqdn("2")).out
 
 
@@ -258,8 +258,8 @@ def test_outer_level_derived_from_facts(product: Product, trees: Path) -> None:
     scenario.override("2")
     scenario("override", "set", "nova.workers=9", "--all")
     scenario.sync()
-    text = {node: (trees / f"node-{node}/etc/astute.yaml").read_text() for node in "123"}
-    assert ["workers: 9" in text[node] for node in "123"] == [True] * 3
+    for node in "123":
+        assert "workers: 9" in (trees / f"node-{node}/etc/astute.yaml").read_text()
     assert "use_syslog: false" in scenario.read_globals("2")
     shutil.rmtree(trees / "node-3")
     assert [entry["node"] for entry in scenario.forget("--from", trees)["nodes"]] == ["3"]

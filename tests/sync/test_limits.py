@@ -19,6 +19,7 @@ def test_no_limit_allows_every_step(clock: ManualClock) -> None:
 
 
 def test_step_is_rejected_if_it_may_exceed_the_limit(clock: ManualClock) -> None:
+    """A step needs 1.5 times the longest earlier step of its kind, plus 5 seconds for the report."""
     deadline = Deadline(clock, 100)
     with deadline.time_step("node"):
         clock.sleep(30)
@@ -47,9 +48,10 @@ def test_duration_of_a_failed_step_counts(clock: ManualClock) -> None:
         deadline.check("node")
 
 
-def test_waiting_counts_and_leaves_time_for_the_report(clock: ManualClock) -> None:
+def test_wait_is_shortened_to_leave_time_for_the_report(clock: ManualClock) -> None:
+    reserve_seconds = 5
     deadline = Deadline(clock, STAGE_LIMIT_SECONDS)
-    assert deadline.clamp_wait(600) == STAGE_LIMIT_SECONDS - 5
+    assert deadline.clamp_wait(600) == STAGE_LIMIT_SECONDS - reserve_seconds
     clock.sleep(270)
     assert deadline.clamp_wait(600) == 5
     clock.sleep(20)
@@ -58,6 +60,7 @@ def test_waiting_counts_and_leaves_time_for_the_report(clock: ManualClock) -> No
 
 
 def test_hard_timeout_precedes_the_limit(clock: ManualClock) -> None:
+    """The margin is half of the reserve, which is 5 seconds or a tenth of a short limit."""
     assert Deadline(clock, STAGE_LIMIT_SECONDS).hard_timeout == STAGE_LIMIT_SECONDS - 2.5
     assert Deadline(clock, 2).hard_timeout == pytest.approx(1.9)
 

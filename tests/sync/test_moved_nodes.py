@@ -72,7 +72,8 @@ def test_override_in_a_changed_file_is_ambiguous(product: Product, trees: Path) 
     before = file.read_bytes()
     for _ in range(2):
         result = product("sync", "--env", 6, "--from", trees)
-        assert (result.code, get_nova_values(product, 6)) == (ExitCode.PARTIAL, {}), result.out
+        assert result.code == ExitCode.PARTIAL, result.out
+        assert get_nova_values(product, 6) == {}
         assert "'nova'" in result.out
         assert file.read_bytes() == before
 
@@ -96,10 +97,11 @@ def test_new_master_uses_the_other_environments_digests(product: Product, trees:
     delete_local_records(product)
     for _ in range(2):
         result = product("sync", "--env", 6, "--from", trees)
-        assert (result.code, get_nova_values(product, 6)) == (ExitCode.PARTIAL, {}), result.out
+        assert result.code == ExitCode.PARTIAL, result.out
+        assert get_nova_values(product, 6) == {}
         assert "'nova'" in result.out
         # A file that a run created and nobody changed is recognized by its digest, and removed.
-        assert snapshot_contents(trees) == {name: facts for name, facts in before.items() if "/override" not in name}
+        assert snapshot_contents(trees) == {name: entry for name, entry in before.items() if "/override" not in name}
     assert product("sync", "--env", 6, "--from", trees, "--accept-configdb").code == ExitCode.OK
     assert get_nova_values(product, 6)["debug"] is False
     assert yaml.safe_load(file.read_text())["nova"]["debug"] is False
@@ -121,7 +123,7 @@ def test_other_environment_may_have_different_levels(
     trees = create_node_trees(tmp_path / "trees", "1")
     arguments = ("sync", "--env", 5, "--from", trees, "--levels", old_levels)
     assert product(*arguments).code == ExitCode.OK
-    level = old_levels.rpartition(",")[2].partition("=")[0]
+    level, _ = old_levels.rsplit(",", maxsplit=1)[-1].split("=")
     address = ("--env", 5, "--level", f"{level}=1", "-r", "globals", "--key", "use_syslog")
     assert (
         product("config", "override", *SKIP_TYPO_CHECKS, *address, "--type", "bool", "--value", "false").code

@@ -14,6 +14,7 @@ from tests.support.trees import create_node_tree
 
 
 def sync(product: Product, nailgun: Nailgun, trees: Path, *options: object) -> tuple[int, dict[str, Any]]:
+    """Run a sync. Return its exit code and each node's report by node ID."""
     arguments = ("sync", "--env", 5, "--from", trees, "--nailgun", nailgun.url, "--format", "json")
     result = product(*arguments, *options)
     assert result.out, result.err

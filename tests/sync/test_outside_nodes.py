@@ -82,7 +82,7 @@ def test_spare_node_is_skipped_without_the_masters_files(
 
 
 @pytest.mark.parametrize("damage", DAMAGED_TREES)
-def test_node_that_fuel_has_reached_needs_files(product: Product, bus: dict[str, Tree], damage: str) -> None:
+def test_partly_deployed_node_without_files_fails(product: Product, bus: dict[str, Tree], damage: str) -> None:
     bus["3"] = Tree(DAMAGED_TREES[damage])
     assert run_stage(product).code == ExitCode.PARTIAL
 
@@ -91,18 +91,18 @@ def test_node_that_fuel_has_reached_needs_files(product: Product, bus: dict[str,
     "files", [PROVISIONED_FILES, DAMAGED_TREES["dangling link"]], ids=["provisioned", "interrupted"]
 )
 @pytest.mark.parametrize(
-    ("status", "verdict"),
+    ("status", "log_status"),
     [("provisioned", "ok"), ("stopped", "ok"), ("error", "ok"), ("ready", "warning"), ("deploying", "failed")],
 )
 def test_nailguns_status_decides_about_a_node_without_files(
-    product: Product, bus: dict[str, Tree], nailgun: Nailgun, files: dict[str, File], status: str, verdict: str
+    product: Product, bus: dict[str, Tree], nailgun: Nailgun, files: dict[str, File], status: str, log_status: str
 ) -> None:
     nailgun.set_all_statuses("deploying").get_node("3")["status"] = status
     bus["3"] = Tree(files)
     result = run_stage(product, "--nailgun", nailgun.url)
-    assert result.out.splitlines()[-1].startswith(f"{verdict}:"), result.out
-    assert (result.code == ExitCode.OK) is (verdict != "failed")
-    assert ("node 3: skipped" in result.out) is (verdict == "ok")
+    assert result.out.splitlines()[-1].startswith(f"{log_status}:"), result.out
+    assert (result.code == ExitCode.OK) is (log_status != "failed")
+    assert ("node 3: skipped" in result.out) is (log_status == "ok")
 
 
 @pytest.mark.parametrize("status", ["provisioned", "stopped", "error"])
@@ -130,7 +130,8 @@ def test_skipping_every_node_is_not_a_success(product: Product, bus: dict[str, T
 @pytest.mark.usefixtures("bus")
 def test_slow_node_is_discovered_again(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
     def discover(_rpc: DirectRpc, *, timeout: float, expected: Collection[str]) -> list[str]:
-        return list(expected or "12")
+        # The first, open-ended discovery misses node 3. Only the one that expects it finds it.
+        return list(expected or ("1", "2"))
 
     monkeypatch.setattr(DirectRpc, "discover", discover)
     assert ": 3 nodes, 6 documents uploaded" in run_stage(product).out

@@ -43,6 +43,11 @@ def map_data_sources(report: Any) -> dict[tuple[str, str], str]:
     }
 
 
+def snapshot_permissions(root: Path) -> dict[str, tuple[object, ...]]:
+    """Return the mode, owner and group of everything in a directory tree."""
+    return {path: (mode, owner, group) for path, (mode, owner, group, _) in snapshot_contents(root).items()}
+
+
 @pytest.mark.parametrize("number", ENVIRONMENTS)
 def test_first_sync_uploads_everything_and_the_second_is_idle(
     number: int, environment: Callable[[int], Path], product: Product
@@ -57,11 +62,11 @@ def test_first_sync_uploads_everything_and_the_second_is_idle(
     first_sync = product("sync", *source, "--digest", first_plan.json["digest"], "--format", "json")
     assert (first_sync.code, first_sync.err) == (0, "")
     assert product.pop_writes()
-    names, files = map_data_sources(first_sync.json), read_documents(root)
-    assert set(names) == set(files)
+    data_sources, files = map_data_sources(first_sync.json), read_documents(root)
+    assert set(data_sources) == set(files)
     for (node, path), values in files.items():
-        assert is_json_equal(get_values(product, names[node, path], node, env=number), values)
-        assert is_json_equal(get_effective(product, names[node, path], node, env=number), values)
+        assert is_json_equal(get_values(product, data_sources[node, path], node, env=number), values)
+        assert is_json_equal(get_effective(product, data_sources[node, path], node, env=number), values)
 
     idle_sync = product("sync", *source)
     assert idle_sync.code == 0
@@ -78,28 +83,27 @@ def test_override_changes_only_its_key_and_is_reversible(
 ) -> None:
     """U13: no values are uploaded again. S08: nothing outside the overridden key changes."""
     root = environment(number)
-    first = product("sync", "--env", number, "--from", root, "--format", "json")
-    names = map_data_sources(first.json)
-    original, files = snapshot_contents(root), read_documents(root)
+    first_sync = product("sync", "--env", number, "--from", root, "--format", "json")
+    data_sources = map_data_sources(first_sync.json)
+    original_tree, permissions, files = snapshot_contents(root), snapshot_permissions(root), read_documents(root)
     tested_paths = set()
     for (node, path), values in files.items():
         if path in tested_paths:
             continue
         tested_paths.add(path)
         key = next(key for key in values if key not in {"uid", "deployment_id", "fqdn"})
-        set_override(product, names[node, path], node, format_key([key]), {"over": [1, "x"]}, env=number)
-        second = product("sync", "--env", number, "--from", root, "--format", "json")
-        assert second.code == 0
-        assert (second.json["uploads"], second.json["writes"]) == (0, 1)
+        set_override(product, data_sources[node, path], node, format_key([key]), {"over": [1, "x"]}, env=number)
+        override_sync = product("sync", "--env", number, "--from", root, "--format", "json")
+        assert override_sync.code == 0
+        assert (override_sync.json["uploads"], override_sync.json["writes"]) == (0, 1)
         new_files = read_documents(root)
         assert {file for file in files if not is_json_equal(new_files[file], files[file])} == {(node, path)}
         assert is_json_equal(new_files[node, path], {**values, key: {"over": [1, "x"]}})
         assert list(new_files[node, path]) == list(values)
-        modes = {path: facts[:3] for path, facts in snapshot_contents(root).items()}
-        assert modes == {path: facts[:3] for path, facts in original.items()}
-        third = product("sync", "--env", number, "--from", root, "--format", "json").json
-        assert (third["uploads"], third["writes"]) == (0, 0)
-        assert is_json_equal(get_values(product, names[node, path], node, env=number), values)
-        remove_override(product, names[node, path], node, format_key([key]), env=number)
+        assert snapshot_permissions(root) == permissions
+        idle_report = product("sync", "--env", number, "--from", root, "--format", "json").json
+        assert (idle_report["uploads"], idle_report["writes"]) == (0, 0)
+        assert is_json_equal(get_values(product, data_sources[node, path], node, env=number), values)
+        remove_override(product, data_sources[node, path], node, format_key([key]), env=number)
         assert product("sync", "--env", number, "--from", root).code == 0
-        assert snapshot_contents(root) == original
+        assert snapshot_contents(root) == original_tree

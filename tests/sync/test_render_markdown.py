@@ -24,6 +24,7 @@ HARMLESS_TOKEN_TYPES = {
     *("heading_open", "heading_close", "paragraph_open", "paragraph_close", "inline", "text", "code_inline"),
     *("bullet_list_open", "bullet_list_close", "list_item_open", "list_item_close", "softbreak"),
 }
+DIGESTS = Digests(file="f", stored="s", effective_before="e", values="v", target="t")
 hostile_text = st.one_of(
     st.text(max_size=40),
     st.text("`<>|*_[]()!#\\ \n&@-", max_size=20),
@@ -51,8 +52,7 @@ def test_code_span_displays_its_text_literally(text: str) -> None:
 @given(hostile_text, hostile_text, hostile_text)
 def test_untrusted_text_never_becomes_markup(key: str, value: str, name: str) -> None:
     change = LeafChange((key,), "1", value)
-    digests = Digests("f", "s", "e", "v", "t")
-    document = DocumentChange(name, name, False, (change,), FileAction.REPLACE, (change,), digests)
+    document = DocumentChange(name, name, False, (change,), FileAction.REPLACE, (change,), DIGESTS)
     problem = errors.DocumentError(value, node=name, file=key)
     node = NodePlan(
         "1",
@@ -83,7 +83,7 @@ def test_untrusted_text_never_becomes_markup(key: str, value: str, name: str) ->
 
 @given(hostile_text)
 def test_text_cannot_break_out_of_its_line(text: str) -> None:
-    document = DocumentChange(text, text, True, (), FileAction.REPLACE, (), Digests("f", "s", "e", "v", "t"))
+    document = DocumentChange(text, text, True, (), FileAction.REPLACE, (), DIGESTS)
     node = NodePlan(
         "1", changes=(document,), notes=(text,), undeclared_files=(text,), problems=(errors.NodeError(text),)
     )
@@ -94,15 +94,17 @@ def test_text_cannot_break_out_of_its_line(text: str) -> None:
 
 
 def test_report_shows_only_applied_changes() -> None:
-    digests = Digests("f", "s", "e", "v", "t")
     change = DocumentChange(
-        "astute", "astute.yaml", False, (LeafChange(("a",), "1", "2"),), FileAction.REPLACE, (), digests
+        "astute", "astute.yaml", False, (LeafChange(("a",), "1", "2"),), FileAction.REPLACE, (), DIGESTS
     )
     started_at, no_change = datetime(2026, 1, 1, tzinfo=UTC), EnvironmentChange(False, "", ())
-    for uploaded, written, shows_upload, shows_write in (
-        (("astute",), (), True, False),
-        ((), ("astute",), False, True),
-    ):
+
+    def render_report(*, uploaded: tuple[str, ...] = (), written: tuple[str, ...] = ()) -> str:
         node = NodeReport(NodePlan("1", changes=(change,)), uploaded, written)
-        text = "\n".join(render_report_markdown(Report("req-1", 5, started_at, 1.0, no_change, (node,))))
-        assert ("upload 1 change" in text, "`astute.yaml`: write" in text) == (shows_upload, shows_write)
+        return "\n".join(render_report_markdown(Report("req-1", 5, started_at, 1.0, no_change, (node,))))
+
+    upload_report, write_report = render_report(uploaded=("astute",)), render_report(written=("astute",))
+    assert "upload 1 change" in upload_report
+    assert "`astute.yaml`: write" not in upload_report
+    assert "upload 1 change" not in write_report
+    assert "`astute.yaml`: write" in write_report

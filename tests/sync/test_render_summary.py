@@ -43,7 +43,7 @@ def test_summary_lists_each_change_once_most_common_first() -> None:
     first_upload = DocumentChange("astute", "astute.yaml", True, (DEBUG,), FileAction.NONE, (), DIGESTS)
     node_changes = [LeafChange(("ip",), None, f'"10.0.0.{number}"') for number in range(12)]
     nodes = [
-        build_node(str(number), build_write(node_changes[number], DEBUG), notes=("n",) * (number == 3))
+        build_node(str(number), build_write(node_changes[number], DEBUG), notes=("n",) if number == 3 else ())
         for number in range(12)
     ]
     text = render_plan(*nodes, build_node("12", first_upload), brief=True)
@@ -56,10 +56,10 @@ def test_summary_lists_each_change_once_most_common_first() -> None:
 
 
 def test_summary_names_the_nodes_of_a_partial_change() -> None:
-    other = LeafChange(("syslog",), None, "1")
+    syslog_change = LeafChange(("syslog",), None, "1")
     text = render_plan(
         build_node("1", build_write(DEBUG)),
-        build_node("2", build_write(DEBUG, other)),
+        build_node("2", build_write(DEBUG, syslog_change)),
         output_format="markdown",
         brief=True,
     )

@@ -21,7 +21,8 @@ from tests.sync.helpers import (
 
 NODES = ("1", "2", "3")
 FILES = {f"plugins__{name}": f"{name}: 1\n" for name in "abc"}
-DOCUMENTS_PER_NODE = 2 + len(FILES) + 1
+FILES_PER_NODE = len(FILES) + 2  # Every node also has astute and globals.
+DOCUMENTS_PER_NODE = FILES_PER_NODE + 1
 """One for each file, and one for the records."""
 EMPTY_DATA_SOURCES = 13
 """The number of default data sources for which no node has a file."""
@@ -85,9 +86,13 @@ def call_before_first(product: Product, predicate: Callable[[HttpRequest], bool]
 def test_first_run_reads_nothing_from_a_new_environment(product: Product, trees: Path) -> None:
     product.mimics_tuning_box = True
     assert sync(product, trees, "--parallel", 1).code == ExitCode.OK
-    files = (DOCUMENTS_PER_NODE - 1) * len(NODES)
-    assert count_requests(product) == {"PUT values": files + len(NODES), "GET values?effective": files, "other": 10}
-    assert len(product.requests) <= 2 * DOCUMENTS_PER_NODE * len(NODES) + 10
+    file_count, environment_requests = FILES_PER_NODE * len(NODES), 10
+    assert count_requests(product) == {
+        "PUT values": file_count + len(NODES),  # The files, and each node's records.
+        "GET values?effective": file_count,
+        "other": environment_requests,
+    }
+    assert len(product.requests) <= 2 * DOCUMENTS_PER_NODE * len(NODES) + environment_requests
 
 
 def test_idle_run_without_etags_reads_only_effective_data(product: Product, trees: Path) -> None:
@@ -96,7 +101,7 @@ def test_idle_run_without_etags_reads_only_effective_data(product: Product, tree
     before = snapshot_contents(trees)
     assert sync(product, trees).code == ExitCode.OK
     assert count_requests(product) == {
-        "GET values?effective": (DOCUMENTS_PER_NODE - 1 + EMPTY_DATA_SOURCES) * len(NODES),
+        "GET values?effective": (FILES_PER_NODE + EMPTY_DATA_SOURCES) * len(NODES),
         "GET values": len(NODES),  # the records
         "other": 6,
     }
@@ -120,8 +125,9 @@ def test_only_changed_documents_are_fetched(product: Product, trees: Path) -> No
     get_astute_path(trees, "2").write_text(get_astute_path(trees, "2").read_text().replace(DEBUG_OFF, "debug: true"))
     assert sync(product, trees).code == ExitCode.OK
     counts = count_requests(product)
-    assert (counts["GET values"], counts["GET overrides"], counts["PUT values"]) == (len(NODES) + 1, 1, 1)
-    assert counts["other"] == 6 + 2  # the level above
+    assert counts["GET values"] == len(NODES) + 1  # Each node's records, and the changed document.
+    assert counts["GET overrides"] == counts["PUT values"] == 1
+    assert counts["other"] == 6 + 2  # As in an idle run, plus the root level's values and overrides.
 
 
 def test_override_is_written_and_removed_without_etags(product: Product, trees: Path) -> None:
@@ -133,10 +139,8 @@ def test_override_is_written_and_removed_without_etags(product: Product, trees: 
     assert "debug: true" in get_astute_path(trees, "3").read_text()
     assert sync(product, trees).code == ExitCode.OK
     # Each node's records and ledger, and the overridden document.
-    assert (count_requests(product)["GET values"], count_requests(product)["GET overrides"]) == (
-        len(NODES) + 1,
-        len(NODES) + 1,
-    )
+    counts = count_requests(product)
+    assert counts["GET values"] == counts["GET overrides"] == len(NODES) + 1
     remove_override(product, "astute", "3", "debug")
     assert sync(product, trees).code == ExitCode.OK
     assert snapshot_contents(trees) == before
@@ -181,11 +185,10 @@ def test_override_added_during_the_first_run_is_not_lost(
     assert result.code == ExitCode.CONFIGDB
     (problem,) = [error for node in json.loads(result.out)["nodes"] for error in node["problems"]]
     assert "('debug')" in problem["message"]
-    assert "run again" in json.dumps(problem)
+    assert "run the sync again" in json.dumps(problem)
     assert DEBUG_OFF in get_astute_path(trees, "2").read_text()
-    assert (
-        "debug: true" in get_astute_path(trees, "3").read_text()
-    )  # After the mismatch, the run fetches the remaining nodes' documents.
+    # After the mismatch on node 2, the run no longer assumes that node 3 has no overrides.
+    assert "debug: true" in get_astute_path(trees, "3").read_text()
     assert sync(product, trees).code == ExitCode.OK
     assert "debug: true" in get_astute_path(trees, "2").read_text()
     assert other_client.get_overrides(5, (("nodes", "2"),), get_astute_id(other_client)) == {"debug": True}

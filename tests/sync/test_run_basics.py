@@ -45,15 +45,15 @@ def test_document_may_lose_some_keys_but_never_all() -> None:
     before = {str(number): number for number in range(10)}
     half = {str(number): number for number in range(5)}
     assert find_excessive_loss(before, half, 0.5) == ()
-    assert len(find_excessive_loss(before, dict(list(half.items())[1:]), 0.5)) == 6
+    assert len(find_excessive_loss(before, {str(number): number for number in range(4)}, 0.5)) == 6
     assert len(find_excessive_loss(before, {}, 1.0)) == 10
     assert find_excessive_loss({}, {}, 0) == ()
     assert find_excessive_loss(before, before | {"new": 1}, 0) == ()
 
 
 def test_unsafe_digest_identifies_the_set_of_changes() -> None:
-    first = UnsafeChange("1", "astute", "astute.yaml", ("a",), 1, "x", "y")
-    second = UnsafeChange("2", "astute", "astute.yaml", ("a",), 1, "x", "y")
+    first = UnsafeChange("1", "astute", "astute.yaml", removed_keys=("a",), total_keys=1, before="x", after="y")
+    second = UnsafeChange("2", "astute", "astute.yaml", removed_keys=("a",), total_keys=1, before="x", after="y")
     assert hash_unsafe_changes([first, second]) == hash_unsafe_changes([second, first])
     assert len({hash_unsafe_changes([first]), hash_unsafe_changes([second]), hash_unsafe_changes([first, second])}) == 3
 
@@ -73,13 +73,13 @@ class FakeClock:
 
 
 def test_second_run_waits_then_raises_busy(tmp_path: Path) -> None:
-    clock = FakeClock()
+    clock, wait_seconds = FakeClock(), 30
     with acquire_file_lock(tmp_path, 1, 0, clock):
-        with acquire_file_lock(tmp_path, 2, 0, clock):
+        with acquire_file_lock(tmp_path, 2, 0, clock):  # Another environment has its own lock.
             pass
-        with pytest.raises(errors.BusyError, match="wait"), acquire_file_lock(tmp_path, 1, 30, clock):
+        with pytest.raises(errors.BusyError, match="wait"), acquire_file_lock(tmp_path, 1, wait_seconds, clock):
             pass
-    assert clock.seconds == pytest.approx(30)
+    assert clock.seconds == pytest.approx(wait_seconds)
     with acquire_file_lock(tmp_path, 1, 0, clock):
         pass
 
@@ -121,6 +121,7 @@ def test_breaker_trips_after_three_consecutive_failures() -> None:
 
 
 def test_breaker_is_thread_safe() -> None:
+    """Nine threads record 900 failures. If none is lost, the hundredth after them trips the breaker."""
     breaker = CircuitBreaker(limit=1000)
 
     def fail() -> None:

@@ -28,6 +28,12 @@ from tests.sync.helpers import (
 Sync = Callable[..., Result]
 
 
+def list_addressed_nodes(requests: list[HttpRequest]) -> list[str]:
+    """Return the IDs of the nodes that these requests address, in order of first appearance."""
+    paths = [request.path for request in requests if "/nodes/" in request.path]
+    return list(dict.fromkeys(path.split("/nodes/")[1].split("/")[0] for path in paths))
+
+
 @pytest.fixture
 def sync(product: Product, trees: Path) -> Sync:
     def run(*options: object, command: str = "sync") -> Result:
@@ -54,7 +60,8 @@ class TestPlan:
         old_plan = sync("--format", "json", command="plan").json
         path = trees / "node-2/etc/hiera/globals.yaml"
         path.write_text(path.read_text() + "new: 1\n")
-        before, _ = snapshot_contents(trees), product.pop_writes()
+        before = snapshot_contents(trees)
+        product.pop_writes()
         failed_sync = sync("--digest", old_plan["digest"])
         assert failed_sync.code == ExitCode.CHANGED
         assert "configdb-sync plan" in failed_sync.err
@@ -94,7 +101,7 @@ class TestPlan:
         assert result.code == ExitCode.CHANGED
         assert snapshot_contents(trees) == before
 
-    def test_warns_about_override_shadowed_by_a_level(self, product: Product, sync: Sync) -> None:
+    def test_plan_warns_about_an_override_shadowed_by_a_level(self, product: Product, sync: Sync) -> None:
         assert sync().code == ExitCode.OK
         set_override(product, "globals", None, "use_syslog", False)
         set_override(product, "globals", "2", "use_syslog", True)
@@ -200,7 +207,8 @@ class TestIdleSync:
             create_node_tree(trees, str(node), 5, **{f"extra{node % 5}": "a: 1\n"})
         assert "24 of 24" in sync().err
         result = sync()
-        assert (result.code, result.err, len(result.out.splitlines())) == (ExitCode.OK, "", 3)
+        assert (result.code, result.err) == (ExitCode.OK, "")
+        assert len(result.out.splitlines()) == 3
         assert "5 notes" in result.out
         for full_result in (
             sync("--verbose"),
@@ -251,11 +259,13 @@ class TestTimeLimit:
         assert 0 < len(remaining_ids) < 20
         assert result.json["fatal_error"]["kind"] == "OutOfTime"
         assert not any(node["problems"] for node in result.json["nodes"])
-        product.interceptor, _ = None, product.pop_writes()
+        product.interceptor = None
+        product.pop_writes()
         second_result = product(*arguments)
         assert second_result.code == ExitCode.OK
-        paths = [request.path for request in product.pop_writes() if request.method == "PUT"]
-        assert {path.split("/")[4] for path in paths} == set(remaining_ids)
+        uploads = [request for request in product.pop_writes() if request.method == "PUT"]
+        assert sum("/nodes/" not in request.path for request in uploads) == 1  # The index of nodes.
+        assert set(list_addressed_nodes(uploads)) == set(remaining_ids)
 
     def test_unsynced_nodes_are_processed_first(self, product: Product, tmp_path: Path) -> None:
         trees = create_node_trees(tmp_path / "many", *map(str, range(1, 9)))
@@ -266,8 +276,7 @@ class TestTimeLimit:
             path.write_text(path.read_text() + "new: 1\n")
         product.pop_writes()
         assert product(*arguments).code == ExitCode.OK
-        order = [request.path.split("/")[4] for request in product.pop_writes() if "/nodes/" in request.path]
-        assert list(dict.fromkeys(order)) == ["6", "7", "8", "1", "2", "3", "4", "5"]
+        assert list_addressed_nodes(product.pop_writes()) == ["6", "7", "8", "1", "2", "3", "4", "5"]
 
     def test_lost_lock_stops_further_steps(self, product: Product, sync: Sync, monkeypatch: pytest.MonkeyPatch) -> None:
         check_counter = iter(range(100))
@@ -286,7 +295,7 @@ class TestTimeLimit:
 
 class TestStages:
     def test_pre_stage_ignores_missing_files(self, product: Product, sync: Sync, trees: Path) -> None:
-        """U2: the deployment may still create them."""
+        """U2: the deployment may still create the missing files."""
         assert sync().code == ExitCode.OK
         path = trees / "node-2/etc/hiera/globals.yaml"
         original_text = path.read_text()

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.failpoints import VARIABLE
 from tests.support import processes
 from tests.support.product import Product
@@ -26,11 +27,11 @@ def iter_cells(database: Path) -> Iterator[tuple[str, bytes]]:
         for table in tables:
             cursor = connection.execute(f"SELECT * FROM {table}")
             for row in cursor:
-                for column, cell in zip(cursor.description, row, strict=True):
+                for (column_name, *_), cell in zip(cursor.description, row, strict=True):
                     raw = cell if isinstance(cell, bytes) else str(cell).encode()
                     with contextlib.suppress(zlib.error):
                         raw = zlib.decompress(raw)
-                    yield f"{table}.{column[0]}", raw
+                    yield f"{table}.{column_name}", raw
 
 
 @pytest.mark.parametrize("is_tuning_box", [False, True], ids=["embedded", "tuning-box"])
@@ -60,7 +61,7 @@ def test_secrets_are_never_revealed(product: Product, tmp_path: Path, trees: Pat
     assignment = ("--env", 5, "-r", "astute", "--level", "nodes=1", "--key", "nova.db_password", "--type", "str")
     assert run("config", "override", *assignment, "--value-file", secret) == 0
     run_in_all_formats("plan")
-    assert run("sync", *source, "--stage", "main") == 3
+    assert run("sync", *source, "--stage", "main") == ExitCode.PARTIAL
     run_in_all_formats("sync")
     run("sync", *source, "--digest", "0" * 16)
     astute.write_text(astute.read_text().replace("workers: 4", "workers: 5"))

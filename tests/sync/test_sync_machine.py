@@ -44,7 +44,7 @@ NODES = ("1", "2")
 NOT_SYNCED = re.compile(r"environment \d+ does not exist in ConfigDB|\bno (data source|node)\b")
 
 
-def check_result(result: Result) -> bool:
+def has_succeeded(result: Result) -> bool:
     """Return whether a ``config`` command succeeded. It may fail only because no run has created its target yet."""
     if result.code != ExitCode.OK:
         assert result.code == ExitCode.USAGE, result.out + result.err
@@ -138,7 +138,7 @@ class SyncMachine(RuleBasedStateMachine):
         if edits_file:
             self.apply_edit(node, "globals", self.create_restyle_edit(3, first=False))
             self.has_lost_records, self.is_precise = True, False
-            self.update_exactness()
+            self.forget_original_texts()
         if moves_back:
             self.run_to_completion()
             self.node_moves_to_another_environment(node, edits_file=False, moves_back=False)
@@ -152,9 +152,11 @@ class SyncMachine(RuleBasedStateMachine):
         edit=st.one_of(st.sampled_from([reverse_blocks, add_comments]), st.tuples(st.integers(1, 4), st.booleans())),
     )
     def node_edits_a_file(self, node: str, source: str, edit: Any) -> None:
-        self.apply_edit(
-            node, source, self.create_restyle_edit(edit[0], first=edit[1]) if isinstance(edit, tuple) else edit
-        )
+        """Apply ``edit``, which is a function of the text or an (indent, first) pair for ``create_restyler``."""
+        if isinstance(edit, tuple):
+            indent, first = edit
+            edit = self.create_restyle_edit(indent, first=first)
+        self.apply_edit(node, source, edit)
 
     def apply_edit(self, node: str, source: str, edit: Callable[[str], str]) -> None:
         path, node_text = self.get_path(node, source), self.node_texts[node, source]
@@ -177,6 +179,7 @@ class SyncMachine(RuleBasedStateMachine):
 
     @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
     def node_changes_leaf(self, node: str, source: str) -> None:
+        """Replace one of the node's own numbers that no override hides with a new number."""
         node_text, path = self.node_texts[node, source], self.get_path(node, source)
         text = path.read_text() if path.exists() else ""
         own_numbers = [
@@ -207,12 +210,12 @@ class SyncMachine(RuleBasedStateMachine):
 
     def get_document(self, node: str, source: str, kind: str) -> dict[str, Any]:
         result = self.product("config", "get", *self.get_address_options(node, source), kind, "--format", "json")
-        document: dict[str, Any] = result.json if check_result(result) else {}
+        document: dict[str, Any] = result.json if has_succeeded(result) else {}
         return document
 
     @property
     def is_environment_synced(self) -> bool:
-        return check_result(self.product("config", "get", *self.get_address_options("1", "globals")))
+        return has_succeeded(self.product("config", "get", *self.get_address_options("1", "globals")))
 
     @precondition(lambda self: self.is_environment_synced)
     @rule(
@@ -221,11 +224,12 @@ class SyncMachine(RuleBasedStateMachine):
         key=st.sampled_from(["flat", "block", "block.x", "block.y", "added"]),
     )
     def add_override(self, node: str, source: str, key: str) -> None:
+        # Overrides are unique strings of letters, so they cannot be confused with the node's numbers.
         value = "".join(chr(ord("a") + int(digit)) for digit in str(next(self.numbers)))
         if "." in key and isinstance(self.get_overrides(node, source).get("block"), str):
             return  # A string has no keys to override.
         assignment = ("--key", key, "--type", "str", "--value", value)
-        if check_result(
+        if has_succeeded(
             self.product("config", "override", *SKIP_TYPO_CHECKS, *self.get_address_options(node, source), *assignment)
         ):
             assert get_value(self.get_overrides(node, source), parse_key(key)) == value
@@ -275,25 +279,26 @@ class SyncMachine(RuleBasedStateMachine):
                 result = self.sync(env=env)
                 assert result.code == 0, result.out
         self.has_lost_records, self.is_in_sync, self.is_precise = False, True, True
-        self.check()
+        self.check_files_and_values()
 
     def resolve_ambiguity(self, env: int, side: str) -> None:
         """Check that ambiguous keys are unchanged on both sides, then accept one side."""
-        files = {key: self.get_path(*key) for key in self.node_texts if key[0] in self.list_nodes(env)}
-        before = {key: path.read_bytes() for key, path in files.items() if path.exists()}
-        stored = {key: self.get_values(*key) for key in files}
+        node_ids = self.list_nodes(env)
+        files = {(node, source): self.get_path(node, source) for node, source in self.node_texts if node in node_ids}
+        before = {document: path.read_bytes() for document, path in files.items() if path.exists()}
+        stored = {document: self.get_values(*document) for document in files}
         result = self.sync(env=env)
         assert result.code in {ExitCode.PARTIAL, ExitCode.UNSAFE}
-        assert {key: path.read_bytes() for key, path in files.items() if path.exists()} == before
-        assert {key: self.get_values(*key) for key in files} == stored
+        assert {document: path.read_bytes() for document, path in files.items() if path.exists()} == before
+        assert {document: self.get_values(*document) for document in files} == stored
         assert self.sync(f"--accept-{side}", env=env).code in {ExitCode.OK, ExitCode.UNSAFE}
-        for key in files:
-            values, node_text = self.get_values(*key), self.node_texts[key]
+        for document in files:
+            values, node_text = self.get_values(*document), self.node_texts[document]
             if self.is_precise:
-                self.check_accepted_side(values, node_text.values, None if side == "node" else stored[key])
+                self.check_accepted_side(values, node_text.values, None if side == "node" else stored[document])
             if not is_json_equal(values, node_text.values):
                 lines = [f"{name}: {value!r}\n".replace("None", "null") for name, value in values.items()]
-                self.node_texts[key] = NodeText("".join(lines) or None, is_exact=False)
+                self.node_texts[document] = NodeText("".join(lines) or None, is_exact=False)
 
     def check_accepted_side(
         self, values: dict[str, Any], node_values: dict[str, Any], stored: dict[str, Any] | None
@@ -307,7 +312,10 @@ class SyncMachine(RuleBasedStateMachine):
             value: dict[str, Any] = {key: values[key]} if key in values else {}
             assert any(is_json_equal(value, side) for side in sides), key
 
-    def check(self) -> None:
+    def check_files_and_values(self) -> None:
+        """Check that each file has its effective data, ConfigDB has the node's own values, and no temporary file
+        remains.
+        """
         for (node, source), node_text in self.node_texts.items():
             path = self.get_path(node, source)
             file = dict(HieraReader().read(path.read_bytes()).values) if path.exists() else {}
@@ -351,14 +359,15 @@ class SyncMachine(RuleBasedStateMachine):
         self.keeps_digests = keeps_digests and (self.keeps_digests or not self.has_lost_records)
         self.has_lost_records = True
         self.is_precise = self.is_precise and (keeps_digests or self.is_in_sync)
-        self.update_exactness()
+        self.forget_original_texts()
         if not keeps_digests and self.is_environment_synced:
             for node in NODES:
                 if self.get_values(node, "records"):
                     result = self.product("config", "del", *self.get_address_options(node, "records"), "--all-keys")
                     assert result.code == ExitCode.OK, result.err
 
-    def update_exactness(self) -> None:
+    def forget_original_texts(self) -> None:
+        """Stop expecting the original bytes of files that contain overrides: without local records, they are lost."""
         for key, node_text in self.node_texts.items():
             path = self.get_path(*key)
             node_text.is_exact = node_text.is_exact and (path.read_text() if path.exists() else None) == node_text.text
@@ -384,6 +393,7 @@ class SyncMachine(RuleBasedStateMachine):
 
     @rule(after=st.integers(0, 12))
     def fail_configdb_requests(self, after: int) -> None:
+        """Run a sync during which every request for a node fails, except for the first ``after`` of them."""
         request_counter = itertools.count()
 
         def intercept(request: HttpRequest) -> HttpResponse | None:

@@ -23,12 +23,12 @@ from tests.support.product import Product, snapshot_contents
 from tests.support.takeover import DIRECTORIES, DIRECTORY_ENTRIES, FILES, FQDN, LcmCloud, build_levels, create_lcm_cloud
 from tests.sync.helpers import delete_local_records, run_config, set_override
 
-SERVERS = ("embedded", "tuning-box master")
+EMBEDDED, TUNING_BOX = SERVERS = ("embedded", "tuning-box master")
 
 
-@pytest.fixture(params=[SERVERS[0], pytest.param(SERVERS[1], marks=pytest.mark.long)])
+@pytest.fixture(params=[EMBEDDED, pytest.param(TUNING_BOX, marks=pytest.mark.long)])
 def cloud(request: pytest.FixtureRequest, product: Product, tmp_path: Path) -> LcmCloud:
-    product.mimics_tuning_box = request.param == SERVERS[1]
+    product.mimics_tuning_box = request.param == TUNING_BOX
     return create_lcm_cloud(product, tmp_path).upload()
 
 
@@ -42,8 +42,8 @@ def test_takeover_without_overrides_only_uploads_the_files(cloud: LcmCloud) -> N
     result = cloud.sync()
     assert (result.code, result.err) == (ExitCode.OK, "")
     assert snapshot_contents(cloud.trees) == before
+    data_sources = {entry.path: entry.data_source for entry in DIRECTORY_ENTRIES}
     for name, values in FILES.items():
-        data_sources = {f"override/node/{FQDN}": "override/node", f"override/configuration/{FQDN}": f"{name[:22]}/node"}
         assert cloud.get_values(data_sources.get(name, name)) == values
     # override/node is also the data source of the node's own file. The other directory documents are unchanged.
     assert {name: cloud.get_values(name) for name in DIRECTORIES if name != "override/node"} == {
@@ -54,7 +54,10 @@ def test_takeover_without_overrides_only_uploads_the_files(cloud: LcmCloud) -> N
 
 @pytest.mark.parametrize(
     ("directory", "stem", "data_source"),
-    [row if row in DIRECTORY_ENTRIES[1:3] else pytest.param(*row, marks=pytest.mark.long) for row in DIRECTORY_ENTRIES],
+    [
+        entry if entry.directory in {"override", "override/node"} else pytest.param(*entry, marks=pytest.mark.long)
+        for entry in DIRECTORY_ENTRIES
+    ],
 )
 def test_override_in_a_directory_document_reaches_the_file(
     cloud: LcmCloud, directory: str, stem: str, data_source: str
@@ -116,7 +119,7 @@ def real_cloud(environment: Callable[[int], Path], product: Product, request: py
 
 
 @pytest.mark.parametrize("real_cloud", ["embedded", "tuning-box"], indirect=True)
-def test_real_environment(real_cloud: LcmCloud) -> None:
+def test_real_environment_is_taken_over(real_cloud: LcmCloud) -> None:
     """tuning-box 0.1.0 cannot add ``plugins/ldap``, so only that file fails (U6) and its override is not moved."""
     cloud, node = real_cloud, "46"
     before, paths = snapshot_contents(cloud.trees), cloud.list_paths()
@@ -151,18 +154,18 @@ def test_real_environment(real_cloud: LcmCloud) -> None:
 
 def test_takeover_on_tuning_box_0_1(product: Product, tmp_path: Path, legacy_url: str) -> None:
     cloud = create_lcm_cloud(product, tmp_path, 117, legacy_url).upload()
-    rows = [row for row in DIRECTORY_ENTRIES if row[2] in lcm.DATA_SOURCES]
-    assert len(rows) == 3
-    for directory, stem, _ in rows:
+    entries = [entry for entry in DIRECTORY_ENTRIES if entry.data_source in lcm.DATA_SOURCES]
+    assert len(entries) == 3
+    for directory, stem, _ in entries:
         cloud.put_overrides(directory, {stem: {"added": stem}})
     cloud.put_overrides("override", {"common": {"common": 2}}, node=None)
     report = cloud.sync_json()
-    kinds = {(problem["data_source"], problem["kind"]) for problem in report["nodes"][0]["problems"]}
-    assert {name for name, _ in kinds} == {
+    problems = {(problem["data_source"], problem["kind"]) for problem in report["nodes"][0]["problems"]}
+    assert {name for name, _ in problems} == {
         *("plugins/ldap", "plugins/backup", "class/one", "override/class/two", "override/configuration/node")
     }
-    assert {kind for _, kind in kinds} == {"Unsupported"}
-    for directory, stem, data_source in rows:
+    assert {kind for _, kind in problems} == {"Unsupported"}
+    for directory, stem, data_source in entries:
         assert cloud.get_overrides(data_source) == {"added": stem}
         assert cloud.read_file(f"{directory}/{stem}") == {**FILES[f"{directory}/{stem}"], "added": stem}
     assert cloud.get_overrides("override/common", None) == {"common": 2}
@@ -311,7 +314,7 @@ def test_outer_overrides_keep_their_level(product: Product, tmp_path: Path) -> N
 def test_invalid_override_is_kept_and_reported(cloud: LcmCloud) -> None:
     invalid_overrides = {"ldap": {}, "backup": "text", "a/b": {"x": 1}, "": {"x": 1}, "new": None}
     cloud.put_overrides("plugins", invalid_overrides)
-    cloud.put_overrides("override/configuration", {"nobodys": {"x": 1}})
+    cloud.put_overrides("override/configuration", {"unknown": {"x": 1}})
     paths = cloud.list_paths()
     report = cloud.sync_json()
     assert report["exit_code"] == ExitCode.OK
@@ -320,9 +323,9 @@ def test_invalid_override_is_kept_and_reported(cloud: LcmCloud) -> None:
         for override in report["nodes"][0]["stranded_overrides"]
     }
     assert {key for directory, key in reasons if directory == "plugins"} == set(invalid_overrides)
-    assert "override/configuration/nobodys.yaml" in reasons["override/configuration", "nobodys"]
+    assert "override/configuration/unknown.yaml" in reasons["override/configuration", "unknown"]
     assert cloud.get_overrides("plugins") == invalid_overrides
-    assert cloud.get_overrides("override/configuration") == {"nobodys": {"x": 1}}
+    assert cloud.get_overrides("override/configuration") == {"unknown": {"x": 1}}
     assert cloud.list_paths() == paths
     cloud.assert_idle()
 
@@ -437,8 +440,8 @@ def test_killed_move_neither_loses_nor_duplicates_overrides(
     url = None if server == "embedded" else request.getfixturevalue("legacy_url")
     env = 5 if url is None else 200 + sorted(TAKEOVER_NAMES).index(point)
     cloud = create_lcm_cloud(product, tmp_path, env, url).upload()
-    rows = [row for row in DIRECTORY_ENTRIES if url is None or row[2] in lcm.DATA_SOURCES]
-    contents = {(directory, stem): {"added": stem} for directory, stem, _ in rows}
+    entries = [entry for entry in DIRECTORY_ENTRIES if url is None or entry.data_source in lcm.DATA_SOURCES]
+    contents = {(directory, stem): {"added": stem} for directory, stem, _ in entries}
     documents: dict[str, dict[str, Any]] = {}
     for (directory, stem), content in contents.items():
         documents.setdefault(directory, {})[stem] = content
@@ -447,7 +450,7 @@ def test_killed_move_neither_loses_nor_duplicates_overrides(
     for _ in range(2):
         if not wait_for_child(fork(cloud.sync, point)):
             break
-        for directory, stem, data_source in rows:
+        for directory, stem, data_source in entries:
             old_override, new_overrides = cloud.get_overrides(directory).get(stem), {}
             with cloud.open_client() as client:
                 environment = client.get_environment(env)
@@ -459,7 +462,7 @@ def test_killed_move_neither_loses_nor_duplicates_overrides(
     else:
         assert point != "override-replaced"
     cloud.sync("--wait", 0)
-    for directory, stem, data_source in rows:
+    for directory, stem, data_source in entries:
         assert cloud.get_overrides(data_source) == {"added": stem}
         assert directory == data_source or cloud.get_overrides(directory) == {}
         assert cloud.read_file(f"{directory}/{stem}") == {**FILES[f"{directory}/{stem}"], "added": stem}

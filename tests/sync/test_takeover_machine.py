@@ -19,15 +19,18 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule, run_state_machine_as_test
 
 from configdb_sync.common import failpoints
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.configdb.level_merge import merge_levels
 from tests.support import lcm
 from tests.support.processes import fork, wait_for_child
 from tests.support.product import create_product
-from tests.support.takeover import DIRECTORY_ENTRIES, FQDN, LcmCloud, build_levels, create_lcm_cloud
+from tests.support.takeover import DIRECTORY_ENTRIES, FQDN, DirectoryEntry, LcmCloud, build_levels, create_lcm_cloud
 
 FAILPOINTS = sorted(failpoints.TAKEOVER_NAMES | failpoints.RUN_NAMES)
-ENTRIES = [row for row in DIRECTORY_ENTRIES if row[0] in {"plugins", "override/node", "override/configuration"}]
+ENTRIES = [
+    entry for entry in DIRECTORY_ENTRIES if entry.directory in {"plugins", "override/node", "override/configuration"}
+]
 Document = dict[str, Any]
 
 
@@ -47,59 +50,64 @@ class TakeoverMachine(RuleBasedStateMachine):
     def create_cloud(self, *, is_tuning_box: bool) -> None:
         self.product.mimics_tuning_box = is_tuning_box
         self.cloud: LcmCloud = create_lcm_cloud(self.product, self.directory, 5).upload()
-        self.node_values = {row: self.cloud.read_file(f"{row[0]}/{row[1]}") for row in ENTRIES}
+        self.node_values = {entry: self.cloud.read_file(entry.path) for entry in ENTRIES}
         self.directory_values = {
             directory: self.cloud.get_values(directory) for directory in ("plugins", "override/configuration")
         }
         self.paths = self.cloud.list_paths()
 
-    def read_overrides(self, row: tuple[str, str, str], node: str | None) -> tuple[Document | None, Document]:
+    def read_overrides(self, entry: DirectoryEntry, node: str | None) -> tuple[Document | None, Document]:
         """Return a file's override in its directory document (or None), and the overrides of its own data source."""
-        directory, stem, name = row
+        directory, stem, data_source = entry
         with self.cloud.open_client() as client:
             environment = client.get_environment(5)
             assert environment is not None
             definitions = client.get_definitions(environment)
             directory_override = client.get_overrides(5, build_levels(node), definitions[directory].id)
             file_overrides = (
-                client.get_overrides(5, build_levels(node), definitions[name].id) if name in definitions else {}
+                client.get_overrides(5, build_levels(node), definitions[data_source].id)
+                if data_source in definitions
+                else {}
             )
         return directory_override.get(stem), {
-            key: value for key, value in file_overrides.items() if name != directory or key not in (stem, "x.y")
+            key: value for key, value in file_overrides.items() if data_source != directory or key not in (stem, "x.y")
         }
 
     @property
-    def targets(self) -> list[tuple[tuple[str, str, str], str | None]]:
-        return [(row, node) for row in ENTRIES for node in ("1", None) if node == "1" or FQDN not in row[1]]
+    def targets(self) -> list[tuple[DirectoryEntry, str | None]]:
+        """Each file with the levels to override it at: node 1 and, unless it is per-node, the root (None)."""
+        return [(entry, node) for entry in ENTRIES for node in ("1", None) if node == "1" or FQDN not in entry.stem]
 
     @rule(
-        row=st.sampled_from(ENTRIES),
+        entry=st.sampled_from(ENTRIES),
         keys=st.lists(st.sampled_from(["a", "b"]), min_size=1, max_size=2, unique=True),
         at_root=st.booleans(),
     )
-    def override_in_directory_document(self, row: tuple[str, str, str], keys: list[str], *, at_root: bool) -> None:
-        directory, stem, _ = row
+    def override_in_directory_document(self, entry: DirectoryEntry, keys: list[str], *, at_root: bool) -> None:
+        directory, stem, _ = entry
         node = None if at_root and FQDN not in stem else "1"
         overrides = self.cloud.get_overrides(directory, node)
         self.cloud.put_overrides(directory, {**overrides, stem: {key: next(self.numbers) for key in keys}}, node)
 
-    @rule(row=st.sampled_from(ENTRIES), key=st.sampled_from(["a", "b"]), should_remove=st.booleans())
-    def override_in_own_data_source(self, row: tuple[str, str, str], key: str, *, should_remove: bool) -> None:
-        directory, stem, name = row
-        directory_override, file_overrides = self.read_overrides(row, "1")
-        if not file_overrides and directory_override is None and name not in lcm.DATA_SOURCES:
+    @rule(entry=st.sampled_from(ENTRIES), key=st.sampled_from(["a", "b"]), should_remove=st.booleans())
+    def override_in_own_data_source(self, entry: DirectoryEntry, key: str, *, should_remove: bool) -> None:
+        directory, stem, data_source = entry
+        directory_override, file_overrides = self.read_overrides(entry, "1")
+        if not file_overrides and directory_override is None and data_source not in lcm.DATA_SOURCES:
             return  # The data source may not exist yet.
         file_overrides.pop(key, None)
         if not should_remove:
             file_overrides[key] = next(self.numbers)
-        preserved_overrides = {stem: directory_override} if directory == name and directory_override is not None else {}
+        preserved_overrides = (
+            {stem: directory_override} if directory == data_source and directory_override is not None else {}
+        )
         with self.cloud.open_client() as client:
             environment = client.get_environment(5)
             assert environment is not None
             definitions = client.get_definitions(environment)
-            if name in definitions:
+            if data_source in definitions:
                 client.put_overrides(
-                    5, build_levels("1"), definitions[name].id, {**preserved_overrides, **file_overrides}
+                    5, build_levels("1"), definitions[data_source].id, {**preserved_overrides, **file_overrides}
                 )
 
     @rule(point=st.sampled_from(FAILPOINTS), count=st.integers(1, 3))
@@ -110,6 +118,10 @@ class TakeoverMachine(RuleBasedStateMachine):
             self.check_move(before[target], self.read_overrides(*target))
 
     def check_move(self, before: tuple[Document | None, Document], after: tuple[Document | None, Document]) -> None:
+        """Check that an override is unchanged, or was copied or moved without replacing a conflicting value.
+
+        ``before`` and ``after`` are results of ``read_overrides``.
+        """
         directory_override, file_overrides = before
         merged_overrides = {**file_overrides, **(directory_override or {})}
         if after == before:
@@ -122,6 +134,7 @@ class TakeoverMachine(RuleBasedStateMachine):
 
     @rule()
     def run_to_completion(self) -> None:
+        """Run a sync, and check that it moved exactly the overrides without conflicts and wrote them to the files."""
         before = {target: self.read_overrides(*target) for target in self.targets}
         conflicting_targets = {
             target
@@ -130,42 +143,42 @@ class TakeoverMachine(RuleBasedStateMachine):
             and any(key in file_overrides and file_overrides[key] != value for key, value in directory_override.items())
         }
         result = self.cloud.sync("--parallel", 1)
-        assert result.code == (3 if conflicting_targets else 0), result.out + result.err
-        for target, (directory_override, file_overrides) in before.items():
-            after = self.read_overrides(*target)
-            if target in conflicting_targets:
+        assert result.code == (ExitCode.PARTIAL if conflicting_targets else ExitCode.OK), result.out + result.err
+        conflicting_entries = {entry for entry, _ in conflicting_targets}
+        for (entry, node), (directory_override, file_overrides) in before.items():
+            after = self.read_overrides(entry, node)
+            if (entry, node) in conflicting_targets:
                 assert after == (directory_override, file_overrides)
-            elif any(row == target[0] for row, _ in conflicting_targets):
+            elif entry in conflicting_entries:
                 self.check_move((directory_override, file_overrides), after)
             else:
                 assert after == (None, {**file_overrides, **(directory_override or {})})
-        for row in ENTRIES:
-            if not any(other == row for other, _ in conflicting_targets):
-                levels = [
-                    ({}, self.read_overrides(row, None)[1]),
-                    (self.node_values[row], self.read_overrides(row, "1")[1]),
-                ]
-                assert is_json_equal(self.cloud.read_file(f"{row[0]}/{row[1]}"), merge_levels(levels)), row
-                assert is_json_equal(self.cloud.get_values(row[2]), self.node_values[row]), row
+        for entry in ENTRIES:
+            if entry not in conflicting_entries:
+                _, root_overrides = self.read_overrides(entry, None)
+                _, node_overrides = self.read_overrides(entry, "1")
+                levels = [({}, root_overrides), (self.node_values[entry], node_overrides)]
+                assert is_json_equal(self.cloud.read_file(entry.path), merge_levels(levels)), entry
+                assert is_json_equal(self.cloud.get_values(entry.data_source), self.node_values[entry]), entry
         for directory, values in self.directory_values.items():
             assert self.cloud.get_values(directory) == values
         assert self.cloud.list_paths() == self.paths
         if not conflicting_targets:
             self.product.pop_writes()
-            assert self.cloud.sync("--parallel", 1).code == 0
+            assert self.cloud.sync("--parallel", 1).code == ExitCode.OK
             assert self.product.pop_writes() == []
 
-    @rule(row=st.sampled_from(ENTRIES))
-    def node_rewrites_file(self, row: tuple[str, str, str]) -> None:
+    @rule(entry=st.sampled_from(ENTRIES))
+    def node_rewrites_file(self, entry: DirectoryEntry) -> None:
         """Complete a run first: until then, the node's edit cannot be distinguished from the old plugin's."""
         self.resolve_conflicts()
-        self.node_values[row] = {**self.node_values[row], "own": next(self.numbers), "a": next(self.numbers)}
-        path = self.cloud.trees / f"node-1/etc/hiera/{row[0]}/{row[1]}.yaml"
-        path.write_text(yaml.safe_dump(self.node_values[row]))
+        self.node_values[entry] = {**self.node_values[entry], "own": next(self.numbers), "a": next(self.numbers)}
+        path = self.cloud.trees / f"node-1/etc/hiera/{entry.path}.yaml"
+        path.write_text(yaml.safe_dump(self.node_values[entry]))
 
     def resolve_conflicts(self) -> None:
         """Remove the overrides from the directory documents, so that the next run has no conflicts."""
-        for directory in {row[0] for row in ENTRIES}:
+        for directory in {entry.directory for entry in ENTRIES}:
             for node in ("1", None):
                 stems = {stem for entry_directory, stem, _ in ENTRIES if entry_directory == directory}
                 overrides = self.cloud.get_overrides(directory, node)

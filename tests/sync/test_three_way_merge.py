@@ -17,26 +17,27 @@ values = st.recursive(
     lambda inner: st.one_of(st.dictionaries(st.sampled_from("xyz"), inner, max_size=3), st.lists(inner, max_size=2)),
     max_leaves=6,
 )
-slots = st.one_of(st.just(ABSENT), values)
+optional_values = st.one_of(st.just(ABSENT), values)
 documents = st.dictionaries(st.sampled_from("klm"), values, max_size=3)
 
 
 def build_state(node_value: Any, *written_values: Any) -> OverriddenKey:
+    """Return the record of a key whose own value is ``node_value``, and to which runs wrote ``written_values``."""
     return OverriddenKey(node_value, written_values)
 
 
-@given(slots, slots)
+@given(optional_values, optional_values)
 def test_unchanged_file_yields_the_recorded_value(node_value: Any, written_value: Any) -> None:
     assert recover_node_value(build_state(node_value, written_value), written_value) is node_value
 
 
-@given(slots, slots, slots)
+@given(optional_values, optional_values, optional_values)
 def test_both_sides_of_an_unconfirmed_write_are_recognized(node_value: Any, before: Any, after: Any) -> None:
     assert recover_node_value(build_state(node_value, before, after), before) is node_value
     assert recover_node_value(build_state(node_value, before, after), after) is node_value
 
 
-@given(slots, slots)
+@given(optional_values, optional_values)
 def test_missing_key_was_removed_by_the_node(node_value: Any, written_value: Any) -> None:
     result = recover_node_value(build_state(node_value, written_value), ABSENT)
     assert result is (node_value if written_value is ABSENT else ABSENT)
@@ -76,18 +77,24 @@ def test_rewritten_block_is_taken_as_is() -> None:
 
 def test_only_the_overrides_own_leaves_identify_it() -> None:
     """U18: a leaf that the override shares with the node's value proves nothing."""
-    assert recover_node_value(build_state({"a": 1, "b": 2}, {"b": 2, "q": 0}), {"b": 2}) == {"b": 2}
-    assert recover_node_value(build_state({"a": 1, "b": 2, "c": 3}, {"a": 9, "b": 2}), {"b": 2}) == {"b": 2}
-    # An override that only removes keys has no other leaves.
-    assert recover_node_value(build_state({"a": 1, "b": 2}, {"b": 2}), {"b": 2, "c": 3}) == {"a": 1, "b": 2, "c": 3}
+    # The file has lost the leaves that the override added or changed, so the node must have rewritten it.
+    added_q = build_state({"a": 1, "b": 2}, {"b": 2, "q": 0})
+    changed_a = build_state({"a": 1, "b": 2, "c": 3}, {"a": 9, "b": 2})
+    assert recover_node_value(added_q, {"b": 2}) == {"b": 2}
+    assert recover_node_value(changed_a, {"b": 2}) == {"b": 2}
+    # An override that only removes keys is recognized by the leaves that it kept.
+    removed_a = build_state({"a": 1, "b": 2}, {"b": 2})
+    assert recover_node_value(removed_a, {"b": 2, "c": 3}) == {"a": 1, "b": 2, "c": 3}
 
 
 def test_remains_of_an_overrides_block_are_not_uploaded() -> None:
+    """An override replaced the node's 5 with a mapping, which the node then edited. Only ``z`` is the node's."""
     assert recover_node_value(build_state(5, {"x": 1, "y": 2}), {"x": 1}) == 5
     assert recover_node_value(build_state(5, {"x": 1, "y": 2}), {"x": 1, "z": 3}) == {"z": 3}
 
 
 def test_node_removal_during_an_unconfirmed_write_is_respected() -> None:
+    """The record has the file's value before and after a write that may not have happened."""
     node_value = {"x": 0, "y": 0}
     assert recover_node_value(build_state(node_value, node_value, {"x": 10}), {"x": 0}) == {"x": 0}
     assert recover_node_value(build_state(node_value, {"x": 5}, {"x": 10}), {"x": 10, "z": 1}) == {
@@ -112,7 +119,8 @@ def test_key_added_by_an_override_is_never_uploaded() -> None:
     assert recover_node_values({"a": 1, "added": 3}, {"added": build_state(ABSENT, 2)}) == {"a": 1, "added": 3}
 
 
-def test_pending_restore_is_not_mistaken_for_a_removal() -> None:
+def test_key_missing_after_an_unconfirmed_write_keeps_the_nodes_value() -> None:
+    """A run that was removing the key may have been killed, so its absence from the file is not the node's doing."""
     assert recover_node_values({}, {"k": build_state(5, 6, ABSENT)}) == {"k": 5}
     assert recover_node_values({"k": 7}, {"k": build_state(5, 6, ABSENT)}) == {"k": 7}
 
@@ -150,16 +158,17 @@ def test_mapping_replaced_by_a_scalar_belongs_to_the_node() -> None:
         }
 
 
-def test_ambiguity_when_a_mapping_and_a_scalar_meet() -> None:
+def test_type_mismatch_is_ambiguous_unless_the_file_matches_one_side() -> None:
+    """The arguments are the file, the stored values and the effective data."""
     assert resolve_by_leaves({"k": {"a": 1}}, {"k": {"a": 2}}, {"k": 5}).ambiguous_keys == ("k",)
     assert resolve_by_leaves({"k": {"a": 2}}, {"k": {"a": 2}}, {"k": 5}).ambiguous_keys == ()
     assert resolve_by_leaves({"k": 1}, {"k": {"a": 2}}, {"k": {"a": 3}}).ambiguous_keys == ("k",)
     assert resolve_by_leaves({"k": {"a": 1}}, {"k": 5}, {"k": {"a": 1, "b": 2}}).ambiguous_keys == ()
 
 
-@given(slots, slots, slots, slots)
+@given(optional_values, optional_values, optional_values, optional_values)
 def test_any_file_value_can_be_resolved(node_value: Any, before: Any, after: Any, file_value: Any) -> None:
     value = recover_node_value(build_state(node_value, before, after), file_value)
     if file_value is ABSENT and before is not ABSENT and after is not ABSENT:
         assert value is ABSENT
-    resolve_by_leaves(*({} if slot is ABSENT else {"k": slot} for slot in (file_value, node_value, after)))
+    resolve_by_leaves(*({} if side is ABSENT else {"k": side} for side in (file_value, node_value, after)))

@@ -29,7 +29,7 @@ def test_document_round_trips_with_its_key_order(document: dict[str, Any]) -> No
     assert pack_document(unpacked_document) == content
 
 
-def test_key_order_changes_the_address_but_not_the_digest() -> None:
+def test_key_order_changes_the_storage_address_but_not_the_digest() -> None:
     first, second = pack_document({"a": 1, "b": 2}), pack_document({"b": 2, "a": 1})
     assert first.digest == second.digest
     assert first.address != second.address
@@ -44,12 +44,12 @@ def test_external_change_is_detected_by_digest() -> None:
 
 
 def test_current_document_is_the_newest_version() -> None:
-    assert include_current_version([LOCAL_VERSION], "d3", 0.0) == [LOCAL_VERSION]
-    assert include_current_version([], EMPTY_DIGEST, 0.0) == []
-    first, *rest = include_current_version([LOCAL_VERSION], "other", 1.5)
-    assert rest == [LOCAL_VERSION]
-    assert first == DocumentVersion(4, "1970-01-01T00:00:01.500000+00:00", "other", comment=EXTERNAL_CHANGE_COMMENT)
-    assert [version.number for version in include_current_version([], "other", 0.0)] == [1]
+    assert include_current_version([LOCAL_VERSION], LOCAL_VERSION.digest, now=0.0) == [LOCAL_VERSION]
+    assert include_current_version([], EMPTY_DIGEST, now=0.0) == []
+    newest, *older_versions = include_current_version([LOCAL_VERSION], "other", now=1.5)
+    assert older_versions == [LOCAL_VERSION]
+    assert newest == DocumentVersion(4, "1970-01-01T00:00:01.500000+00:00", "other", comment=EXTERNAL_CHANGE_COMMENT)
+    assert [version.number for version in include_current_version([], "other", now=0.0)] == [1]
 
 
 def test_times_are_utc_to_the_microsecond() -> None:

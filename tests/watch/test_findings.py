@@ -38,11 +38,18 @@ def build_leaves(*paths: str) -> tuple[LeafChange, ...]:
 
 
 def build_change(
-    name: str, upload: Sequence[str] = (), written: Sequence[str] = (), *, first: bool = False
+    name: str, uploaded_keys: Sequence[str] = (), written_keys: Sequence[str] = (), *, is_first_upload: bool = False
 ) -> DocumentChange:
+    """Return a change of the data source ``name`` that uploads and writes these keys."""
     digests = Digests(None, "a", "a", "b", "b")
     return DocumentChange(
-        name, f"{name}.yaml", first, build_leaves(*upload), FileAction.NONE, build_leaves(*written), digests
+        name,
+        f"{name}.yaml",
+        is_first_upload,
+        build_leaves(*uploaded_keys),
+        FileAction.NONE,
+        build_leaves(*written_keys),
+        digests,
     )
 
 
@@ -51,6 +58,7 @@ def build_plan(*nodes: NodePlan, environment: EnvironmentChange = NO_CHANGE, **f
 
 
 def format_findings(findings: Sequence[Finding]) -> list[str]:
+    """Format each finding as ``<kind> <node> <data source> <count>: <text>``."""
     return [
         f"{finding.kind} {finding.node} {finding.data_source} {finding.count}: {finding.text}" for finding in findings
     ]
@@ -67,7 +75,7 @@ def test_changed_document_is_one_finding() -> None:
                     build_change("globals", many_keys),
                 ),
             ),
-            NodePlan("4", changes=(build_change("globals", first=True),), unchanged_sources=("astute",)),
+            NodePlan("4", changes=(build_change("globals", is_first_upload=True),), unchanged_sources=("astute",)),
             NodePlan("5", changes=(build_change("globals"),)),
         )
     )
@@ -77,7 +85,7 @@ def test_changed_document_is_one_finding() -> None:
         "drift 4 globals 1: not uploaded to ConfigDB yet",
         "drift 5 globals 1: the file needs to be rewritten",
     ]
-    assert [len(finding.changes) for finding in findings] == [3, 21, 0, 0]
+    assert [len(finding.changes) for finding in findings] == [3, 21, 0, 0]  # At most 20 lines, and "and N more".
     assert findings[0].changes[0].startswith("on the node: ~ nova.debug: ")
     assert findings[1].changes[-1] == "and 980 more"
     assert findings[0] == replace(findings[0], changes=()), "the changes do not count for equality"
@@ -92,7 +100,9 @@ def test_missing_data_sources_are_one_finding() -> None:
 
 
 def test_node_problems_and_withheld_changes_are_separate_findings() -> None:
-    unsafe_change = UnsafeChange("3", "globals", "globals.yaml", ("a", "b"), 3, "x", "y")
+    unsafe_change = UnsafeChange(
+        "3", "globals", "globals.yaml", removed_keys=("a", "b"), total_keys=3, before="x", after="y"
+    )
     problems = (UnsafeError("it would"), NodeError("no response", node="3"), NodeError("more\nlines", node="3"))
     findings = collect_plan_findings(build_plan(NodePlan("3", problems=problems, unsafe_changes=(unsafe_change,))))
     assert format_findings(findings) == [
@@ -116,11 +126,11 @@ def test_skipped_node_neither_hides_nor_resolves_override_findings() -> None:
     assert not any(map(OverrideFindings(build_plan(NodePlan("1")), raw=raw).may_still_hold, findings))
 
 
-def build_run(outcome: str, days: float = 1) -> StoredRun:
+def build_run(outcome: str, days_ago: float = 1) -> StoredRun:
     counts = dict.fromkeys(("exit", "nodes", "uploads", "writes", "problems", "bytes"))
     attributes = {
         "number": 7,
-        "started": NOW - timedelta(days=days),
+        "started": NOW - timedelta(days=days_ago),
         "finished": None,
         "outcome": outcome,
         "digest": None,
@@ -141,11 +151,11 @@ def test_failed_and_missing_runs() -> None:
     assert format_run_findings(None) == ["run-missing  there has been no run yet"]
     assert format_run_findings(build_run("OK"), recent_times) == []
     assert format_run_findings(build_run("DIED"), recent_times) == [
-        "run-failed  the last run req-1 of 2026-11-29 12:00 UTC ended with DIED"
+        "run-failed  the last run (req-1, started 2026-11-29 12:00 UTC) ended with DIED"
     ]
-    assert format_run_findings(build_run("OK", 31)) == ["run-missing  the last run was on 2026-10-30 12:00 UTC"], (
-        "not one for each node"
-    )
+    assert format_run_findings(build_run("OK", days_ago=31)) == [
+        "run-missing  the last run was on 2026-10-30 12:00 UTC"
+    ], "an old run is one finding, not one for each node"
     assert format_run_findings(build_run("OK"), {"2": NOW - timedelta(days=40)}) == [
         "node-without-run 2 last synced on 2026-10-21 12:00 UTC",
         "node-without-run 10 never synced",

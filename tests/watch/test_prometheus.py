@@ -45,7 +45,10 @@ class Prometheus:
     def query_value(self, query: str) -> str | None:
         """Return the first value of a query, or None if its result is empty."""
         series = self.get("query", query=query)["result"]
-        return series[0]["value"][1] if series else None
+        if not series:
+            return None
+        _timestamp, value = series[0]["value"]
+        return str(value)
 
     def wait_for(self, query: str, value: str) -> None:
         """Wait until a query has that value."""
@@ -100,17 +103,18 @@ def test_drift_is_reported_and_cleared_everywhere(cli: Product, trees: Path, tmp
         run_prometheus(tmp_path, api) as prometheus,
     ):
 
-        def run_watch() -> tuple[ExitCode, str, list[str]]:
-            code = ExitCode(cli("watch", "--env", 5, "--from", trees, "--nailgun", nailgun.url).code)
+        def check_watch(code: ExitCode, page_text: str, notification_statuses: list[str]) -> str:
+            """Run the watch, check its exit code, the status page and Fuel's notifications, and return the page."""
+            assert cli("watch", "--env", 5, "--from", trees, "--nailgun", nailgun.url).code == code
             page = api.get("/status/environments/5/findings").body.decode()
-            return code, page, [notification["status"] for notification in nailgun.notifications]
+            assert page_text in page
+            assert [notification["status"] for notification in nailgun.notifications] == notification_statuses
+            return page
 
-        code, page, statuses = run_watch()
-        assert (code, "No open findings." in page, statuses) == (ExitCode.OK, True, [])
+        check_watch(ExitCode.OK, "No open findings.", [])
         prometheus.wait_for('configdb_sync_keys_drifted{environment="5"}', "0")
         edit_node_file(trees)
-        code, page, statuses = run_watch()
-        assert (code, "1 of 1 open findings" in page, statuses) == (ExitCode.DRIFT, True, ["unread"])
+        check_watch(ExitCode.DRIFT, "1 of 1 open findings", ["unread"])
         prometheus.wait_for('configdb_sync_keys_drifted{environment="5"}', "1")
         prometheus.wait_for('ALERTS{alertname="ConfigDBSyncDrift",environment="5"}', "1")
         # Every dashboard query has a result now, except for rates, which need more requests.
@@ -119,8 +123,7 @@ def test_drift_is_reported_and_cleared_everywhere(cli: Product, trees: Path, tmp
         ]
         assert [query for query in empty_queries if "rate(" not in query] == []
         assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.OK
-        code, page, statuses = run_watch()
-        assert (code, "No open findings." in page, statuses) == (ExitCode.OK, True, ["read"])
+        page = check_watch(ExitCode.OK, "No open findings.", ["read"])
         assert "Resolved in the last seven days" in page
         prometheus.wait_for('configdb_sync_keys_drifted{environment="5"}', "0")
         assert prometheus.query_value('up{job="configdb-sync"}') == "1"

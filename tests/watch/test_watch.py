@@ -41,6 +41,7 @@ def run_watch(product: Product, trees: Path, *options: object, code: ExitCode) -
 
 
 def list_kinds(environment: dict[str, Any]) -> list[str]:
+    """Return each finding of an environment as ``<kind> <node>``."""
     return [f"{finding['kind']} {finding['node']}".strip() for finding in environment["findings"]]
 
 
@@ -114,11 +115,9 @@ def test_configdb_outage_is_a_finding_and_resolves_nothing(cli: Product, trees: 
 
     cli.interceptor = raise_unavailable
     (environment,) = run_watch(cli, trees, code=ExitCode.CONFIGDB)
-    assert (list_kinds(environment), environment["outcome"], environment["nodes"]) == (
-        ["configdb-unavailable", "drift 1"],
-        "CONFIGDB",
-        2,
-    )
+    assert list_kinds(environment) == ["configdb-unavailable", "drift 1"]
+    assert environment["outcome"] == "CONFIGDB"
+    assert environment["nodes"] == 2, "the count of the last successful round is kept"
     cli.interceptor = None
     (environment,) = run_watch(cli, trees, code=ExitCode.DRIFT)
     assert list_kinds(environment) == ["drift 1"]
@@ -224,8 +223,9 @@ def test_interval_repeats_until_interrupted(cli: Product, trees: Path, monkeypat
     result = cli("watch", "--from", trees, "--interval", "15m", "--jitter", "2m")
     assert result.out.splitlines()[0] == "environment 5: no findings"
     assert "environment 5: 1 finding" in result.out
-    assert delays[1::2] == [900.0, 900.0]
-    assert all(0 <= seconds < 120 for seconds in delays[::2])
+    jitter_delays, interval_delays = delays[::2], delays[1::2]
+    assert interval_delays == [15 * 60, 15 * 60]
+    assert all(0 <= seconds < 2 * 60 for seconds in jitter_delays)
     assert cli("watch", "--interval", "soon").code == ExitCode.USAGE
 
 
@@ -241,7 +241,8 @@ def test_metrics_file_is_atomic_and_world_readable(cli: Product, trees: Path, tm
     assert f"{gauge}0.0\n" in file.read_text()
     assert [path.name for path in tmp_path.glob("*.prom*")] == [file.name]
     result = cli("watch", "--from", trees, "--text-file", tmp_path / "none/x.prom")
-    assert (result.code, "--text-file" in result.err) == (ExitCode.USAGE, True)
+    assert result.code == ExitCode.USAGE
+    assert "--text-file" in result.err
 
 
 def test_environment_removed_from_fuel_is_forgotten(cli: Product, trees: Path) -> None:
@@ -265,7 +266,8 @@ def test_apply_reports_what_it_changed(cli: Product) -> None:
     result = cli("watch", "--apply")
     assert result.code == ExitCode.OK
     assert "2 files written" in result.out
-    assert "use_syslog" in cli(*result.out.split("`")[1].split()[1:]).out
+    _program, *suggested_arguments = result.out.split("`")[1].split()
+    assert "use_syslog" in cli(*suggested_arguments).out
 
 
 def test_env_and_source_have_defaults(cli: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

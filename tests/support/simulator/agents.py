@@ -14,6 +14,9 @@ from tests.support.simulator.tree import Directory, File, Tree
 _UPLOAD_INPUTS = ("path", "content", "overwrite", "parents", "user_owner", "group_owner", "permissions")
 _UNSAFE_PATH_PATTERN = re.compile(rb"[`$;|<>]|&&")
 _MAX_PATH_LENGTH = 256
+# MCollective's status codes.
+_OK, _ABORTED, _INVALID_DATA, _UNKNOWN_ERROR = 0, 1, 4, 5
+_EXIT_NOT_STARTED = 42
 
 
 @dataclass(frozen=True)
@@ -31,21 +34,23 @@ def call_agent(tree: Tree, agent: str, action: object, data: Mapping[str, Any]) 
         return None
     declared_action, handler = _AGENTS[agent]
     if action != declared_action:
-        return AgentReply(4, f"Attempted to call action {action} for {agent} but it's not declared in the DDL")
+        return AgentReply(
+            _INVALID_DATA, f"Attempted to call action {action} for {agent} but it's not declared in the DDL"
+        )
     return handler(tree, data)
 
 
 def _execute_command(tree: Tree, data: Mapping[str, Any]) -> AgentReply:
     command = data.get("cmd")
     if command is None:
-        return AgentReply(4, "Action execute needs a cmd argument", _build_empty_outputs())
+        return AgentReply(_INVALID_DATA, "Action execute needs a cmd argument", _build_empty_outputs())
     if not isinstance(command, bytes):
-        return AgentReply(4, "Cannot validate input cmd: value should be a string", _build_empty_outputs())
+        return AgentReply(_INVALID_DATA, "Cannot validate input cmd: value should be a string", _build_empty_outputs())
     if not command or b"\0" in command:
-        return AgentReply(0, data={"stdout": "", "stderr": "", "exit_code": 42})
+        return AgentReply(_OK, data={"stdout": "", "stderr": "", "exit_code": _EXIT_NOT_STARTED})
     output = scripts.execute(tree, command.decode("utf-8", "surrogateescape"))
     return AgentReply(
-        0,
+        _OK,
         data={
             "stdout": _encode_output(output.stdout),
             "stderr": _encode_output(output.stderr),
@@ -66,21 +71,21 @@ def _build_empty_outputs() -> dict[str, None]:
 def _upload(tree: Tree, data: Mapping[str, Any]) -> AgentReply:
     error = _validate_upload(data)
     if error is not None:
-        return AgentReply(4, error, {"msg": None})
+        return AgentReply(_INVALID_DATA, error, {"msg": None})
     path = data["path"].decode("utf-8", "surrogateescape")
     resolved_path = tree.resolve(path)
     existing = tree.find(path)
     if existing is not None and not data["overwrite"]:
-        return AgentReply(1, f"File {path} already exists and may not be overwritten", {"msg": None})
+        return AgentReply(_ABORTED, f"File {path} already exists and may not be overwritten", {"msg": None})
     if resolved_path is None or not isinstance(tree.find(posixpath.dirname(path)), Directory):
-        return AgentReply(1, f"Directory {posixpath.dirname(path)} does not exist", {"msg": None})
+        return AgentReply(_ABORTED, f"Directory {posixpath.dirname(path)} does not exist", {"msg": None})
     if isinstance(existing, Directory):
-        return AgentReply(5, f"Is a directory @ rb_sysopen - {path}", {"msg": None})
+        return AgentReply(_UNKNOWN_ERROR, f"Is a directory @ rb_sysopen - {path}", {"msg": None})
     mode = int(data["permissions"], 8)
     now = tree.tick()
     file = existing if isinstance(existing, File) else File(b"", inode=now)
     tree.put(resolved_path, replace(file, content=data["content"], mode=mode, owner=0, group=0, time=now))
-    return AgentReply(0, data={"msg": "File was uploaded!"})
+    return AgentReply(_OK, data={"msg": "File was uploaded!"})
 
 
 def _validate_upload(data: Mapping[str, Any]) -> str | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import heapq
 import itertools
+import math
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
@@ -51,7 +52,7 @@ class Simulator:
                 self._handle_request(connection, message)
             on_ready()
             while not should_stop():
-                self._send_due(connection)
+                self._send_due_replies(connection)
                 message = connection.receive(self._get_wait_seconds())
                 if message is not None:
                     self._handle_request(connection, message)
@@ -59,12 +60,16 @@ class Simulator:
             connection.close()
 
     def _get_wait_seconds(self) -> float:
-        if not self._delayed_replies:
-            return _POLL_SECONDS
-        return min(_POLL_SECONDS, max(0.0, self._delayed_replies[0][0] - self.clock.monotonic()))
+        return min(_POLL_SECONDS, max(0.0, self._get_next_send_time() - self.clock.monotonic()))
 
-    def _send_due(self, connection: BrokerConnection) -> None:
-        while self._delayed_replies and self._delayed_replies[0][0] <= self.clock.monotonic():
+    def _get_next_send_time(self) -> float:
+        if not self._delayed_replies:
+            return math.inf
+        send_at, *_ = self._delayed_replies[0]
+        return send_at
+
+    def _send_due_replies(self, connection: BrokerConnection) -> None:
+        while self._get_next_send_time() <= self.clock.monotonic():
             _, _, reply_to, reply = heapq.heappop(self._delayed_replies)
             self._send(connection, reply_to, reply)
 

@@ -84,6 +84,6 @@ def parse_fault(text: str) -> Fault:
         return Fault(kind, number)
     if (kind is FaultKind.FOREIGN) != bool(argument):
         raise SettingsError(
-            f"invalid fault {text!r}", hint="only foreign takes a node ID, and it requires one, as in foreign:8"
+            f"invalid fault {text!r}", hint="foreign requires a node ID, as in foreign:8; the other faults take none"
         )
     return Fault(kind, name=argument)

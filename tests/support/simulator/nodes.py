@@ -95,10 +95,12 @@ class SimulatedNodes:
         return node_messages.build_reply(signer, body=body, agent=request.agent, request_id=request_id, now=now)
 
     def _run_action(self, request: Envelope, node_id: str, fault: Fault) -> bytes | None:
+        """Run the requested action on a node. Return the body of its reply, or None if the node would not reply."""
         tree = self.trees[node_id]
         key = (id(tree.base), request.body)
         if fault is _NO_FAULT and not tree.is_modified and key in self._reply_cache:
-            return self._reply_cache[key][1]
+            _, cached_body = self._reply_cache[key]
+            return cached_body
         try:
             rpc_request = node_messages.parse_rpc_request(request.body)
         except UnreadableMessageError:

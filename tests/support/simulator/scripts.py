@@ -21,11 +21,13 @@ from tests.support.simulator.tree import Directory, File, Link, Tree
 
 _YAML_SUFFIX = ".yaml"
 _MAX_DEPTH = 17
+_HIERA_YAML_PATH_COUNT = 3
 
 
 def read(tree: Tree, arguments: Sequence[str]) -> bytes:
     """Return the output of ``read.sh``."""
-    return _compress(_build_listing(tree, arguments))[: int(arguments[1])]
+    _, max_output, *_ = arguments
+    return _compress(_build_listing(tree, arguments))[: int(max_output)]
 
 
 def _compress(content: bytes) -> bytes:
@@ -37,21 +39,25 @@ def _encode(text: str) -> bytes:
 
 
 def _build_listing(tree: Tree, arguments: Sequence[str]) -> bytes:
-    max_size, contents, directories = int(arguments[0]), arguments[2] == "cat", arguments[7:]
-    hiera_yaml_files = [entry for path in arguments[4:7] if isinstance(entry := tree.find(path), File)]
+    """Return the uncompressed records of ``read.sh``. That script documents the arguments and the format."""
+    max_size, _, printer, max_hiera_yaml_size, *paths = arguments
+    hiera_yaml_paths, directories = paths[:_HIERA_YAML_PATH_COUNT], paths[_HIERA_YAML_PATH_COUNT:]
+    hiera_yaml = next((entry for path in hiera_yaml_paths if isinstance(entry := tree.find(path), File)), None)
     records = [b"configdb-sync 1\0"]
-    records += [b"h " + base64.b64encode(entry.content[: int(arguments[3])]) + b"\0" for entry in hiera_yaml_files[:1]]
+    if hiera_yaml is not None:
+        records.append(b"h " + base64.b64encode(hiera_yaml.content[: int(max_hiera_yaml_size)]) + b"\0")
     names: list[str] = []
     for directory in directories:
         resolved_path = tree.resolve(directory)
         target = resolved_path if resolved_path and isinstance(tree.find(directory), Directory) else ""
         records.append(_encode(f"t {directory}\0{target}\0"))
         names += _walk(tree, directory, 0)
-    _append_entries(tree, names, max_size, records, contents=contents)
+    _append_entries(tree, names, int(max_size), records, with_contents=printer == "cat")
     return b"".join(records) + b"end"
 
 
 def _walk(tree: Tree, path: str, depth: int) -> list[str]:
+    """List the directories, symlinks and YAML files at and below ``path``, as the ``find`` in ``read.sh`` does."""
     entry = tree.get_entry(path) if depth else tree.find(path)
     if entry is None or depth > _MAX_DEPTH or (isinstance(entry, File) and not path.endswith(_YAML_SUFFIX)):
         return []
@@ -67,33 +73,35 @@ def _walk(tree: Tree, path: str, depth: int) -> list[str]:
     return paths
 
 
-def _append_entries(tree: Tree, names: list[str], max_size: int, records: list[bytes], *, contents: bool) -> None:
+def _append_entries(tree: Tree, paths: list[str], max_size: int, records: list[bytes], *, with_contents: bool) -> None:
+    """Append the records of ``read.sh`` for these paths: link targets, file states, checksums and contents."""
     yaml_files: list[tuple[str, bytes]] = []
-    for name in names:
-        entry, is_symlink = tree.find(name), isinstance(tree.get_entry(name), Link)
+    for path in paths:
+        entry, is_symlink = tree.find(path), isinstance(tree.get_entry(path), Link)
         if is_symlink:
-            resolved_path = tree.resolve(name)
-            records.append(_encode(f"t {name}\0" + (f"{resolved_path}\n.\0" if resolved_path else "\0")))
+            resolved_path = tree.resolve(path)
+            records.append(_encode(f"t {path}\0" + (f"{resolved_path}\n.\0" if resolved_path else "\0")))
         if isinstance(entry, File) and len(entry.content) > max_size and not is_symlink:
-            records.append(_encode(f"x {name}\0"))
+            records.append(_encode(f"x {path}\0"))
             continue
-        state = _format_state(tree, name)
+        state = _format_state(tree, path)
         if state:
-            records.append(_encode(f"f {state} {name}\0"))
-        if name.endswith(_YAML_SUFFIX) and isinstance(entry, File) and len(entry.content) <= max_size:
-            yaml_files.append((name, entry.content))
+            records.append(_encode(f"f {state} {path}\0"))
+        if path.endswith(_YAML_SUFFIX) and isinstance(entry, File) and len(entry.content) <= max_size:
+            yaml_files.append((path, entry.content))
     if not yaml_files:
         return
     records.append(b"s\0")
-    for name, content in yaml_files:
-        escaped_name = name.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r")
-        prefix = "\\" if escaped_name != name else ""
-        records.append(_encode(f"{prefix}{hashlib.sha256(content).hexdigest()} *{escaped_name}\n"))
+    for path, content in yaml_files:
+        escaped_path = path.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r")
+        prefix = "\\" if escaped_path != path else ""
+        records.append(_encode(f"{prefix}{hashlib.sha256(content).hexdigest()} *{escaped_path}\n"))
     records.append(b"\n")
-    records += [content for _, content in yaml_files] if contents else []
+    records += [content for _, content in yaml_files] if with_contents else []
 
 
 def _format_state(tree: Tree, path: str) -> str:
+    """Return a path's kind, mode, owner, group, size, time, device and inode as ``find -printf`` prints them."""
     entry = tree.find(path)
     if isinstance(entry, File):
         size, kind = len(entry.content), "f"
@@ -105,7 +113,7 @@ def _format_state(tree: Tree, path: str) -> str:
 
 
 def read_chunks(tree: Tree, arguments: Sequence[str]) -> bytes:
-    """Return the output of ``chunks.sh``."""
+    """Return the output of ``chunks.sh``. The arguments are triples of path, offset and length."""
     lines: list[bytes] = []
     for index in range(0, len(arguments) - 2, 3):
         path, offset, length = arguments[index], int(arguments[index + 1]), int(arguments[index + 2])
@@ -120,6 +128,7 @@ def read_chunks(tree: Tree, arguments: Sequence[str]) -> bytes:
 
 MARKER_FILE = ".configdb-sync.directory"
 _TEMP_NAME_PATTERN = re.compile(r"\.configdb-sync\..{16}\.tmp")
+_TEMP_NAME_RANDOM_SUFFIX_LENGTH = len("01234567.tmp")
 
 
 class ScriptExitError(Exception):
@@ -143,8 +152,10 @@ def _get_current_file(tree: Tree, path: str, target: str) -> File:
 
 
 def _remove_stale_temp_dirs(tree: Tree, directory: str, temp_name: str) -> None:
+    """Remove what interrupted writes of the same file left behind. Their names differ only in the random suffix."""
+    prefix = temp_name[:-_TEMP_NAME_RANDOM_SUFFIX_LENGTH]
     for name in tree.list_names(directory):
-        if _TEMP_NAME_PATTERN.fullmatch(name) and name[:-12] == temp_name[:-12]:
+        if _TEMP_NAME_PATTERN.fullmatch(name) and name[:-_TEMP_NAME_RANDOM_SUFFIX_LENGTH] == prefix:
             tree.remove(f"{directory}/{name}")
 
 
@@ -156,6 +167,7 @@ def _create_temp_dir(tree: Tree, directory: str, temp_name: str, parts: Sequence
 
 
 def _join_parts(tree: Tree, staging: str, new_sha256: str, parts: Sequence[str], abort: Callable[..., None]) -> File:
+    """Join the uploaded parts into one file and verify its digest. A part named ``*p`` ends in a padding byte."""
     new_file = tree.get_entry(f"{staging}/new")
     content = new_file.content if isinstance(new_file, File) else b""
     if parts:
@@ -170,11 +182,12 @@ def _join_parts(tree: Tree, staging: str, new_sha256: str, parts: Sequence[str],
     return File(content, 0o600, time=tree.tick(), inode=tree.tick())
 
 
-def _report_written(file: File) -> ScriptExitError:
+def _build_written_exit(file: File) -> ScriptExitError:
     return ScriptExitError("written", f"{file.mode:o} {file.owner} {file.group} {_compute_digest(file.content)}")
 
 
 def _prune_directories(tree: Tree, base: str, path: str) -> None:
+    """Remove the parent directories of ``path`` that a run created and that are now empty except for the marker."""
     directory = posixpath.dirname(f"{base}/{path}")
     while (
         directory != base
@@ -201,7 +214,7 @@ def _finish_replace(tree: Tree, arguments: list[str]) -> None:
     staging = f"{posixpath.dirname(target)}/{temp_name}"
     if tree.get_entry(staging) is None:
         raise (
-            _report_written(current_file)
+            _build_written_exit(current_file)
             if _compute_digest(current_file.content) == new_sha256
             else ScriptExitError("lost")
         )
@@ -216,7 +229,7 @@ def _finish_replace(tree: Tree, arguments: list[str]) -> None:
     file = replace(file, mode=current_file.mode, owner=current_file.owner, group=current_file.group)
     tree.put(target, file)
     tree.remove(staging)
-    raise _report_written(file)
+    raise _build_written_exit(file)
 
 
 def _begin_create(tree: Tree, arguments: list[str]) -> None:
@@ -266,7 +279,7 @@ def _finish_create(tree: Tree, arguments: list[str]) -> None:
     if tree.get_entry(staging) is None:
         existing = tree.get_entry(target)
         raise (
-            _report_written(existing)
+            _build_written_exit(existing)
             if isinstance(existing, File) and _compute_digest(existing.content) == new_sha256
             else ScriptExitError("lost")
         )
@@ -286,7 +299,7 @@ def _finish_create(tree: Tree, arguments: list[str]) -> None:
         roll_back("appeared")
     tree.put(target, file)
     tree.remove(staging)
-    raise _report_written(file)
+    raise _build_written_exit(file)
 
 
 def _remove(tree: Tree, arguments: list[str]) -> None:
@@ -346,14 +359,15 @@ def execute(tree: Tree, command: str) -> CommandOutput:
 
 @functools.lru_cache(maxsize=64)
 def _parse_command(command: str) -> tuple[str, tuple[str, ...]] | None:
+    """Return the name and arguments of the known script that a command runs, or None for any other command."""
     try:
         words = shlex.split(command)
     except ValueError:
         return None
     if words == ["true"]:
         return "true", ()
-    if len(words) < 8 or words[0] != "timeout" or words[4:6] != ["sh", "-c"]:
-        return None
-    name = words[7]
-    is_known_script = name in {"read", "chunks", "ruby", *WRITE_SCRIPTS}
-    return (name, tuple(words[8:])) if is_known_script and words[6] == load_script(name) else None
+    match words:
+        case ["timeout", _, _, _, "sh", "-c", script, name, *arguments]:
+            is_known_script = name in {"read", "chunks", "ruby", *WRITE_SCRIPTS}
+            return (name, tuple(arguments)) if is_known_script and script == load_script(name) else None
+    return None

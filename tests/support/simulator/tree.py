@@ -121,7 +121,9 @@ class Tree:
     def find(self, path: str) -> Entry | None:
         """Return the entry at ``path``, following symlinks."""
         resolved_path = self.resolve(path)
-        return Directory() if resolved_path == "/" else None if resolved_path is None else self.get_entry(resolved_path)
+        if resolved_path is None:
+            return None
+        return Directory() if resolved_path == "/" else self.get_entry(resolved_path)
 
     def iter_entries(self) -> Iterator[tuple[str, Entry]]:
         """Yield all (path, entry) pairs, sorted by path."""
