@@ -63,7 +63,7 @@ def test_restoring_a_version_does_not_resurrect_a_rendered_block(cloud: Cloud) -
     cloud.env.config.remove_override("extra", node=2)
     cloud.env.overrides.set("nova.port", 2, node=2)
     document = cloud.env.history.document("astute", level="nodes=2")
-    with pytest.raises(SettingsError, match="rules manage"):
+    with pytest.raises(SettingsError, match="managed by override rules"):
         document.undo()
     assert "workers is not restored" in document.restore(2).notes[0]
     assert cloud.read_overrides(2) == {"extra": 1, "nova": {"db_password": "old", "port": 2}}
