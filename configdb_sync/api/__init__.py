@@ -1,7 +1,7 @@
 """The public Python API. It wires the other packages together, returns values and never prints."""
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.nodes import NodeDetails, Replacement
+from configdb_sync.api.nodes import KnownNode, NodeDetails, Replacement
 from configdb_sync.api.overrides import REMOVE
 from configdb_sync.api.tenants import Tenants
 from configdb_sync.api.watch import Watcher, WatchReport
@@ -78,6 +78,7 @@ __all__ = [
     "FindingKind",
     "InvalidFileError",
     "InvalidRuleError",
+    "KnownNode",
     "Log",
     "LookupResult",
     "MissingKeyError",

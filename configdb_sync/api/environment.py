@@ -17,6 +17,7 @@ from configdb_sync.api.overrides import Overrides
 from configdb_sync.api.queries import Queries
 from configdb_sync.api.runs import SyncJob
 from configdb_sync.api.session import Session
+from configdb_sync.api.sources import find_last_source
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.hiera.layers import PuppetCaller
 from configdb_sync.inventory.keys import parse_key
@@ -51,7 +52,14 @@ class Environment:
 
     def check_source(self) -> None:
         """Raise ``ConfigDBSyncError`` unless a sync could reach the nodes' files. Nothing is changed."""
-        runs.check_source(self.session, self.source, runs.build_options(self.session.settings, self.id))
+        options = runs.build_options(self.session.settings, self.id)
+        runs.check_source(self.session, self._find_source(), options)
+
+    def _find_source(self) -> str | Path:
+        return find_last_source(self.session, self.id) if self.source is None else self.source
+
+    def _name_if_default(self, source: str | Path) -> str | None:
+        return str(source) if self.source is None else None
 
     @property
     def config(self) -> Config:
@@ -80,8 +88,10 @@ class Environment:
         ConfigDB, Nailgun or the message bus fails. Problems with single nodes are part of the plan.
         """
         options = runs.build_options(self.session.settings, self.id, accept=accept)
-        with runs.open_run(self.session, self.source, options, listener, selection=parse_selection(node, role)) as run:
-            return runs.PrintablePlan(**vars(run.plan()))
+        selection, source = parse_selection(node, role), self._find_source()
+        with runs.open_run(self.session, source, options, listener, selection=selection) as run:
+            plan = replace(run.plan(), default_source=self._name_if_default(source))
+        return runs.PrintablePlan(**vars(plan))
 
     def sync(
         self,
@@ -113,13 +123,13 @@ class Environment:
         session = replace(self.session, run_id=run_id or generate_run_id())
         options = runs.build_options(session.settings, self.id, accept=accept)
         options = replace(options, plan_digest=digest, stage=stage)
-        selection = parse_selection(node, role)
+        selection, source = parse_selection(node, role), self._find_source()
         job = runs.SyncJob(session, options)
         with (
             supervise(job),
-            runs.open_run(session, self.source, options, listener, on_note, selection=selection) as run,
+            runs.open_run(session, source, options, listener, on_note, selection=selection) as run,
         ):
-            report = job.execute(run)
+            report = replace(job.execute(run), default_source=self._name_if_default(source))
         job.update_dashboard_link()
         return runs.PrintableReport(**vars(report))
 

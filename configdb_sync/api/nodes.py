@@ -13,7 +13,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.api.sources import find_last_source, get_provider, list_nailgun_nodes
 from configdb_sync.common.names import format_names
 from configdb_sync.errors import SettingsError
-from configdb_sync.inventory.nodes import Node, UnknownNodeError
+from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.overrides import edits
 from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawAddress
@@ -23,10 +23,17 @@ from configdb_sync.sync.forget import Census, ForgetResult, NodeCollector
 
 
 @dataclass(frozen=True)
+class KnownNode(Node):
+    """A node that has been synced. ``is_missing`` means that the last full sync did not find it."""
+
+    is_missing: bool = False
+
+
+@dataclass(frozen=True)
 class NodeDetails:
     """A node, the data sources that it reads (the highest priority first), and the overrides that apply to it."""
 
-    node: Node
+    node: KnownNode
     hierarchy: tuple[str, ...]
     overrides: Sequence[OverrideStatus]
 
@@ -61,17 +68,18 @@ class EnvironmentNodes:
     session: Session = field(repr=False)
     source: str | Path | None = None
 
-    def list(self, *, node: Names | None = None, role: Names | None = None) -> Sequence[Node]:
+    def list(self, *, node: Names | None = None, role: Names | None = None) -> Sequence[KnownNode]:
         """Return all nodes ordered by ID, or only those with these names or roles."""
         with self.session.open_client() as client:
-            return self.session.load_inventory(client, self.environment_id).select(*parse_selection(node, role))
+            inventory = self.session.load_inventory(client, self.environment_id)
+        return [_add_presence(match, inventory) for match in inventory.select(*parse_selection(node, role))]
 
     def show(self, name: str | int) -> NodeDetails:
         """Return a node with its hierarchy and overrides."""
         with open_manager(self.session, self.environment_id) as manager:
             node = manager.inventory.resolve(*parse_names(name, "node"))
             hierarchy = next((data.hierarchy for data in manager.read_nodes([node], keys=())), ())
-            return NodeDetails(node, hierarchy, manager.list_overrides([node]))
+            return NodeDetails(_add_presence(node, manager.inventory), hierarchy, manager.list_overrides([node]))
 
     def replace(
         self,
@@ -146,6 +154,10 @@ class EnvironmentNodes:
         nailgun_nodes = list_nailgun_nodes(self.session, self.environment_id)
         nodes |= {node.id: node for node in nailgun_nodes or ()}
         return Census([*nodes.values()], is_environment_gone=nailgun_nodes is None)
+
+
+def _add_presence(node: Node, inventory: Inventory) -> KnownNode:
+    return KnownNode(**vars(node), is_missing=node.id in inventory.missing_ids)
 
 
 def _list_raw_overrides(manager: OverrideManager, node_id: str) -> list[RawAddress]:

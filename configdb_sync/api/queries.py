@@ -10,6 +10,7 @@ from pathlib import Path
 
 from configdb_sync.api.arguments import Selection
 from configdb_sync.api.session import Session
+from configdb_sync.api.sources import can_forget_nodes
 from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath, format_names
@@ -216,10 +217,10 @@ class Queries:
         node_ids = [node.id for node in nodes if node.id in inventory.missing_ids]
         if not node_ids:
             return []
-        return [
-            f"This includes old data of nodes that the last full sync did not find: {format_names(node_ids)}."
-            f" To drop removed nodes, see `configdb-sync node forget --env {self.environment_id}`."
-        ]
+        note = f"This includes old data of nodes that the last full sync did not find: {format_names(node_ids)}."
+        if can_forget_nodes(self.session, self.environment_id):
+            return [f"{note} To drop removed nodes, see `configdb-sync node forget --env {self.environment_id}`."]
+        return [f"{note} Check that they are running. Removed nodes can be dropped only if Nailgun is configured."]
 
     def _load_masker(self, levels: LevelPath) -> Masker:
         with self.session.open_client() as client:

@@ -13,7 +13,7 @@ from pathlib import Path
 from configdb_sync.api.arguments import Selection
 from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session
-from configdb_sync.api.sources import find_last_source, get_provider, open_source
+from configdb_sync.api.sources import can_forget_nodes, get_provider, open_source
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.plugin.dashboard_link import update_link
 from configdb_sync.settings.loader import Settings
@@ -66,10 +66,8 @@ def build_options(settings: Settings, environment_id: int, *, accept: str | None
     return options
 
 
-def check_source(session: Session, source: str | Path | None, options: RunOptions) -> None:
+def check_source(session: Session, source: str | Path, options: RunOptions) -> None:
     """Raise ``ConfigDBSyncError`` if a source cannot write to the nodes' files, or cannot list its nodes."""
-    if source is None:
-        source = find_last_source(session, options.environment)
     if not get_provider(source).supports_writes:
         raise SettingsError(
             f"a sync from {source} cannot change files on nodes", hint="set `source` to mcollective or a directory"
@@ -81,16 +79,14 @@ def check_source(session: Session, source: str | Path | None, options: RunOption
 @contextmanager
 def open_run(
     session: Session,
-    source: str | Path | None,
+    source: str | Path,
     options: RunOptions,
     listener: ProgressListener | None = None,
     on_note: Callable[[str], None] | None = None,
     *,
     selection: Selection | None = None,
 ) -> Iterator[Run]:
-    """Yield a run with its connections open. A ``source`` of None means that of the environment's last sync."""
-    if source is None:
-        source = find_last_source(session, options.environment)
+    """Yield a run with its connections open."""
     if selection is not None:
         options = replace(options, nodes=select_node_ids(session, options.environment, source, selection))
     with (
@@ -111,6 +107,7 @@ def open_run(
             owners=TaskOwners(registry, session.clock, session.author),
             roster=node_source.roster,
             source=node_source.source,
+            can_forget_nodes=can_forget_nodes(session, options.environment, source),
         )
 
 

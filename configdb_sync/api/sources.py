@@ -182,7 +182,8 @@ def _parse_location(location: str) -> str | Path | None:
 def find_last_source(session: Session, environment_id: int) -> str | Path:
     """Return the source of an environment's last sync. Raises ``SettingsError`` if it was never synced.
 
-    An upload from Nailgun writes to no node, so it counts only if no recorded sync read the nodes' files.
+    A run that synced no node does not count. An upload from Nailgun writes to no node, so it counts only if no
+    recorded sync read the nodes' files.
     """
     with closing(session.open_database()) as database:
         locations = RunStore(database, session.clock).list_sources(environment_id)
@@ -193,6 +194,17 @@ def find_last_source(session: Session, environment_id: int) -> str | Path:
             hint="set `source` to mcollective, nailgun or a directory of node trees",
         )
     return next((source for source in sources if get_provider(source).supports_writes), sources[0])
+
+
+def can_forget_nodes(session: Session, environment_id: int, source: str | Path | None = None) -> bool:
+    """Return whether Nailgun or the source, by default that of the last sync, can prove that a node is gone."""
+    if session.settings.nailgun is not None:
+        return True
+    try:
+        provider = get_provider(source or find_last_source(session, environment_id))
+    except SettingsError:
+        return False
+    return provider.open_census(environment_id) is not None
 
 
 @contextmanager

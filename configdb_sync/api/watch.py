@@ -73,7 +73,7 @@ class Watcher:
     Attributes:
         environment_ids: The environments to check. By default, all that are in ConfigDB or had a run.
         source: As for ``Workspace.environment``. An environment that was never synced is read over MCollective.
-        apply: Sync each environment whose findings a sync would resolve.
+        apply: Sync each environment that has drifted or still has the values of expired overrides.
         notify: Post new findings to the Fuel UI, if Nailgun is configured.
         create_plan_listener, create_sync_listener: Return the progress listener for one plan or sync.
         on_run_id: Called with the ID of each sync before it starts, and with the session's ID after it.
@@ -148,14 +148,14 @@ class Watcher:
         return EnvironmentCheck(watch.check(environment_id), sync_report=report)
 
     def _sync(self, environment_id: int) -> Report:
-        env = Environment(
-            environment_id, self.session.for_environment(environment_id), self._get_source(environment_id)
-        )
+        source = self._get_source(environment_id)
+        env = Environment(environment_id, self.session.for_environment(environment_id), source)
         run_id = generate_run_id()
         self.on_run_id(run_id)
         try:
             with self.create_sync_listener() as listener:
-                return env.sync(run_id=run_id, listener=listener)
+                report = env.sync(run_id=run_id, listener=listener)
+            return replace(report, default_source=str(source)) if self.source is None else report
         finally:
             self.on_run_id(self.session.run_id)
 

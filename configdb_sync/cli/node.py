@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import click
 import msgspec
 
 from configdb_sync.api import Environment
+from configdb_sync.api.nodes import KnownNode
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup, complete_suggestions, replace_parameter_names
 from configdb_sync.cli.options import (
@@ -28,7 +29,6 @@ from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_level_path, format_names, sanitize_line
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.results import OverrideRecord
 from configdb_sync.sync.forget import ForgetResult, RemovedNode
 from configdb_sync.sync.render.outputs import ProblemOutput
@@ -38,13 +38,14 @@ _CHANGE_SETTINGS = (*CONNECTION_SETTINGS, "tenant", "wait")
 
 
 class InventoryNodeRow(msgspec.Struct):
-    """A node with its names, roles, and level in ConfigDB."""
+    """A node with its names, roles, and level in ConfigDB. It is missing if the last full sync did not find it."""
 
     node: str
     fqdn: str | None
     name: str | None
     roles: tuple[str, ...]
     level: str
+    status: Literal["missing"] | None
 
 
 class NodeList(msgspec.Struct):
@@ -98,7 +99,11 @@ class ForgetOutput(msgspec.Struct):
 
 
 _NODES = Table(
-    "nodes", InventoryNodeRow, ("node", "fqdn", "name", "roles"), truncate=("name", "roles"), omit_if_empty=("name",)
+    "nodes",
+    InventoryNodeRow,
+    ("node", "fqdn", "name", "roles", "status"),
+    truncate=("name", "roles"),
+    omit_if_empty=("name", "status"),
 )
 
 
@@ -134,6 +139,7 @@ def show_node(env: Environment, *, name: str, output_format: str) -> None:
     show_escaped_lines(
         [
             f"Names:     {', '.join(details.node.aliases)}",
+            *(["Status:    missing (the last full sync did not find it)"] if details.node.is_missing else []),
             f"Roles:     {', '.join(details.node.roles) or 'none'}",
             f"Level:     {format_level_path(details.node.levels)}",
             f"Hierarchy: {', '.join(details.hierarchy) or 'unknown'}",
@@ -192,8 +198,9 @@ def forget_nodes(
     return ExitCode.PARTIAL if result.errors else ExitCode.OK
 
 
-def _build_node_row(node: Node) -> InventoryNodeRow:
-    return InventoryNodeRow(node.id, node.fqdn, node.name, tuple(node.roles), format_level_path(node.levels))
+def _build_node_row(node: KnownNode) -> InventoryNodeRow:
+    level = format_level_path(node.levels)
+    return InventoryNodeRow(node.id, node.fqdn, node.name, node.roles, level, "missing" if node.is_missing else None)
 
 
 def _build_forget_output(environment_id: int, result: ForgetResult) -> ForgetOutput:

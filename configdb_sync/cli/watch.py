@@ -43,12 +43,13 @@ class FindingRow(msgspec.Struct):
 
 
 class AppliedSync(msgspec.Struct):
-    """The sync that --apply ran."""
+    """The sync that --apply ran. ``default_source`` is the source that it read, or null if --from named one."""
 
     run: str
     outcome: str
     uploads: int
     writes: int
+    default_source: str | None
 
 
 class WatchedEnvironment(msgspec.Struct):
@@ -195,7 +196,7 @@ def _build_watched_environment(check: EnvironmentCheck) -> WatchedEnvironment:
         expiring=watch_round.expiring,
         sync=None
         if report is None
-        else AppliedSync(report.run_id, report.exit_code.name, report.uploads, report.writes),
+        else AppliedSync(report.run_id, report.exit_code.name, report.uploads, report.writes, report.default_source),
         findings=[_build_finding_row(record) for record in check.result.findings],
     )
 
@@ -219,7 +220,8 @@ def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
     prefix = f"environment {environment.environment}:"
     if sync := environment.sync:
         uploads, writes = format_count(sync.uploads, "document"), format_count(sync.writes, "file")
-        yield f"{prefix} synced ({sync.outcome}): {uploads} uploaded, {writes} written"
+        source = f" from {sync.default_source}" if sync.default_source else ""
+        yield f"{prefix} synced{source} ({sync.outcome}): {uploads} uploaded, {writes} written"
         yield f"  Run `configdb-sync history show {sync.run[:SHORT_RUN_ID_LENGTH]}` for details."
     findings = format_count(len(environment.findings), "finding") if environment.findings else "no findings"
     yield f"{prefix} {findings}" + (f" (skipped: {environment.text})" if environment.outcome == SKIPPED else "")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import msgspec
 
@@ -83,7 +83,16 @@ def add_to_index(
 
     Indexed nodes that are not in ``existing_ids`` are marked as missing. If it is None, the marks do not change.
     """
-    index = _parse_index(records)
+    index = _merge_index(_parse_index(records), nodes, existing_ids)
+    return _replace_index(records, replace(index, data_sources=tuple(data_sources)))
+
+
+def find_missing_ids(records: Document, nodes: Collection[Node], existing_ids: Collection[str]) -> tuple[str, ...]:
+    """Return the IDs of the nodes that ``add_to_index`` would mark as missing."""
+    return _merge_index(_parse_index(records), nodes, existing_ids).missing_ids
+
+
+def _merge_index(index: _Index, nodes: Collection[Node], existing_ids: Collection[str] | None) -> _Index:
     node_ids, node_levels = {node.id for node in nodes}, {node.levels[-1:] for node in nodes}
     other_nodes = [node for node in index.nodes if node.id not in node_ids and node.levels[-1:] not in node_levels]
     missing_ids = tuple(
@@ -91,7 +100,7 @@ def add_to_index(
         for node in other_nodes
         if (node.id in index.missing_ids if existing_ids is None else node.id not in existing_ids)
     )
-    return _replace_index(records, _Index(_sort_nodes([*other_nodes, *nodes]), tuple(data_sources), missing_ids))
+    return _Index(_sort_nodes([*other_nodes, *nodes]), index.data_sources, missing_ids)
 
 
 def remove_from_index(client: ConfigDBClient, address: DocumentAddress, node_ids: Collection[str]) -> None:

@@ -102,6 +102,7 @@ class SkippedNode(NodeSnapshot):
 
     reason: str
     fqdn: str | None
+    is_silent: bool = False
 
 
 # The values of ``Nodes.location``. They are stored with each run.

@@ -80,7 +80,7 @@ class SelectedNodes:
         if node_id in self._reachable_ids:
             return None
         if node is None:
-            return SkippedNode(node_id, {}, {}, "it does not respond", None)
+            return SkippedNode(node_id, {}, {}, "it does not respond", None, is_silent=True)
         return SkippedNode(node_id, {}, {}, f"Nailgun lists it, but it was not found at {self.location}", node.fqdn)
 
     def _skip_undeployed(self, outcome: NodeSnapshot | NodeError) -> NodeSnapshot | NodeError:

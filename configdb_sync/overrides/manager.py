@@ -96,10 +96,10 @@ class OverrideManager:
             rendering = render(data, rule_set.rules, self.now)
             for rule in rendering.rules:
                 if sources is None or any(source in sources for source in find_target_sources(data, rule)):
-                    states[rule][data.node.id] = compute_state(rendering, rule)
+                    states[rule][data.node.id] = self._compute_state(rendering, rule)
             for override in data.raw:
                 raw_overrides[override.address] = replace(override, hidden_by=None)
-                states[override.address][data.node.id] = compute_state(rendering, override)
+                states[override.address][data.node.id] = self._compute_state(rendering, override)
         if nodes is None:
             for levels in ((), *self.inventory.vacant_levels):
                 raw_overrides |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
@@ -270,9 +270,9 @@ class OverrideManager:
             self._check_writable(rendering)
             for override in new_data.raw:
                 if override.address in raw_overrides:
-                    raw_states[override.address][data.node.id] = compute_state(rendering, override)
+                    raw_states[override.address][data.node.id] = self._compute_state(rendering, override)
             for rule in reported_rules.intersection(rendering.rules):
-                states[rule][data.node.id] = compute_state(rendering, rule)
+                states[rule][data.node.id] = self._compute_state(rendering, rule)
             before, after = data.merge(data.rendered), rendering.effective
             for source in {**before, **after}:
                 for key in find_changed_paths(before.get(source, {}), after.get(source, {})):
@@ -298,6 +298,9 @@ class OverrideManager:
             if rule.expires_at and not rule.is_expired(self.now) and (rule.scope, rule.key) in permanent_rules
         }
         return ChangeResult(None, statuses, tuple(value_changes.values()), dict(warnings), masker, covered=covered)
+
+    def _compute_state(self, rendering: Rendering, override: Rule | RawOverride) -> NodeState:
+        return compute_state(rendering, override, self.inventory.missing_ids)
 
     def _build_status(self, rule: Rule, nodes: dict[str, NodeState], masker: Masker) -> OverrideStatus:
         return OverrideStatus(rule, masker.mask(rule.key, rule.target), nodes, rule.is_expired(self.now))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import reduce
@@ -28,6 +29,7 @@ class State(StrEnum):
     SYNCED = "synced"
     SHADOWED = "shadowed"
     BLOCKED = "blocked"
+    MISSING = "missing"
 
 
 @dataclass(frozen=True)
@@ -53,18 +55,21 @@ class NodeState:
 
     @property
     def is_problem(self) -> bool:
-        """Whether the override has no effect, unless a more specific rule wins, which is normal."""
-        return not self.has_effect and self.winner is None
+        """Whether the override is blocked or shadowed, unless a more specific rule wins, which is normal."""
+        return self.state in {State.BLOCKED, State.SHADOWED} and self.winner is None
 
 
 _PENDING, _SYNCED = NodeState(State.PENDING), NodeState(State.SYNCED)
 
 
-def compute_state(rendering: Rendering, override: Rule | RawOverride) -> NodeState:
+def compute_state(rendering: Rendering, override: Rule | RawOverride, missing_ids: Collection[str] = ()) -> NodeState:
     """Return the state of one of a node's rules or raw overrides.
 
     "Synced" refers to the files as the last sync left them. A plan finds later changes on the node.
+    ``missing_ids`` are the nodes that the last full sync did not find.
     """
+    if rendering.data.node.id in missing_ids:
+        return NodeState(State.MISSING)
     if isinstance(override, Rule):
         key, obstacle = override.key, _find_rule_obstacle(rendering, override)
     else:

@@ -39,6 +39,11 @@ INTERRUPTED = "INTERRUPTED"
 RUNNING = "RUNNING"
 _FLUSH_INTERVAL_SECONDS = 1.0
 _MAX_MESSAGE_LENGTH = 1000
+_HAS_SYNCED_A_NODE = sa.exists().where(
+    RUN_NODES.c.run == RUNS.c.id,
+    sa.or_(RUN_NODES.c.outcome == DONE, RUN_NODES.c.uploads > 0, RUN_NODES.c.writes > 0),
+)
+"""Matches the runs that synced at least one node, in whole or in part."""
 
 
 @dataclass(frozen=True)
@@ -159,6 +164,17 @@ class RunJournal:
             self._database.write(work)
             self._pending = []
 
+    def discard(self) -> None:
+        """Delete all traces of a run that changed nothing."""
+
+        def work(connection: Connection) -> None:
+            for column in (OPEN_PROBLEMS.c.run, RUN_NODES.c.run, RUNS.c.id):
+                connection.execute(sa.delete(column.table).where(column == self._run_info.id))
+
+        with self._lock:
+            self._database.write(work)
+            self._pending = []
+
     def _write_result(self, connection: Connection, values: Mapping[str, Any], report: Mapping[str, Any]) -> None:
         run, finished = self._run_info.id, self._clock.now().timestamp()
         connection.execute(sa.update(RUNS).where(RUNS.c.id == run).values(finished=finished, **values))
@@ -198,9 +214,12 @@ class RunJournal:
 
     def _prune(self, connection: Connection, keep: int) -> None:
         in_environment = RUNS.c.environment == self._run_info.environment
-        old_run_ids = sa.select(RUNS.c.id).where(in_environment).order_by(RUNS.c.number.desc()).offset(max(keep, 1))
+        run_ids = sa.select(RUNS.c.id).where(in_environment).order_by(RUNS.c.number.desc())
+        # This run determines the default source, so no number of failures may push it out.
+        last_synced_id = connection.scalar(run_ids.where(_HAS_SYNCED_A_NODE).limit(1))
+        old_run_ids = run_ids.offset(max(keep, 1))
         for table, run_column in ((RUN_NODES, RUN_NODES.c.run), (RUN_REPORTS, RUN_REPORTS.c.run), (RUNS, RUNS.c.id)):
-            connection.execute(sa.delete(table).where(run_column.in_(old_run_ids)))
+            connection.execute(sa.delete(table).where(run_column.in_(old_run_ids), run_column != last_synced_id))
 
     def _match_problems(self) -> sa.ColumnElement[bool]:
         run_info = self._run_info
@@ -307,10 +326,10 @@ class RunStore:
         return [row.environment for row in self._fetch_rows(query)]
 
     def list_sources(self, environment: int) -> list[str]:
-        """Return the places from which an environment's syncs read their nodes, most recently used first."""
+        """Return the sources from which at least one node was synced, most recently used first."""
         query = (
             sa.select(RUNS.c.source)
-            .where(RUNS.c.environment == environment, RUNS.c.kind == "sync")
+            .where(RUNS.c.environment == environment, RUNS.c.kind == "sync", _HAS_SYNCED_A_NODE)
             .group_by(RUNS.c.source)
             .order_by(sa.func.max(RUNS.c.number).desc())
         )

@@ -22,8 +22,6 @@ from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind, find_held_back
 from configdb_sync.store.records import Record
 
-_ORPHAN_HINT = "use `configdb-sync node replace OLD NEW` or `configdb-sync node forget`"
-
 
 class RunRules:
     """The override rules for one run. Expiry is evaluated at ``now`` for all nodes. Thread-safe."""
@@ -106,14 +104,18 @@ def find_orphans(
     rules: RunRules,
     examined_nodes: Collection[Node],
     node_ids: Collection[str],
+    *,
+    can_forget: bool,
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for the overrides of each node that is not in the environment.
 
     ``node_ids`` are all of the environment's nodes, and ``examined_nodes`` those that the run examined.
     """
+    alternative = "`configdb-sync node forget`" if can_forget else "check that the node is running"
+    hint = f"use `configdb-sync node replace OLD NEW` or {alternative}"
     for rule in rules.rule_set.rules:
         if rule.scope.kind == "node" and rule.scope.name not in node_ids and not rule.is_expired(rules.now):
-            message = f"{rule} reaches no node; {_ORPHAN_HINT}"
+            message = f"{rule} reaches no node; {hint}"
             yield OverrideWarning(WarningKind.ORPHANED, rule.key, message, rule.scope, rule.data_source)
     addresses = inventory.addresses
     level_values = {node.id: get_innermost_value(node.levels) for node in (*inventory.nodes, *examined_nodes)}
@@ -126,4 +128,4 @@ def find_orphans(
             keys = sorted({(override.address.key,) for override in storage.read_raw_overrides(levels)})
             if keys:
                 subject = f"the raw overrides of {format_names(map(format_key, keys))} at {format_level_path(levels)}"
-                yield OverrideWarning(WarningKind.ORPHANED, keys[0], f"{subject} reach no node; {_ORPHAN_HINT}", levels)
+                yield OverrideWarning(WarningKind.ORPHANED, keys[0], f"{subject} reach no node; {hint}", levels)

@@ -80,6 +80,7 @@ class NodePlan:
         moves: The overrides to move out of directory documents (U31).
         stranded_overrides: The overrides that have to stay in directory documents.
         is_skipped: The node was not examined. ``notes`` has the reason.
+        is_silent: The node was skipped because it does not respond.
         inventory_node: The node's names and roles, if they are known.
     """
 
@@ -95,6 +96,7 @@ class NodePlan:
     moves: tuple[OverrideMove, ...] = ()
     stranded_overrides: tuple[StrandedOverride, ...] = ()
     is_skipped: bool = False
+    is_silent: bool = False
     inventory_node: Node | None = None
 
     @property
@@ -117,12 +119,20 @@ class EnvironmentChange:
 
 @dataclass(frozen=True)
 class Plan:
-    """What a run would do. ``warnings`` are about overrides that belong to none of the nodes."""
+    """What a run would do.
+
+    Attributes:
+        warnings: Warnings about overrides that belong to none of the nodes.
+        missing_ids: The nodes that were synced before but were not found now. Empty if only some nodes were selected.
+        default_source: The source that was read because the caller named none.
+    """
 
     environment: int
     environment_change: EnvironmentChange
     nodes: tuple[NodePlan, ...]
     warnings: tuple[OverrideWarning, ...] = ()
+    missing_ids: tuple[str, ...] = ()
+    default_source: str | None = None
 
     def iter_changes(self) -> Iterator[tuple[NodePlan, DocumentChange]]:
         """Yield every document that changes, with its node."""

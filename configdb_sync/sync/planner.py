@@ -95,7 +95,7 @@ class NodePlanner:
             return NodeWork(NodePlan(snapshot.node or "?", problems=(snapshot,)))
         if isinstance(snapshot, SkippedNode):
             plan = NodePlan(snapshot.node_id, snapshot.fqdn, notes=(f"skipped: {snapshot.reason}",), is_skipped=True)
-            return NodeWork(plan)
+            return NodeWork(replace(plan, is_silent=snapshot.is_silent))
         try:
             return self._plan_node(snapshot)
         except ConfigDBSyncError as error:

@@ -86,6 +86,7 @@ class Report:
         fatal_error: The error that stopped the run before all nodes were processed.
         unattempted_nodes: The IDs of the nodes that were not processed because of that error.
         warnings: Warnings about overrides that concern the whole environment.
+        missing_ids, default_source: As in ``Plan``. A missing node is not a failure, because it may have been removed.
     """
 
     run_id: str
@@ -99,6 +100,8 @@ class Report:
     stage: str | None = None
     planned_change: EnvironmentChange | None = None
     warnings: tuple[OverrideWarning, ...] = ()
+    missing_ids: tuple[str, ...] = ()
+    default_source: str | None = None
 
     @property
     def uploads(self) -> int:
@@ -212,6 +215,7 @@ class RunProgress:
         self._fatal_error: ConfigDBSyncError | None = None
         self._lock = threading.Lock()
         self.warnings: tuple[OverrideWarning, ...] = ()
+        self.missing_ids: tuple[str, ...] = ()
 
     def start(
         self,
@@ -234,6 +238,11 @@ class RunProgress:
         """Record the error that stops the run. Only the first one is kept."""
         with self._lock:
             self._fatal_error = self._fatal_error or error
+
+    @property
+    def has_started(self) -> bool:
+        """Whether the run has got as far as its nodes."""
+        return bool(self._node_ids)
 
     @property
     def fatal_error(self) -> ConfigDBSyncError | None:
@@ -264,6 +273,7 @@ class RunProgress:
             stage=self._stage,
             planned_change=self._get_planned_change(),
             warnings=self.warnings,
+            missing_ids=self.missing_ids,
         )
 
 

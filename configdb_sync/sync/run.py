@@ -19,7 +19,7 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import BusyError, ConfigDBError, ConfigDBSyncError, NodeError, OutOfTimeError
 from configdb_sync.inventory.nodes import Node, select_nodes
-from configdb_sync.inventory.storage import load_inventory
+from configdb_sync.inventory.storage import find_missing_ids, load_inventory
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import Nodes, NodeSnapshot
 from configdb_sync.overrides.legacy import LegacyStore
@@ -29,7 +29,7 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.findings import RESOLVED_BY_RUNS, FindingKind, FindingStore
 from configdb_sync.store.lease import lock_environment
 from configdb_sync.store.records import RecordStore, load_fqdns
-from configdb_sync.store.runs import INTERRUPTED, Problem, RunInfo, RunJournal
+from configdb_sync.store.runs import INTERRUPTED, Problem, RunInfo, RunJournal, RunStore
 from configdb_sync.sync.apply import apply_node
 from configdb_sync.sync.file_source import FileSource
 from configdb_sync.sync.fingerprint import encode_fingerprint
@@ -55,6 +55,7 @@ class Run:
         journal: Records each finished node and determines the order of the nodes.
         deadline: None for no time limit.
         roster: Nailgun's list of nodes, or None if Nailgun is not configured.
+        can_forget_nodes: Whether it can be proved that a node is gone, so that hints may suggest forgetting it.
     """
 
     run_id: str
@@ -70,6 +71,7 @@ class Run:
     owners: Owners = field(default_factory=NoOwners)
     roster: Roster | None = None
     source: DocumentSource = field(default_factory=FileSource)
+    can_forget_nodes: bool = True
 
     @property
     def statuses(self) -> Mapping[str, str] | None:
@@ -96,7 +98,9 @@ class Run:
             self.listener.on_node_done(node_id, len(outcome.problems), has_changes=outcome.has_changes)
             plans.append(outcome)
         warnings = self._find_orphans(context, plans, all_node_ids) + self._find_legacy_warnings(context)
-        return Plan(self.options.environment, context.remote.planned_change, sort_node_plans(plans), warnings)
+        missing_ids = self._find_missing_ids(context, plans, node_ids)
+        change = context.remote.planned_change
+        return Plan(self.options.environment, change, sort_node_plans(plans), warnings, missing_ids)
 
     def sync(
         self, progress: RunProgress | None = None, approved_changes: frozenset[UnsafeChange] = frozenset()
@@ -140,7 +144,8 @@ class Run:
                 problems = [Problem(error.data_source, error.message) for error in outcome.problems]
                 self.journal.record_node(outcome.journal_entry, problems)
         plans = [report.plan for report in progress.reports]
-        self._update_inventory(context, plans, progress, None if options.nodes else node_ids)
+        progress.missing_ids = self._find_missing_ids(context, plans, node_ids)
+        self._update_inventory(context, plans, progress, self._collect_found_ids(plans, node_ids))
         fingerprints = {
             report.plan.node: encode_fingerprint(report.fingerprint)
             for report in progress.reports
@@ -151,8 +156,17 @@ class Run:
         failpoints.hit("run-done")
         return progress.build_report()
 
+    def _collect_found_ids(self, plans: list[NodePlan], node_ids: list[str]) -> set[str] | None:
+        """Return the IDs of all nodes that the source has, or None if the run looked only for some."""
+        return None if self.options.nodes else set(node_ids) - {plan.node for plan in plans if plan.is_silent}
+
+    def _find_missing_ids(self, context: RunContext, plans: list[NodePlan], node_ids: list[str]) -> tuple[str, ...]:
+        found_ids = self._collect_found_ids(plans, node_ids)
+        nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
+        return () if found_ids is None else find_missing_ids(context.remote.root_records, nodes, found_ids)
+
     def _update_inventory(
-        self, context: RunContext, plans: list[NodePlan], progress: RunProgress, existing_ids: list[str] | None
+        self, context: RunContext, plans: list[NodePlan], progress: RunProgress, existing_ids: set[str] | None
     ) -> None:
         """Add the processed nodes to the index in ConfigDB, unless the run has lost ConfigDB or its lock."""
         if isinstance(progress.fatal_error, ConfigDBError | BusyError):
@@ -201,7 +215,8 @@ class Run:
             self.client, options.environment, levels=options.levels, data_sources=options.data_sources, fqdns=fqdns
         )
         examined_nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
-        return tuple(find_orphans(context.remote.overrides, inventory, context.rules, examined_nodes, node_ids))
+        storage, can_forget = context.remote.overrides, self.can_forget_nodes
+        return tuple(find_orphans(storage, inventory, context.rules, examined_nodes, node_ids, can_forget=can_forget))
 
 
 @dataclass(frozen=True)
@@ -235,11 +250,17 @@ class RunSession:
                 )
             except ConfigDBSyncError as error:
                 exit_code = get_exit_code(error)
-                self._abort(journal, error, exit_code.name, exit_code)
+                if self._is_invocation_error(exit_code):
+                    self._discard(journal)
+                else:
+                    self._abort(journal, error, exit_code.name, exit_code)
                 raise
             except BaseException:
                 self._abort(journal, ConfigDBSyncError("the run was interrupted"), INTERRUPTED, ExitCode.INTERNAL)
                 raise
+            if self._is_invocation_error(report.exit_code):
+                self._discard(journal)
+                return report
             self._update_approvals(report)
             self._resolve_findings(report)
             self._finish(journal, report)
@@ -297,6 +318,22 @@ class RunSession:
         if report.exit_code is ExitCode.OK:
             synced_ids.add("")  # Findings about the whole environment have an empty node ID.
         FindingStore(self.run.database, self.run.clock).resolve(self.run.options.environment, kinds, synced_ids)
+
+    def _is_invocation_error(self, exit_code: ExitCode) -> bool:
+        """Return whether a manual run did nothing because of a wrong argument, such as a node, digest or environment.
+
+        Such a run is not recorded, because it would raise alerts and hide the outcome of the last real run.
+        """
+        options = self.run.options
+        if options.stage is not None:
+            return False
+        if exit_code is ExitCode.ENVIRONMENT:
+            return not RunStore(self.run.database, self.run.clock).list_sources(options.environment)
+        return exit_code in {ExitCode.USAGE, ExitCode.CHANGED} and not self.progress.has_started
+
+    def _discard(self, journal: RunJournal) -> None:
+        journal.discard()
+        self.run.owners.mark_run_finished(self.run.options.environment)
 
     def _finish(self, journal: RunJournal, report: Report) -> None:
         journal.finish(

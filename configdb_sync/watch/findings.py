@@ -23,7 +23,7 @@ PLAN_FAILURE_KINDS = frozenset(
 )
 """The findings that explain why no plan could be computed."""
 FIXED_BY_SYNC_KINDS = frozenset({FindingKind.DRIFT, FindingKind.OVERRIDE_EXPIRED})
-"""The findings that a sync resolves."""
+"""The findings that ``apply`` syncs for. A failed run is not one: an idle sync would only hide it from the operator."""
 _RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
 _MAX_LISTED_NAMES = 5
 _MAX_NAME_LENGTH = 60
@@ -36,6 +36,13 @@ _PENDING_MOVES_TEXT = "overrides in a directory document need to be moved to thi
 def collect_plan_findings(plan: Plan) -> list[Finding]:
     """Return a plan's drift and failures. ``override_findings`` handles its warnings."""
     return [*_find_drift(plan), *_find_problems(plan)]
+
+
+def collect_missing_findings(plan: Plan, *, can_forget: bool) -> list[Finding]:
+    """Return a finding for each node that was synced before but was not found now."""
+    remedy = "run `configdb-sync node forget`" if can_forget else "configure Nailgun so that it can be forgotten"
+    text = f"was synced before but was not found; check that it is running, or if it was removed, {remedy}"
+    return [Finding(plan.environment, FindingKind.NODE_FAILED, text, node_id) for node_id in plan.missing_ids]
 
 
 def collect_run_findings(

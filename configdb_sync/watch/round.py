@@ -29,6 +29,7 @@ from configdb_sync.watch.findings import (
     FIXED_BY_SYNC_KINDS,
     build_error_finding,
     build_recheck_filter,
+    collect_missing_findings,
     collect_plan_findings,
     collect_run_findings,
     get_findings_exit_code,
@@ -64,7 +65,7 @@ class WatchResult:
 
     @property
     def needs_sync(self) -> bool:
-        """Whether a sync would resolve any of the findings."""
+        """Whether the nodes and ConfigDB differ, so that a sync has something to do."""
         return self.has_plan and any(record.finding.kind in FIXED_BY_SYNC_KINDS for record in self.findings)
 
 
@@ -142,6 +143,8 @@ class Watch:
                 plan = run.plan()
                 overrides = _read_overrides(run, plan)
                 findings = [*collect_plan_findings(plan), *overrides.collect()]
+                if run.roster is None:  # A node that Nailgun no longer lists was removed on purpose.
+                    findings += collect_missing_findings(plan, can_forget=run.can_forget_nodes)
                 return _Inspection(
                     findings, plan, self._count_overrides(overrides), may_still_hold=overrides.may_still_hold
                 )

@@ -17,7 +17,7 @@ from configdb_sync.common.clock import SystemClock, generate_run_id
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 from configdb_sync.plugin.fuel_settings import Master
-from configdb_sync.store.runs import RunInfo, RunJournal, RunStore
+from configdb_sync.store.runs import DONE, RunInfo, RunJournal, RunNode, RunStore
 from tests.support.product import Product
 
 
@@ -104,7 +104,10 @@ def test_default_source_prefers_node_files(
 ) -> None:
     with closing(workspace.session.open_database()) as database:
         for source in past_sources:
-            RunJournal(database, RunInfo(generate_run_id(), 5, source, "alice", "host", 1), FixedClock()).begin()
+            journal = RunJournal(database, RunInfo(generate_run_id(), 5, source, "alice", "host", 1), FixedClock())
+            journal.begin()
+            journal.record_node(RunNode("1", DONE, 0, 0, 0), [])
+            journal.finish(ExitCode.OK, {}, {}, ["1"], keep=10)
     assert find_last_source(workspace.session, 5) == expected_source
     with pytest.raises(SettingsError, match="no source"):
         workspace.environment(6).plan()

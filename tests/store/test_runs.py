@@ -166,7 +166,7 @@ def test_run_order_ignores_a_clock_that_goes_backward(
     assert [run.id for run in run_store.list_recent(5, before=run_store.find("req-2").number)] == ["req-1"]
     assert begin_run("req-next").order_nodes(NODE_IDS) == ["2", "3", "1"]
     assert run_store.find("last").id == "req-next"
-    finish(begin_run("req-one"), "req-one", keep=1)
+    finish(begin_run("req-one"), "req-one", build_node_report("1"), keep=1)
     assert [run.id for run in run_store.list_recent(5)] == ["req-one"]
 
 

@@ -56,6 +56,7 @@ def render_plan_markdown(plan: Plan, *, brief: bool = False) -> Iterator[str]:
     yield from _render_groups(plan.nodes) if brief else _render_nodes(plan.nodes)
     yield from _render_section("Notes", append_node_ids(find_shared_notes(plan.nodes, min_nodes=1 if brief else 2)))
     yield from _render_section("Warnings", format_warnings(plan.nodes, plan.warnings))
+    yield from _render_section("Nodes not found", plan.missing_ids)
     yield from _render_footer(plan.nodes, plan.problems, plan.unsafe_digest)
 
 

@@ -151,6 +151,7 @@ class PlanOutput(Struct, frozen=True):
     writes: int
     environment_change: EnvironmentChangeOutput
     nodes: list[NodePlanOutput]
+    missing_nodes: list[str]
     warnings: list[RunWarningOutput]
     exit_code: int
 
@@ -165,6 +166,7 @@ class PlanOutput(Struct, frozen=True):
             writes=plan.writes,
             environment_change=_convert_environment_change(plan.environment_change),
             nodes=[_convert_node_plan(node) for node in plan.nodes],
+            missing_nodes=list(plan.missing_ids),
             warnings=[_convert_warning(warning) for warning in plan.warnings],
             exit_code=int(get_plan_exit_code(plan)),
         )
@@ -188,6 +190,7 @@ class ReportOutput(Struct, frozen=True):
     unattempted_nodes: list[str]
     warnings: list[RunWarningOutput]
     exit_code: int
+    missing_nodes: tuple[str, ...] = ()
 
     @classmethod
     def from_report(cls, report: Report) -> Self:
@@ -208,6 +211,7 @@ class ReportOutput(Struct, frozen=True):
             unattempted_nodes=list(report.unattempted_nodes),
             warnings=[_convert_warning(warning) for warning in report.warnings],
             exit_code=int(report.exit_code),
+            missing_nodes=report.missing_ids,
         )
 
     @classmethod

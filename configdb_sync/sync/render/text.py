@@ -31,7 +31,7 @@ _COMPLETED_WRITE_ACTIONS = {FileAction.REPLACE: "wrote", FileAction.CREATE: "cre
 def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
     """Yield the lines of a plan. With ``brief``, identical changes are grouped instead of listed by node."""
     yield (
-        f"Plan for environment {plan.environment}: {format_count(len(plan.nodes), 'node')},"
+        f"Plan for {_format_subject(plan)}: {format_count(len(plan.nodes), 'node')},"
         f" {format_count(plan.uploads, 'document')} to upload, {format_count(plan.writes, 'file')} to write"
     )
     yield from _render_environment_change(plan.environment_change, "will create", "will add")
@@ -52,6 +52,8 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
     yield from _render_section("Warnings:", format_warnings(plan.nodes, plan.warnings))
     yield from _render_section(f"Problems ({len(plan.problems)}):", list(map(str, plan.problems)))
     yield ""
+    if plan.missing_ids:
+        yield f"Not found: {format_node_ids(plan.missing_ids)}"
     if plan.unsafe_digest:
         yield _format_approval_hint(plan.unsafe_digest)
     yield f"Digest of this plan: {plan.digest}"
@@ -60,12 +62,17 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
 def render_report_text(report: Report, *, brief: bool = False) -> Iterator[str]:
     """Yield the lines of a report, ending with the outcome. With ``brief``, an idle run has at most three lines."""
     yield (
-        f"Synced environment {report.environment}: {format_count(len(report.nodes), 'node')},"
+        f"Synced {_format_subject(report)}: {format_count(len(report.nodes), 'node')},"
         f" {format_count(report.uploads, 'document')} uploaded, {format_count(report.writes, 'file')} written"
         f" in {report.seconds:.1f} s"
     )
     yield from _render_idle_summary(report) if brief and report.is_idle else _render_report_details(report)
     yield f"Run {report.run_id}: {summarize_outcome(report)}"
+
+
+def _format_subject(result: Plan | Report) -> str:
+    source = f" from {sanitize_line(result.default_source)}" if result.default_source else ""
+    return f"environment {result.environment}{source}"
 
 
 def _render_idle_summary(report: Report) -> Iterator[str]:
@@ -113,14 +120,21 @@ def _render_report_details(report: Report) -> Iterator[str]:
 
 def summarize_outcome(report: Report) -> str:
     """Return a short description of a run's outcome."""
-    if not report.problems:
-        return "all in sync."
     if report.fatal_error is not None:
         return f"stopped early: {sanitize_line(report.fatal_error.message)}. It is safe to sync again."
     failed_ids = [node.plan.node for node in report.nodes if node.problems]
-    others = "; the others are in sync" if len(failed_ids) < len(report.nodes) else ""
+    skipped_ids = [node.plan.node for node in report.nodes if node.plan.is_skipped]
+    synced_count = len(report.nodes) - len(failed_ids) - len(skipped_ids)
+    omitted_ids = {
+        "not found": report.missing_ids,
+        "skipped": [node_id for node_id in skipped_ids if node_id not in report.missing_ids],
+    }
+    omissions = "".join(f"; {format_node_ids(ids)} {label}" for label, ids in omitted_ids.items() if ids)
+    if not failed_ids:
+        return f"{format_count(synced_count, 'node')} in sync{omissions}." if omissions else "all in sync."
+    others = "; the others are in sync" if synced_count else ""
     return (
-        f"{format_count(len(failed_ids), 'node')} with problems ({format_names(failed_ids)}){others}."
+        f"{format_count(len(failed_ids), 'node')} with problems ({format_names(failed_ids)}){omissions}{others}."
         " It is safe to sync again."
     )
 
