@@ -373,10 +373,10 @@ class TestPastRuns:
         path = trees / "node-2/etc/hiera/globals.yaml"
         path.write_text(path.read_text().replace("CANARY-hash", "CANARY-new"))
         assert sync("--stage", "main").code == ExitCode.OK
-        sync("--digest", "0" * 16)
+        sync("--stage", "post", "--digest", "0" * 16)
         entries = product("history", "list", "--env", 5, "--format", "json").json["entries"]
         assert [(run["outcome"], run["stage"], run["uploads"]) for run in entries] == [
-            ("CHANGED", None, None),
+            ("CHANGED", "post", None),
             ("OK", "main", 1),
             ("OK", None, 6),
         ]

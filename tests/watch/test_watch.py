@@ -98,7 +98,7 @@ def test_failing_environment_does_not_affect_others(cli: Product, trees: Path, t
     edit_node_file(trees)
     first_environment, second_environment = run_watch(cli, trees, code=ExitCode.PARTIAL)
     assert list_kinds(first_environment) == ["drift 1"]
-    assert list_kinds(second_environment) == ["node-failed 1", "node-failed 2"]
+    assert list_kinds(second_environment) == ["node-failed 1", "node-failed 2", "node-failed 7"]
 
 
 def test_suggested_command_names_the_environment_of_its_finding(cli: Product) -> None:
