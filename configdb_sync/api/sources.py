@@ -204,7 +204,7 @@ def can_forget_nodes(session: Session, environment_id: int, source: str | Path |
         provider = get_provider(source or find_last_source(session, environment_id))
     except SettingsError:
         return False
-    return provider.open_census(environment_id) is not None
+    return provider.open_complete_listing(environment_id) is not None
 
 
 @contextmanager

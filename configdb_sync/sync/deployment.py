@@ -13,7 +13,8 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.errors import AccessError, ConfigDBError, ConfigDBSyncError, UnavailableError
 from configdb_sync.nailgun.roster import DEPLOYING, READY
-from configdb_sync.sync.render.wording import find_shared_notes, format_count, format_node_ids, format_warnings
+from configdb_sync.sync.render.text import summarize_outcome
+from configdb_sync.sync.render.wording import find_shared_notes, format_count, format_warnings
 from configdb_sync.sync.report import Report
 from configdb_sync.sync.run_options import Stage
 
@@ -133,9 +134,9 @@ def _format_status(result: DeploymentResult) -> str:
 
 
 def _suggest_next_step(report: Report) -> str:
-    if report.exit_code is ExitCode.OK and report.missing_ids:
-        missing_nodes = sanitize_line(format_node_ids(report.missing_ids), MAX_LINE_CHARS)
-        return f"{missing_nodes} not found (removed or not responding); the others are in sync"
+    has_omitted_nodes = report.missing_ids or any(node.plan.is_skipped for node in report.nodes)
+    if report.exit_code is ExitCode.OK and has_omitted_nodes:
+        return sanitize_line(summarize_outcome(report), MAX_LINE_CHARS)
     if report.exit_code is ExitCode.OK:
         return "all in sync, nothing to do"
     if report.unsafe_digest:

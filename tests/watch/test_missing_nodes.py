@@ -29,7 +29,7 @@ def test_removed_node_is_flagged_until_it_is_forgotten(cli: Product, trees: Path
     result = cli("sync")
     assert (result.code, result.out.endswith("1 node in sync; node 2 not found.\n")) == (ExitCode.OK, True)
     task = cli("sync", "--env", 5, "--from", trees, "--stage", "main")
-    assert (task.code, "ok: node 2 not found" in task.out) == (ExitCode.OK, True)
+    assert (task.code, "ok: 1 node in sync; node 2 not found" in task.out) == (ExitCode.OK, True)
     assert [node["status"] for node in cli("node", "list", "-f", "json").json["nodes"]] == [None, "missing"]
     assert "missing" in cli("node", "list").out
     assert "did not find it" in cli("node", "show", 2).out
