@@ -184,13 +184,23 @@ def _compute_column_widths(
 ) -> list[int]:
     """Return the width of each column, given the lengths of its cells."""
     widths = [max([len(heading), *lengths]) for heading, lengths in zip(headings, column_lengths, strict=True)]
+
+    def shorten_text_columns(min_width: int) -> list[int]:
+        min_widths = [
+            max(len(heading), min_width) if may_truncate else width
+            for heading, width, may_truncate in zip(headings, widths, is_truncatable, strict=True)
+        ]
+        return _fit_widths(widths, min_widths, max_total)
+
     # Prefer one line per row, even if that makes the other columns a little tight.
-    min_widths = [
-        max(len(heading), _TIGHT_COLUMN_WIDTH) if may_truncate else width
-        for heading, width, may_truncate in zip(headings, widths, is_truncatable, strict=True)
-    ]
-    if sum(single_line_widths := _fit_widths(widths, min_widths, max_total)) <= max_total:
+    if sum(single_line_widths := shorten_text_columns(_TIGHT_COLUMN_WIDTH)) <= max_total:
         return single_line_widths
+    # The longest twentieth of the IDs overflows first, so that a rare wide ID takes no space from the other columns.
+    widths = [
+        width if may_truncate or not lengths else max(len(heading), sorted(lengths)[len(lengths) * 19 // 20])
+        for heading, width, lengths, may_truncate in zip(headings, widths, column_lengths, is_truncatable, strict=True)
+    ]
+    widths = shorten_text_columns(_READABLE_COLUMN_WIDTH)
     # Long IDs overflow their column before the other columns become too narrow to read.
     usual_lengths = [_get_usual_id_length(lengths) for lengths in column_lengths]
     for truncated_width in (_READABLE_COLUMN_WIDTH, _MIN_COLUMN_WIDTH):

@@ -94,6 +94,11 @@ def test_slightly_too_wide_table_keeps_one_line_per_row() -> None:
     assert len(format_table(["source", "key", "nodes", "value"], rows, truncate=["value"])) == 6
 
 
+def test_rare_wide_id_does_not_split_the_other_rows() -> None:
+    rows = [["node", "k" * 45, "v" * 20]] * 10 + [["node", "k", "v"]] * 30 + [["s" * 30, "k", "v"]]
+    assert format_table(["source", "key", "value"], rows, truncate=["value"])[1].split() == rows[0]
+
+
 def test_table_that_cannot_fit_stays_a_grid(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "40")
     headings = ["env", "status", "last run", "outcome", "nodes", "findings"]
