@@ -208,7 +208,8 @@ def _render_drop_ins(name: str, session: Session, options: Mapping[str, Any]) ->
         drop_ins[units.UNITS[name]] = units.render_service_drop_in(name, _iter_output_directories(session, options))
     except ValueError as error:
         raise SettingsError(
-            f"services.{name} would write to a directory whose name contains {error}", hint="use another directory"
+            f"services.{name} would write to a directory that a unit file cannot name: {error}",
+            hint="use another directory",
         ) from None
     return drop_ins
 

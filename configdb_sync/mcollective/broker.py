@@ -29,6 +29,8 @@ _STOMP_VERSION = "1.1"
 _INITIAL_BACKOFF_SECONDS = 0.1
 _MAX_BACKOFF_SECONDS = 2.0
 _MAX_MISSED_HEARTBEATS = 2.5
+_HEARTBEAT_MARGIN_MILLISECONDS = 500
+"""Heartbeats are requested this much earlier than the configured interval, to allow for network delay."""
 _POLL_SECONDS = 1.0
 _PERMANENT_ERROR_PATTERN = re.compile(r"not_found|access_refused|precondition_failed|not_allowed", flags=re.IGNORECASE)
 
@@ -146,7 +148,7 @@ class BrokerConnection:
         """Log in and return the heartbeat timeout in seconds, or 0 if heartbeats are disabled."""
         interval = self._settings.heartbeat
         # Do not offer to send heartbeats: no thread would send them while the caller processes a reply.
-        headers = {"heart-beat": f"0,{interval * 1000 - 500}"} if interval else {}
+        headers = {"heart-beat": f"0,{interval * 1000 - _HEARTBEAT_MARGIN_MILLISECONDS}"} if interval else {}
         try:
             self._connection.connect(self.host.user, self.host.password, headers=headers, with_connect_command=True)
             while self._inbox.connected_headers is None and self._inbox.error is None:
@@ -154,7 +156,7 @@ class BrokerConnection:
                 if remaining <= 0:
                     timeout = self._settings.limits.connect_timeout
                     raise self._build_unreachable_error(
-                        "handshake", f"it accepted the connection and sent nothing for {timeout:g} s"
+                        "handshake", f"the broker accepted the connection but sent nothing for {timeout:g} s"
                     )
                 self._transport.poll(min(remaining, _POLL_SECONDS))
         except BrokerLostError as error:
@@ -218,8 +220,12 @@ class BrokerConnection:
         )
 
 
-def _compute_heartbeat_timeout(header: str, requested_seconds: int) -> float:
-    match = re.fullmatch(r"\s*([0-9]{1,9})\s*,.*", header)
+def _compute_heartbeat_timeout(heartbeat_header: str, requested_seconds: int) -> float:
+    """Return the seconds of silence after which the broker counts as lost, or 0 if heartbeats are disabled.
+
+    The first number in the broker's ``heart-beat`` header is its sending interval in milliseconds.
+    """
+    match = re.fullmatch(r"\s*([0-9]{1,9})\s*,.*", heartbeat_header)
     if not requested_seconds or match is None or int(match[1]) == 0:
         return 0.0
     return _MAX_MISSED_HEARTBEATS * max(requested_seconds, int(match[1]) / 1000)
@@ -263,29 +269,30 @@ class BrokerPool:
             connection.close()
 
     def _connect(self, retry_seconds: float) -> BrokerConnection:
+        """Try each host in turn, with backoff between rounds, and return the first connection that succeeds."""
         hosts = self._settings.hosts
         failures: dict[str, BusError] = {}
         deadline = self._clock.monotonic() + retry_seconds
         attempts = 0
-        candidates = set(range(len(hosts)))
-        while candidates and (attempts < self._settings.limits.attempts or self._clock.monotonic() < deadline):
+        candidate_indexes = set(range(len(hosts)))
+        while candidate_indexes and (attempts < self._settings.limits.attempts or self._clock.monotonic() < deadline):
             if attempts:
                 self._clock.sleep(min(_INITIAL_BACKOFF_SECONDS * 2 ** min(attempts - 1, 10), _MAX_BACKOFF_SECONDS))
             attempts += 1
             for offset in range(len(hosts)):
                 index = (self._preferred_index + offset) % len(hosts)
-                if index not in candidates:
+                if index not in candidate_indexes:
                     continue
                 try:
-                    name = generate_message_id()[:12]
-                    connection = BrokerConnection(hosts[index], self._settings, self._clock.monotonic, name)
+                    reply_queue_name = generate_message_id()[:12]
+                    connection = BrokerConnection(hosts[index], self._settings, self._clock.monotonic, reply_queue_name)
                 except (BrokerUnreachableError, LoginRefusedError) as error:
                     # A broker may reject valid credentials while it is restarting.
                     if isinstance(error, LoginRefusedError) and self._clock.monotonic() >= deadline:
                         raise
                     failures[str(hosts[index])] = error
                     if isinstance(error, IncompatibleBrokerError):
-                        candidates.remove(index)
+                        candidate_indexes.remove(index)
                     _log.debug("%s", error)
                 else:
                     _log.debug("connected to broker %s", hosts[index])
@@ -319,16 +326,16 @@ def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, identity
     connection = BrokerConnection(host, settings, clock.monotonic, identity)
     try:
         connector = settings.connector
-        for kind, target in (
+        for exchange_kind, target in (
             ("directed", connector.route_to_node(identity, connection.reply_queue)),
             ("broadcast", connector.route_to_all(identity, connection.reply_queue)),
         ):
-            connection.subscribe(target.destination, f"{identity}-{kind}")
+            connection.subscribe(target.destination, f"{identity}-{exchange_kind}")
             # Deliberately not a valid request, so that no node would act on it.
-            body = f"{identity} {kind}".encode("ascii")
+            body = f"{identity} {exchange_kind}".encode("ascii")
             connection.send(target, body)
             if not _wait_for_echo(connection, body, settings.limits.connect_timeout, clock):
-                exchange = f"{settings.signer.collective}_{kind}"
+                exchange = f"{settings.signer.collective}_{exchange_kind}"
                 raise BusError(
                     f"broker {host} accepted a message for {exchange} but did not deliver it in time",
                     hint=f"check the exchange {exchange} and the permissions of user {host.user!r}",

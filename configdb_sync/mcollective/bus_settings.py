@@ -15,6 +15,12 @@ from pathlib import Path
 from configdb_sync.errors import BusError, SettingsError
 from configdb_sync.mcollective.envelope import CALLER_PATTERN, FUEL_TTL_SECONDS, IDENTITY_PATTERN, Signer
 
+_EXPIRATION_MARGIN_SECONDS = 10
+"""The broker keeps a message this much longer than its ttl, as with MCollective's own client."""
+_MAX_EXPIRATION_MILLISECONDS = (1 << 32) - 1
+_MAX_TTL_SECONDS = _MAX_EXPIRATION_MILLISECONDS // 1000 - _EXPIRATION_MARGIN_SECONDS
+_MIN_HEARTBEAT_SECONDS = 30
+
 
 @dataclass(frozen=True)
 class Destination:
@@ -60,7 +66,7 @@ class RabbitMQConnector:
         return Destination(exchange if self.multiplex else f"{exchange}/{agent}", self._build_headers(reply_queue))
 
     def _build_headers(self, reply_queue: ReplyQueue) -> dict[str, str]:
-        expiration = min((self.ttl + 10) * 1000, (1 << 32) - 1)
+        expiration = min((self.ttl + _EXPIRATION_MARGIN_SECONDS) * 1000, _MAX_EXPIRATION_MILLISECONDS)
         return {"reply-to": reply_queue.reply_to, "expiration": str(expiration), "mc_sender": self.sender}
 
 
@@ -158,7 +164,7 @@ class _ClientConfig:
         if value is None:
             option = _format_option_name(name)
             alternative = f" or set {variable}" if variable else ""
-            raise SettingsError(f"{self.file} has no {option}", hint=f"add it to the file{alternative}")
+            raise SettingsError(f"{self.file} has no {option}", hint=f"add the option to the file{alternative}")
         return value
 
     def get(self, name: str, variable: str | None = None) -> str | None:
@@ -172,14 +178,16 @@ class _ClientConfig:
         if not (value.isascii() and value.isdigit() and len(value) < 12 and low <= int(value) <= high):
             raise SettingsError(
                 f"{self.file}: {_format_option_name(name)} is {value[:40]!r}",
-                hint=f"set it to an integer from {low} to {high}",
+                hint=f"set the option to an integer from {low} to {high}",
             )
         return int(value)
 
     def get_bool(self, name: str) -> bool:
         value = self.values.get(name, "0").lower()
         if value not in _TRUE_VALUES | _FALSE_VALUES:
-            raise SettingsError(f"{self.file}: {_format_option_name(name)} is {value[:40]!r}", hint="set it to 1 or 0")
+            raise SettingsError(
+                f"{self.file}: {_format_option_name(name)} is {value[:40]!r}", hint="set the option to 1 or 0"
+            )
         return value in _TRUE_VALUES
 
 
@@ -193,22 +201,22 @@ def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: i
     for name, required_value in (("connector", "rabbitmq"), ("securityprovider", "psk")):
         value = options.get_string(name, "activemq" if name == "connector" else "psk").lower()
         if value != required_value:
-            raise SettingsError(f"{file}: {name} is {value[:40]!r}", hint=f"set it to {required_value}, as Fuel does")
+            raise SettingsError(
+                f"{file}: {name} is {value[:40]!r}", hint=f"set {name} to {required_value}, as Fuel does"
+            )
     if options.get_bool("rabbitmq.use_reply_exchange"):
         raise SettingsError(
-            f"{file}: plugin.rabbitmq.use_reply_exchange is set", hint="remove it; Fuel has no reply exchange"
+            f"{file}: plugin.rabbitmq.use_reply_exchange is set", hint="remove the option; Fuel has no reply exchange"
         )
-    options.get_string("rabbitmq.pool.size")
-    hosts = tuple(
-        _parse_host(options, index)
-        for index in range(1, options.get_int("rabbitmq.pool.size", 1, 1, _MAX_POOL_SIZE) + 1)
-    )
-    heartbeat = options.get_int("rabbitmq.heartbeat_interval", 0, 0, 86400)
+    options.get_string("rabbitmq.pool.size")  # raises if this required option is missing
+    pool_size = options.get_int("rabbitmq.pool.size", default=1, low=1, high=_MAX_POOL_SIZE)
+    hosts = tuple(_parse_host(options, index) for index in range(1, pool_size + 1))
+    heartbeat = options.get_int("rabbitmq.heartbeat_interval", default=0, low=0, high=24 * 60 * 60)
     return BusSettings(
         hosts=hosts,
         signer=_parse_signer(options, identity, uid),
         vhost=options.get_string("rabbitmq.vhost", "/"),
-        heartbeat=max(heartbeat, 30) if heartbeat else 0,
+        heartbeat=max(heartbeat, _MIN_HEARTBEAT_SECONDS) if heartbeat else 0,
         base64=options.get_bool("rabbitmq.base64"),
         multiplex=options.get_bool("rabbitmq.agents_multiplex"),
         limits=limits,
@@ -234,31 +242,31 @@ def _parse_signer(options: _ClientConfig, identity: str, uid: int) -> Signer:
         collective=options.get_string(
             "main_collective", options.get_string("collectives", "mcollective").split(",")[0].strip()
         ),
-        ttl=options.get_int("ttl", FUEL_TTL_SECONDS, 1, (1 << 32) // 1000 - 10),
+        ttl=options.get_int("ttl", default=FUEL_TTL_SECONDS, low=1, high=_MAX_TTL_SECONDS),
     )
 
 
 def _parse_host(options: _ClientConfig, index: int) -> BrokerHost:
-    pool = f"rabbitmq.pool.{index}"
+    option_prefix = f"rabbitmq.pool.{index}"
     return BrokerHost(
-        name=options.get_string(f"{pool}.host"),
-        port=options.get_int(f"{pool}.port", 61613, 1, 65535),
-        user=options.get_string(f"{pool}.user", variable="STOMP_USER"),
-        password=options.get_string(f"{pool}.password", variable="STOMP_PASSWORD"),
-        tls=_parse_tls(options, index) if options.get_bool(f"{pool}.ssl") else None,
+        name=options.get_string(f"{option_prefix}.host"),
+        port=options.get_int(f"{option_prefix}.port", default=61613, low=1, high=65535),
+        user=options.get_string(f"{option_prefix}.user", variable="STOMP_USER"),
+        password=options.get_string(f"{option_prefix}.password", variable="STOMP_PASSWORD"),
+        tls=_parse_tls(options, index) if options.get_bool(f"{option_prefix}.ssl") else None,
     )
 
 
 def _parse_tls(options: _ClientConfig, index: int) -> BrokerTLS:
-    pool, variable = f"rabbitmq.pool.{index}.ssl", f"MCOLLECTIVE_RABBITMQ_POOL{index}_SSL"
-    ca = tuple(path.strip() for path in options.get_string(f"{pool}.ca", "").split(",") if path.strip())
+    option_prefix, variable_prefix = f"rabbitmq.pool.{index}.ssl", f"MCOLLECTIVE_RABBITMQ_POOL{index}_SSL"
+    ca_files = tuple(path.strip() for path in options.get_string(f"{option_prefix}.ca", "").split(",") if path.strip())
     return BrokerTLS(
-        ca=ca,
-        cert=options.get(f"{pool}.cert", f"{variable}_CERT"),
-        key=options.get(f"{pool}.key", f"{variable}_KEY"),
-        ciphers=options.get(f"{pool}.ciphers"),
+        ca=ca_files,
+        cert=options.get(f"{option_prefix}.cert", f"{variable_prefix}_CERT"),
+        key=options.get(f"{option_prefix}.key", f"{variable_prefix}_KEY"),
+        ciphers=options.get(f"{option_prefix}.ciphers"),
         # Ruby's client skips verification if any file is missing. We skip it only if no CA is configured.
-        verify=bool(ca) or not options.get_bool(f"{pool}.fallback"),
+        verify=bool(ca_files) or not options.get_bool(f"{option_prefix}.fallback"),
     )
 
 
@@ -284,4 +292,5 @@ def _read_option_file(file: Path) -> list[tuple[str, str]]:
 
 
 def _format_option_name(name: str) -> str:
+    """Return an option's name as it is written in ``client.cfg``, where most options have a ``plugin.`` prefix."""
     return name if name in {"connector", "identity", "ttl", "main_collective"} else f"plugin.{name}"

@@ -88,7 +88,7 @@ class BusRpc(Rpc):
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         """Return the identities of the nodes that reply to a ping; see ``Rpc.discover``."""
         reply_filter = _ReplyFilter(self._settings, (), self._increment_counter)
-        losses = 0
+        lost_connections = 0
         while True:
             connection = self._pool.acquire()
             try:
@@ -96,9 +96,9 @@ class BusRpc(Rpc):
             except BrokerLostError as error:
                 connection.close()
                 self._increment_counter("lost_connections")
-                if error.is_permanent or losses == self._settings.limits.reconnects:
+                if error.is_permanent or lost_connections == self._settings.limits.reconnects:
                     raise
-                losses += 1
+                lost_connections += 1
             except BaseException:
                 connection.close()
                 raise
@@ -125,9 +125,10 @@ class BusRpc(Rpc):
     def _start_call(
         self, agent: str, bodies: Mapping[str, bytes], timeout: float, repeatable: bool
     ) -> Iterator[Outcome]:
+        """Validate every identity and request size now, and return an iterator that performs the call lazily."""
         connector, limit = self._settings.connector, self._settings.limits.request_bytes
         for identity, body in bodies.items():
-            connector.route_to_node(identity, connector.build_reply_queue(""))
+            connector.route_to_node(identity, connector.build_reply_queue(""))  # raises for an invalid identity
             size = len(body) * 4 // 3 if self._settings.base64 else len(body)
             if size > limit:
                 raise MarshalError(f"the request is {size} bytes, which exceeds the limit of {limit}", node=identity)
@@ -140,11 +141,11 @@ class BusRpc(Rpc):
     def _iter_outcomes(self, call: _Call, repeatable: bool) -> Iterator[Outcome]:
         nodes = call.nodes
         connection: BrokerConnection | None = None
-        losses = 0
+        lost_connections = 0
         try:
             while nodes.has_pending:
                 if connection is None:
-                    connection = self._pool.acquire(call.timeout if losses else 0.0)
+                    connection = self._pool.acquire(call.timeout if lost_connections else 0.0)
                     call.reply_filter.request_id, call.reply_filter.ping_id = (
                         generate_message_id(),
                         generate_message_id(),
@@ -155,22 +156,22 @@ class BusRpc(Rpc):
                     _log.debug("%s", error)
                     connection.close()
                     connection = None
-                    losses += 1
+                    lost_connections += 1
                     if error.is_permanent:
-                        raise _build_aborted_call_error(error, nodes.pending, losses) from error
+                        raise _build_aborted_call_error(error, nodes.pending, lost_connections) from error
                     self._increment_counter("lost_connections")
                     if not repeatable:
                         reason = "the connection was lost after the request was sent, so the node may have executed it"
                         yield from [NoReply(identity, reason) for identity in nodes.abandon_sent()]
                     nodes.mark_all_absent(self._clock.monotonic())
                     call.next_ping_at = 0.0
-                    if losses > self._settings.limits.reconnects and nodes.has_pending:
-                        raise _build_aborted_call_error(error, nodes.pending, losses) from error
+                    if lost_connections > self._settings.limits.reconnects and nodes.has_pending:
+                        raise _build_aborted_call_error(error, nodes.pending, lost_connections) from error
                     continue
                 if outcomes:
                     # Brokers also drop a client that has not read for 30 seconds. Count only losses without progress,
                     # so that a slow caller can still finish.
-                    losses = 0
+                    lost_connections = 0
                 yield from outcomes
         except BaseException:
             if connection is not None:
@@ -241,9 +242,11 @@ class BusRpc(Rpc):
     def _get_signed_request(self, body: bytes, call: _Call) -> bytes:
         """Return the signed message for ``body``. The last one is cached, because most nodes get the same request."""
         request_id = call.reply_filter.request_id
-        if call.last_request is None or call.last_request[0] is not body or call.last_request[1] != request_id:
-            call.last_request = (body, request_id, self._build_message(body, call.agent, request_id))
-        return call.last_request[2]
+        signed_request = call.last_request
+        if signed_request is None or signed_request.body is not body or signed_request.request_id != request_id:
+            signed_request = _SignedRequest(body, request_id, self._build_message(body, call.agent, request_id))
+            call.last_request = signed_request
+        return signed_request.message
 
     def _ping(self, connection: BrokerConnection, request_id: str, identities: Sequence[str] = ()) -> None:
         target = self._settings.connector.route_to_all(_DISCOVERY_AGENT, connection.reply_queue)
@@ -262,8 +265,21 @@ class BusRpc(Rpc):
             setattr(self._counts, name, getattr(self._counts, name) + 1)
 
 
+@dataclass(frozen=True)
+class _SignedRequest:
+    body: bytes = field(repr=False)
+    request_id: str
+    message: bytes = field(repr=False)
+
+
 @dataclass
 class _Call:
+    """The state of one call in progress.
+
+    ``overdue_polls`` counts the unrelated messages read since a node's deadline passed, so that a flood of them cannot
+    postpone the timeout forever.
+    """
+
     agent: str
     bodies: Mapping[str, bytes] = field(repr=False)
     timeout: float
@@ -271,7 +287,7 @@ class _Call:
     reply_filter: _ReplyFilter
     next_ping_at: float = 0.0
     overdue_polls: int = 0
-    last_request: tuple[bytes, str, bytes] | None = field(default=None, repr=False)
+    last_request: _SignedRequest | None = field(default=None, repr=False)
 
 
 class NodeQueue:
@@ -363,6 +379,7 @@ class NodeQueue:
 
 
 def _get_oldest_time(times: dict[str, float]) -> float:
+    """Return the first time in a dict that is ordered oldest first."""
     return next(iter(times.values()))
 
 
@@ -410,12 +427,13 @@ class _ReplyFilter:
         return None
 
 
-def _build_aborted_call_error(error: BrokerLostError, pending: list[str], losses: int) -> BusError:
-    names = ", ".join(pending[:_MAX_NODES_IN_ERROR])
-    if len(pending) > _MAX_NODES_IN_ERROR:
-        names += f" and {len(pending) - _MAX_NODES_IN_ERROR} more"
-    connections = f"{losses} connections" if losses > 1 else "the connection"
-    message = f"{error.message}; gave up after losing {connections}, with no reply from {len(pending)} nodes: {names}"
+def _build_aborted_call_error(error: BrokerLostError, pending_ids: list[str], lost_connections: int) -> BusError:
+    names = ", ".join(pending_ids[:_MAX_NODES_IN_ERROR])
+    if len(pending_ids) > _MAX_NODES_IN_ERROR:
+        names += f" and {len(pending_ids) - _MAX_NODES_IN_ERROR} more"
+    node_count = len(pending_ids)
+    connections = f"{lost_connections} connections" if lost_connections > 1 else "the connection"
+    message = f"{error.message}; gave up after losing {connections}, with no reply from {node_count} nodes: {names}"
     return BrokerLostError(
         message, hint=error.hint, phase="call", broker_message=error.broker_message, is_permanent=error.is_permanent
     )

@@ -17,6 +17,7 @@ MAX_HEAD_BYTES = 64 << 10
 _HEAD_END_PATTERN = re.compile(rb"\r?\n\r?\n")
 _CONTENT_LENGTH_PATTERN = re.compile(rb"^content-length:[ \t]*([^\r\n]*)", flags=re.MULTILINE)
 _LINE_ENDS = b"\r\n"
+_MAX_HEAD_END_BYTES = len(b"\r\n\r\n")
 _MAX_LENGTH_DIGITS = 12
 
 
@@ -61,14 +62,15 @@ class FrameSplitter:
                     yield frame
 
     def _consume_head(self, unread: memoryview) -> memoryview:
+        """Buffer a frame's command and headers, and return the bytes that follow them, if any."""
         chunk = bytes(unread)
         if not self._buffer:
             chunk = chunk.lstrip(_LINE_ENDS)
             if not chunk:
                 return unread[:0]
         # The blank line may have started in the previous chunk.
-        start = max(0, len(self._buffer) - 3)
-        self._buffer += chunk[: MAX_HEAD_BYTES + 4]
+        start = max(0, len(self._buffer) - (_MAX_HEAD_END_BYTES - 1))
+        self._buffer += chunk[: MAX_HEAD_BYTES + _MAX_HEAD_END_BYTES]
         end = _HEAD_END_PATTERN.search(self._buffer, start)
         nul_offset = self._buffer.find(b"\0", start, end.start() if end else len(self._buffer))
         if nul_offset >= 0:
@@ -78,7 +80,7 @@ class FrameSplitter:
                 raise FrameError(f"STOMP headers of more than {MAX_HEAD_BYTES} bytes")
             return unread[:0]
         # Everything in this chunk after the blank line belongs to the body.
-        body_bytes = len(self._buffer) - end.end() + max(0, len(chunk) - MAX_HEAD_BYTES - 4)
+        body_bytes = len(self._buffer) - end.end() + max(0, len(chunk) - MAX_HEAD_BYTES - _MAX_HEAD_END_BYTES)
         self._head = bytes(self._buffer[: end.start()])
         self._remaining = self._parse_content_length(self._head)
         self._buffer = bytearray()
@@ -96,6 +98,7 @@ class FrameSplitter:
         return int(digits)
 
     def _consume_body(self, unread: memoryview) -> tuple[RawFrame | None, memoryview]:
+        """Buffer a frame's body. Return the frame if it is now complete, and the bytes that are still unread."""
         if self._remaining is None:
             return self._consume_until_nul(unread)
         if self._remaining:
@@ -103,7 +106,7 @@ class FrameSplitter:
             self._append_body(part, self._size + self._remaining)
             self._remaining -= len(part)
             return None, unread[len(part) :]
-        if unread[0]:
+        if unread[0] != 0:  # the body must be followed by NUL
             raise FrameError(f"a STOMP frame that does not end after its content-length of {self._size} bytes")
         return self._finish_frame(), unread[1:]
 

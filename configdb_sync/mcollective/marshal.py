@@ -116,7 +116,7 @@ def loads(raw: bytes, limits: MarshalLimits = DEFAULT_LIMITS) -> RubyValue:
     """Parse a complete Marshal dump. Raises ``MarshalError`` for any invalid input."""
     if len(raw) > limits.size:
         raise MarshalError(f"{len(raw)} bytes of Marshal data exceed the limit of {limits.size}")
-    if raw[:2] != VERSION:
+    if not raw.startswith(VERSION):
         raise MarshalError(f"the data ({len(raw)} bytes) does not start with the Marshal 4.8 header")
     reader = _MarshalReader(raw, limits)
     value = reader.read_value(0)
@@ -127,16 +127,16 @@ def loads(raw: bytes, limits: MarshalLimits = DEFAULT_LIMITS) -> RubyValue:
 
 @dataclass
 class _LinkedObject:
-    """A possible link target. ``weight`` is the number of values it contains, or 0 while it is being parsed."""
+    """An object that a link may refer to. ``value_count`` includes nested values, and is 0 during parsing."""
 
     value: RubyValue = None
-    weight: int = 0
+    value_count: int = 0
 
 
 class _MarshalReader:
     def __init__(self, raw: bytes, limits: MarshalLimits) -> None:
         self._raw = raw
-        self._offset = 2
+        self._offset = len(VERSION)
         self._limits = limits
         self._value_count = 0
         self._objects: list[_LinkedObject] = []
@@ -168,7 +168,7 @@ class _MarshalReader:
                 entry = self._register_object()
                 initial_count = self._value_count
                 value = entry.value = self._read_object(type_code, depth)
-                entry.weight = 1 + self._value_count - initial_count
+                entry.value_count = 1 + self._value_count - initial_count
             case _:
                 raise MarshalError(f"type 0x{ord(type_code):02x} at byte {self._offset - 1} is not supported")
         return value
@@ -179,13 +179,13 @@ class _MarshalReader:
         if type_code == "l":
             return self._read_bignum()
         if type_code == "[":
-            return [self.read_value(depth + 1) for _ in range(self._read_entry_count(1))]
+            return [self.read_value(depth + 1) for _ in range(self._read_entry_count(min_entry_bytes=1))]
         return self._read_hash(depth)
 
     def _read_hash(self, depth: int) -> RubyValue:
         mapping: dict[RubyValue, RubyValue] = {}
         seen_keys: set[object] = set()
-        for _ in range(self._read_entry_count(2)):
+        for _ in range(self._read_entry_count(min_entry_bytes=2)):
             key = self.read_value(depth + 1)
             if isinstance(key, bool) or not isinstance(key, (String, Symbol, int)):
                 raise MarshalError(f"{describe_type(key)} is not supported as a Hash key")
@@ -198,6 +198,7 @@ class _MarshalReader:
         return mapping
 
     def _read_encoded_value(self, depth: int) -> RubyValue:
+        """Read a String or Symbol that is followed by its encoding."""
         type_code = chr(self._read_byte())
         if type_code == ":":
             return self._read_symbol(encoded=True, depth=depth)
@@ -208,10 +209,14 @@ class _MarshalReader:
         entry = self._register_object()
         content = self._read_byte_string()
         entry.value = String(content, self._read_encoding(depth))
-        entry.weight = 1
+        entry.value_count = 1
         return entry.value
 
     def _read_encoding(self, depth: int) -> str | None:
+        """Read a String's instance variables, and return the name of its encoding or None for binary.
+
+        Ruby writes ``E=true`` for UTF-8, ``E=false`` for US-ASCII, and ``encoding=NAME`` for all others.
+        """
         count = self._read_long()
         if not 0 <= count <= _MAX_INSTANCE_VARIABLES:
             raise MarshalError(f"a String has {count} instance variables; expected only its encoding")
@@ -255,9 +260,9 @@ class _MarshalReader:
         if not 0 <= index < len(self._objects):
             raise MarshalError(f"a link refers to object {index}, but there are only {len(self._objects)}")
         entry = self._objects[index]
-        if not entry.weight:
+        if not entry.value_count:
             raise MarshalError("an object contains itself")
-        self._count_values(entry.weight)
+        self._count_values(entry.value_count)
         return entry.value
 
     def _register_object(self) -> _LinkedObject:
@@ -290,6 +295,11 @@ class _MarshalReader:
         return count
 
     def _read_long(self) -> int:
+        """Read a variable-length integer.
+
+        A first byte of -4 to 4 gives the sign and the number of bytes that follow. Any other is the value itself, moved
+        away from zero by 5.
+        """
         first_byte = int.from_bytes(self._read_exactly(1), signed=True)
         if first_byte == 0:
             return 0
@@ -414,7 +424,10 @@ def _prefix_length(content: bytes) -> bytes:
 
 
 def _encode_long(value: int) -> bytes:
-    """Encode an integer of at most 31 bits in Marshal's variable-length format."""
+    """Encode an integer of at most 31 bits in Marshal's variable-length format.
+
+    A value from -123 to 122 takes one byte, moved away from zero by 5. Others start with their signed byte count.
+    """
     if value == 0:
         return b"\0"
     if 0 < value < 123:
@@ -423,7 +436,7 @@ def _encode_long(value: int) -> bytes:
         return (value - 5).to_bytes(1, signed=True)
     for size in range(1, 5):
         if -(1 << 8 * size) <= value < 1 << 8 * size:
-            return (size if value > 0 else -size).to_bytes(1, signed=True) + (value & ((1 << 8 * size) - 1)).to_bytes(
-                size, "little"
-            )
+            signed_size = size if value > 0 else -size
+            twos_complement = value & ((1 << 8 * size) - 1)
+            return signed_size.to_bytes(1, signed=True) + twos_complement.to_bytes(size, "little")
     raise MarshalError(f"the length {value} is too large to serialize")

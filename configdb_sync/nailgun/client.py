@@ -144,10 +144,11 @@ class NailgunClient:
 
     def get_plugin_settings(self, env: int, plugin: str) -> PluginSettings | None:
         """Return a plugin's settings in an environment, or None if the plugin is not available there (U3)."""
-        # The tuple distinguishes "no such plugin" from the None that stands for a 404.
-        return self._get_cluster_resource(env, "attributes", lambda body: (model.parse_plugin_settings(body, plugin),))[
-            0
-        ]
+        # Wrap the result in a tuple, because a bare None would be mistaken for a 404 response.
+        (settings,) = self._get_cluster_resource(
+            env, "attributes", lambda body: (model.parse_plugin_settings(body, plugin),)
+        )
+        return settings
 
     def get_deployment_data(self, env: int, node_ids: Sequence[str]) -> dict[str, Mapping[str, Json]]:
         """Return the data that Nailgun would deploy to the given nodes now, by node ID (U21).
@@ -192,9 +193,9 @@ class NailgunClient:
         call = ApiCall("PUT", f"{path}/{link.id}", content, idempotent=True, accept=frozenset({404, 409}))
         status = self._send(self._get_session(), call).status
         if status == 404:
-            self.get_cluster(env)
+            self.get_cluster(env)  # raises if the environment does not exist
         elif status == 409:
-            # Since Fuel 10, URLs are unique per environment. Another link has this one, so ours is redundant.
+            # Since Fuel 10, URLs are unique per environment. Another link already has this URL, so ours is redundant.
             self.delete_link(env, link.id)
 
     def delete_link(self, env: int, link_id: int) -> None:
@@ -220,7 +221,7 @@ class NailgunClient:
         path = f"/api/clusters/{env}/{resource}"
         parsed_body = self._get(path, parse)
         if parsed_body is None:
-            self.get_cluster(env)
+            self.get_cluster(env)  # raises if the environment does not exist
             raise NailgunResponseError(
                 f"GET {self._url}{urls.redact_url(path)} returned 404", hint="Fuel 9.0 or later is required"
             )
@@ -318,7 +319,7 @@ class NailgunClient:
         detail = json_bodies.extract_error_message(response)
         raise AccessError(
             f"Nailgun denied access: {session.describe_call(call)} returned 403" + (f": {detail}" if detail else ""),
-            hint="give the user the admin role in its project; since Fuel 10, other users have read-only access",
+            hint="give the user the admin role in their project; since Fuel 10, other users have read-only access",
         )
 
     def _translate_error(self, error: ConfigDBError) -> ConfigDBSyncError:

@@ -16,20 +16,20 @@ READY = "ready"
 """The status of a deployed node outside a running deployment."""
 
 _SKIP_REASONS = {
-    "discover": "it has no operating system yet",
-    "provisioning": "its operating system is being installed",
+    "discover": "the node has no operating system yet",
+    "provisioning": "the node's operating system is being installed",
 }
 
 
 def get_skip_reason(node: NailgunNode) -> str | None:
     """Return why a node cannot be synced now, or None if it can."""
     if node.pending_deletion:
-        return "it is pending deletion"
+        return "the node is pending deletion"
     if node.status == "removing":
-        return "it is being deleted"
+        return "the node is being deleted"
     if node.status in _SKIP_REASONS:
         return _SKIP_REASONS[node.status]
-    return None if node.online else "it is offline"
+    return None if node.online else "the node is offline"
 
 
 @dataclass(frozen=True)
@@ -67,13 +67,14 @@ class Roster:
         """Raise ``NodeError`` unless Nailgun has exactly one node with this FQDN, and its ID is ``uid`` (U4)."""
         scope = f"environment {self.environment} of Nailgun {self.url}"
         if uid == MASTER_UID:
-            raise NodeError("this is the Fuel Master, not a node", hint="exclude it from the sync")
+            raise NodeError("this is the Fuel Master, not a node", hint="exclude the master from the sync")
         if fqdn is None:
             raise NodeError("the node has no fqdn fact, so it cannot be found in Nailgun", hint="deploy the node")
         node_ids = self.find_ids(fqdn)
         if not node_ids:
             raise NodeError(
-                f"{scope} has no node {fqdn}", hint="run `fuel node` to see whether it belongs to another environment"
+                f"{scope} has no node {fqdn}",
+                hint="run `fuel node` to see whether the node belongs to another environment",
             )
         if node_ids != (uid,):
             raise NodeError(

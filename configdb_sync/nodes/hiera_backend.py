@@ -76,7 +76,10 @@ class _RemovalReport(msgspec.Struct):
 
 
 def build_removal_program(directory: Path) -> bytes:
-    """Assemble the Ruby program. ``directory`` contains this package. Raises ``SettingsError`` if it is missing."""
+    """Assemble the Ruby program from the files below ``directory``, the parent of the ``configdb_sync`` package.
+
+    Raises ``SettingsError`` if a file is missing.
+    """
     try:
         parts = [(directory / RUBY_LIBRARY_DIR / f"{name}.rb").read_bytes() for name in _RUBY_FILES]
     except OSError as error:
@@ -139,7 +142,11 @@ def _parse_result(node_id: str, output: CommandOutput, request: RemovalRequest) 
             node=node_id,
         )
     if request.explicit_nodes:
-        return NodeError(f"the node belongs to environment {environment}", hint="it was not changed", node=node_id)
+        return NodeError(
+            f"the node belongs to environment {environment}",
+            hint="the node was not changed; check the node ID and the environment",
+            node=node_id,
+        )
     return RemovalResult(node_id, other_environment=environment)
 
 

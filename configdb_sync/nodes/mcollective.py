@@ -142,7 +142,8 @@ class MCollectiveNodes:
             next_follow_ups: _FollowUps = {}
             commands = {node_id: command for node_id, (_, command) in follow_ups.items()}
             for node_id, output in self._agents.run_each(commands):
-                yield from _advance_reader(follow_ups[node_id][0], output, next_follow_ups)
+                reader, _ = follow_ups[node_id]
+                yield from _advance_reader(reader, output, next_follow_ups)
             follow_ups = next_follow_ups
 
     def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:

@@ -38,7 +38,7 @@ class NailgunNodes:
 
     @property
     def location(self) -> str:
-        """A constant, because only the names of these nodes are stored between runs."""
+        """A constant without Nailgun's URL, so that stored runs still match after the URL changes."""
         return NAILGUN_LOCATION
 
     def list_ids(self) -> Sequence[str]:
@@ -47,7 +47,7 @@ class NailgunNodes:
         if not node_ids:
             raise NodeError(
                 f"environment {self._roster.environment} of Nailgun {self._roster.url} has no nodes",
-                hint="add nodes to it first",
+                hint="add nodes to the environment first",
             )
         return node_ids
 
@@ -91,4 +91,4 @@ def build_document_file(path: str, document: NodeData) -> NodeFile:
     """Return a ``NodeFile`` that contains ``document`` as JSON. Its digest does not depend on key order."""
     content = dumps(dict(document)).encode("ascii")
     digest = hashlib.sha256(json.dumps(document, sort_keys=True).encode("ascii")).hexdigest()
-    return NodeFile(path, f"/etc/hiera/{path}", content, digest, 0o640, 0, 0)
+    return NodeFile(path, f"/etc/hiera/{path}", content, digest, mode=0o640, owner=0, group=0)

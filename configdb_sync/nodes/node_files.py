@@ -188,14 +188,14 @@ def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileErr
 
     The path without symlinks wins, or else the first in sort order.
     """
-    owners: dict[str, str] = {}
+    path_by_target: dict[str, str] = {}
     for path, file in sorted(files.items()):
-        if file.target == f"{HIERA_DIR}/{path}" or file.target not in owners:
-            owners[file.target] = path
+        if file.target == f"{HIERA_DIR}/{path}" or file.target not in path_by_target:
+            path_by_target[file.target] = path
     return {
-        path: NodeFileError(f"the path resolves to the same file as {owners[file.target]}, {file.target}")
+        path: NodeFileError(f"the path resolves to the same file as {path_by_target[file.target]}, {file.target}")
         for path, file in files.items()
-        if owners[file.target] != path
+        if path_by_target[file.target] != path
     }
 
 
@@ -209,7 +209,7 @@ ERRNO_HINTS = {
     errno.EROFS: "copy the trees to a writable file system",
     errno.EACCES: "run as root or as the owner of the tree",
     errno.EPERM: "run as root or as the owner of the tree, and check for an immutable flag with lsattr",
-    errno.ENOSPC: "free space on its file system",
+    errno.ENOSPC: "free space on the file system that holds the file",
     errno.EDQUOT: "raise the quota or free space",
     errno.ELOOP: "check for a symlink loop, or for a directory that was just replaced by a symlink",
     errno.ENOTDIR: "a component of the path is not a directory",
@@ -244,12 +244,16 @@ def annotate_file_errors(node_id: str, path: str, action: str) -> Iterator[None]
 
 def build_changed_error() -> FileChangedError:
     """Return the error for a file that someone else changed, moved or removed since it was read."""
-    return FileChangedError("the file was changed after it was read, so it was left untouched", hint="run again")
+    return FileChangedError(
+        "the file was changed after it was read, so it was left untouched", hint="run the command again"
+    )
 
 
 def build_already_exists_error() -> FileChangedError:
     """Return the error for a file that appeared just before we tried to create it."""
-    return FileChangedError("the file was created by someone else after the node was read", hint="run again")
+    return FileChangedError(
+        "the file was created by someone else after the node was read", hint="run the command again"
+    )
 
 
 def build_hard_link_error(link_count: int) -> NodeFileError:
@@ -288,4 +292,4 @@ def build_node_too_large_error(limit: int) -> NodeFileError:
 
 def build_concurrent_write_error() -> NodeFileError:
     """Return the error for a file that changes each time it is read."""
-    return NodeFileError("the file kept changing while it was being read", hint="run again")
+    return NodeFileError("the file kept changing while it was being read", hint="run the command again")

@@ -74,21 +74,25 @@ class SelectedNodes:
             yield from map(self._skip_undeployed, self.source.read(readable_ids))
 
     def _skip_unavailable(self, node_id: str) -> SkippedNode | None:
+        """Return a ``SkippedNode`` if the node cannot be synced now or cannot be reached, and None otherwise."""
         node = self.roster.by_id.get(node_id) if self.roster else None
         if node is not None and (reason := get_skip_reason(node)):
             return SkippedNode(node_id, {}, {}, f"Nailgun reports that {reason} (status {node.status})", node.fqdn)
         if node_id in self._reachable_ids:
             return None
         if node is None:
-            return SkippedNode(node_id, {}, {}, "it does not respond", None, is_silent=True)
-        return SkippedNode(node_id, {}, {}, f"Nailgun lists it, but it was not found at {self.location}", node.fqdn)
+            return SkippedNode(node_id, {}, {}, "the node does not respond", None, is_silent=True)
+        return SkippedNode(
+            node_id, {}, {}, f"Nailgun lists the node, but the node was not found at {self.location}", node.fqdn
+        )
 
     def _skip_undeployed(self, outcome: NodeSnapshot | NodeError) -> NodeSnapshot | NodeError:
+        """Return a ``SkippedNode`` for an undeployed node that the user did not select, and otherwise ``outcome``."""
         node_id = outcome.node_id if isinstance(outcome, NodeSnapshot) else outcome.node or ""
         node = self.roster.by_id.get(node_id) if self.roster else None
         status, fqdn = (node.status, node.fqdn) if node else (None, None)
         if is_awaiting_deployment(outcome, status) and node_id not in self.requested:
-            return SkippedNode(node_id, {}, {}, "it has not been deployed yet", fqdn)
+            return SkippedNode(node_id, {}, {}, "the node has not been deployed yet", fqdn)
         return outcome
 
     def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:

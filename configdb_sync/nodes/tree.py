@@ -133,7 +133,10 @@ class _DirectoryStack:
 
     @property
     def dir_fd(self) -> int:
-        return self._entries[-1][1] if self._entries else self._root_fd
+        if not self._entries:
+            return self._root_fd
+        _, descriptor = self._entries[-1]
+        return descriptor
 
     def build_path(self, name: str) -> str:
         return "/" + "/".join([*(component for component, _ in self._entries), name])
@@ -143,7 +146,8 @@ class _DirectoryStack:
 
     def pop(self) -> None:
         if self._entries:
-            os.close(self._entries.pop()[1])
+            _, descriptor = self._entries.pop()
+            os.close(descriptor)
 
     def reset(self) -> None:
         while self._entries:
@@ -151,6 +155,7 @@ class _DirectoryStack:
 
 
 def _walk(stack: _DirectoryStack, path: str) -> ResolvedPath:
+    """Resolve ``path`` from the root of the tree, leaving ``stack`` at the directory that contains the result."""
     stack.reset()
     remaining = deque(path.split("/"))
     link_count = 0
@@ -193,7 +198,10 @@ def lstat_or_none(dir_fd: int, name: str) -> os.stat_result | None:
 
 
 def _read_flattened_link(resolved: ResolvedPath) -> str | None:
-    """Return the node path that a flattened symlink points to, or None if the file is not one."""
+    """Return the node path that a flattened symlink points to, or None for any other entry.
+
+    A flattened symlink is a regular file that contains only the link's target, as some copy tools produce.
+    """
     if not resolved.is_file or resolved.file_stat is None or not 0 < resolved.file_stat.st_size <= _MAX_LINK_TEXT_BYTES:
         return None
     descriptor = os.open(resolved.name, FILE_OPEN_FLAGS, dir_fd=resolved.dir_fd)

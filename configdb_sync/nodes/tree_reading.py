@@ -102,7 +102,8 @@ def _read_hiera_yaml(tree: NodeTree) -> bytes | None:
                 if not resolved.is_file:
                     continue
                 with open_regular_file(resolved) as descriptor:
-                    return read_stable_content(descriptor, MAX_HIERA_YAML_BYTES)[0]
+                    content, _ = read_stable_content(descriptor, MAX_HIERA_YAML_BYTES)
+                    return content
         except NodeFileError:
             return None
         except OSError:

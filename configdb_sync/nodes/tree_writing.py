@@ -115,10 +115,7 @@ def remove_stale_temp_files(dir_fd: int, now: float, target_stat: os.stat_result
             continue
         with contextlib.suppress(OSError):
             file_stat = os.stat(name, dir_fd=dir_fd, follow_symlinks=False)
-            is_hard_link = target_stat is not None and (file_stat.st_dev, file_stat.st_ino) == (
-                target_stat.st_dev,
-                target_stat.st_ino,
-            )
+            is_hard_link = target_stat is not None and os.path.samestat(file_stat, target_stat)
             if stat.S_ISREG(file_stat.st_mode) and (is_hard_link or now - file_stat.st_mtime > STALE_TEMP_FILE_SECONDS):
                 os.unlink(name, dir_fd=dir_fd)
 
@@ -151,6 +148,7 @@ def prune_directories(tree: NodeTree, path: str) -> None:
 
 
 def _list_parents(path: str) -> list[str]:
+    """Return the absolute paths of the directories between the Hiera directory and ``path``, outermost first."""
     components = path.split("/")[:-1]
     return ["/".join([HIERA_DIR, *components[: count + 1]]) for count in range(len(components))]
 
@@ -172,9 +170,10 @@ def _create_directory(resolved: ResolvedPath) -> None:
 
 
 def _remove_marked_directory(resolved: ResolvedPath) -> bool:
+    """Remove a directory if it contains only our marker file, and return whether it was removed."""
     dir_fd = os.open(resolved.name, DIRECTORY_OPEN_FLAGS, dir_fd=resolved.dir_fd)
     try:
-        if os.listdir(dir_fd) != [MARKER_FILE]:  # noqa: PTH208  a descriptor, no path
+        if os.listdir(dir_fd) != [MARKER_FILE]:  # noqa: PTH208  # Path cannot list a descriptor
             return False
         os.unlink(MARKER_FILE, dir_fd=dir_fd)
     finally:
@@ -242,7 +241,7 @@ def _set_owner(descriptor: int, owner: int, group: int) -> None:
     except PermissionError as error:
         raise NodeFileError(
             f"the file is owned by {owner}:{group}, and only root can preserve that",
-            hint="run as root or as its owner",
+            hint="run as root or as the file's owner",
         ) from error
 
 

@@ -13,9 +13,9 @@ TITLE = "ConfigDB synchronization"
 DESCRIPTION = "Sync status of the nodes and ConfigDB, overrides and recent runs"
 
 
-def build_page_url(base: str, env: int) -> str:
+def build_page_url(base_url: str, env: int) -> str:
     """Return the URL of an environment's status page, given the base URL of the tenant service."""
-    return f"{base.rstrip('/')}/status/environments/{env}"
+    return f"{base_url.rstrip('/')}/status/environments/{env}"
 
 
 def update_link(client: NailgunClient, env: int, base: str | None, findings: int | None = None) -> bool:
@@ -25,19 +25,19 @@ def update_link(client: NailgunClient, env: int, base: str | None, findings: int
     whether anything changed. Raises ``NailgunError``, ``AccessError`` or ``EnvironmentMismatchError``.
     """
     links = [link for link in client.list_links(env) if link.title == TITLE]
-    current = None
+    current_link = None
     is_updated = False
     if base is not None:
         url = build_page_url(base, env)
-        current = next((link for link in links if link.url == url), links[0] if links else None)
-        description = DESCRIPTION if current is None or findings == 0 else current.description
+        current_link = next((link for link in links if link.url == url), links[0] if links else None)
+        description = DESCRIPTION if current_link is None or findings == 0 else current_link.description
         if findings:
             description = f"{DESCRIPTION}. {findings} open finding{'s' if findings > 1 else ''}"
-        desired = PluginLink(TITLE, url, description, None if current is None else current.id)
-        if desired != current:
-            client.put_link(env, desired)
+        desired_link = PluginLink(TITLE, url, description, None if current_link is None else current_link.id)
+        if desired_link != current_link:
+            client.put_link(env, desired_link)
             is_updated = True
-    stale_links = [link for link in links if link is not current]
+    stale_links = [link for link in links if link is not current_link]
     for link in stale_links:
         if link.id is not None:
             client.delete_link(env, link.id)

@@ -73,9 +73,8 @@ class Master:
         section = _get_mapping(path, cluster, PLUGIN_NAME)
         if not _is_enabled(path, cluster):
             return None, address
-        return PluginSection(
-            f"{path} ({PLUGIN_NAME})", section, _get_mapping(path, section, "metadata"), address
-        ), address
+        metadata = _get_mapping(path, section, "metadata")
+        return PluginSection(f"{path} ({PLUGIN_NAME})", section, metadata, address), address
 
     def list_node_ids(self, env: int) -> frozenset[str] | None:
         """Return the IDs of an environment's nodes as of its latest deployment, or None if they are not on file.
@@ -89,7 +88,7 @@ class Master:
         return frozenset(str(row["uid"]) for row in _get_rows(path, data, "nodes") if "uid" in row)
 
     def find_hosts(self, nailgun_url: str | None) -> frozenset[str]:
-        """Return the Fuel master's host names and addresses: Nailgun's and, on the master itself, its own."""
+        """Return the Fuel master's host names and addresses, from ``nailgun_url`` and its own configuration."""
         hosts = [get_host(nailgun_url or "")]
         path = self.root / "etc/fuel/astute.yaml"
         # Other machines do not have this file, and only root may read it.
@@ -120,17 +119,15 @@ class Master:
 def _is_enabled(path: Path, data: Mapping[str, Any]) -> bool:
     """Return whether an environment's deployment data has the plugin enabled.
 
-    Nailgun lists the enabled plugins in ``plugins``. It lets ``environment_config.yaml`` overwrite
-    ``metadata.enabled``, so that flag counts only in hand-edited data without the list.
+    Nailgun lists the enabled plugins in ``plugins``. The ``metadata.enabled`` flag is unreliable, because
+    ``environment_config.yaml`` can overwrite it, so the flag is used only for hand-edited data without that list.
     """
     if data.get(PLUGIN_NAME) is None:
         return False
     if "plugins" in data:
         return any(plugin.get("name") == PLUGIN_NAME for plugin in _get_rows(path, data, "plugins"))
-    return (
-        parse_optional_setting(str(path), _get_mapping(path, data[PLUGIN_NAME], "metadata"), "enabled", parse_bool)
-        is not False
-    )
+    metadata = _get_mapping(path, data[PLUGIN_NAME], "metadata")
+    return parse_optional_setting(str(path), metadata, "enabled", parse_bool) is not False
 
 
 def _get_rows(path: Path, data: Mapping[str, Any], key: str) -> list[Mapping[str, Any]]:
@@ -167,11 +164,12 @@ def _get_mapping(path: Path, parent: Mapping[str, Any], name: str) -> Mapping[st
     """Return the mapping stored under ``name``, or an empty one if the key is missing."""
     mapping = parent.get(name)
     if mapping is not None and not isinstance(mapping, dict):
-        raise SettingsError(f"{path}: {name} is not a mapping", hint="write `name: value` lines below it")
+        raise SettingsError(f"{path}: {name} is not a mapping", hint=f"write indented `name: value` lines below {name}")
     return mapping or {}
 
 
 def _extract_blocks(text: str, keys: tuple[str, ...]) -> list[str]:
+    """Return the YAML text of the given top-level keys, each with its nested lines, without parsing the rest."""
     return [
         match[0]
         for name in keys
@@ -226,7 +224,7 @@ def build_layer(
         "writable": _parse_metadata_list(origin, metadata, "writable", parsers.parse_writable_paths),
     }
     login = {
-        variable: read(attributes, name, parsers.get_login_parser(variable[3:].lower()))
+        variable: read(attributes, name, parsers.get_login_parser(variable.removeprefix("OS_").lower()))
         for name, variable in _LOGIN_VARIABLES.items()
     }
     login["OS_INTERFACE"] = read(metadata, "interface", parsers.parse_string)
@@ -294,14 +292,16 @@ def load_plugin_layers(
     section, address = master.read_environment(env)
     if section is None and not staged:
         return ()
-    from_file = [] if section is None else [_build_section_layer(section, address)]
+    file_layers = [] if section is None else [_build_section_layer(section, address)]
     directory = master.find_plugin_directory(package)
-    defaults = [] if directory is None else [_build_section_layer(master.read_defaults(directory), address)]
-    from_nailgun = []
-    if fetch_from_nailgun is not None and not (staged and from_file):
-        fetched_section = fetch_from_nailgun([*from_file, *defaults])
-        from_nailgun = [] if fetched_section is None else [_build_section_layer(fetched_section, address)]
-    return (*from_file, *from_nailgun, *defaults) if staged else (*from_nailgun, *from_file, *defaults)
+    default_layers = [] if directory is None else [_build_section_layer(master.read_defaults(directory), address)]
+    nailgun_layers = []
+    if fetch_from_nailgun is not None and not (staged and file_layers):
+        fetched_section = fetch_from_nailgun([*file_layers, *default_layers])
+        nailgun_layers = [] if fetched_section is None else [_build_section_layer(fetched_section, address)]
+    return (
+        (*file_layers, *nailgun_layers, *default_layers) if staged else (*nailgun_layers, *file_layers, *default_layers)
+    )
 
 
 def add_master_defaults(settings: Settings, master: Master, environ: Mapping[str, str]) -> Settings:

@@ -36,8 +36,8 @@ def render_service_drop_in(service: str, directories: Iterable[Path]) -> str | N
     """
     allowed = WRITABLE_DIRECTORIES[service]
     extra_paths = sorted({str(path) for path in directories if not any(map(path.is_relative_to, allowed))})
-    if any(ord(character) < 32 or character in '"\\' for path in extra_paths for character in path):
-        raise ValueError("a control character, a quote or a backslash")
+    if any(character < " " or character in '"\\' for path in extra_paths for character in path):
+        raise ValueError("the path contains a control character, a quote or a backslash")
     if not extra_paths:
         return None
     quoted_paths = " ".join('"' + path.replace("%", "%%") + '"' for path in extra_paths)
@@ -45,7 +45,7 @@ def render_service_drop_in(service: str, directories: Iterable[Path]) -> str | N
 
 
 def render_timer_drop_in(seconds: float) -> str:
-    """Return the drop-in that sets the time between the end of one round and the next."""
+    """Return the drop-in that sets the time from the end of one run of the service to the start of the next."""
     # An empty assignment resets all inherited timers, in every systemd version.
     return (
         "# Written by `configdb-sync admin services apply`.\n"
@@ -115,7 +115,7 @@ def plan_steps(current: UnitState, desired: DesiredUnitState) -> tuple[UnitStep,
             steps.append(UnitStep.RESET)
     elif not current.active:
         steps.append(UnitStep.START)
-    elif current.fingerprint != desired.fingerprint or steps[:1] in ([UnitStep.WRITE], [UnitStep.REMOVE]):
+    elif current.fingerprint != desired.fingerprint or current.drop_in != desired.drop_in:
         steps.append(UnitStep.RESTART)
     return tuple(steps)
 
@@ -179,14 +179,14 @@ class Systemd:
             raise ServiceError(f"{path} cannot be written: {error.strerror}", hint="run as root") from None
         self.run("daemon-reload")
 
-    def run(self, verb: str, *unit: str) -> None:
+    def run(self, verb: str, *units: str) -> None:
         """Run ``systemctl VERB [UNIT]``. Raises ``ServiceError`` if it fails."""
-        process = self._call_systemctl(verb, *unit)
+        process = self._call_systemctl(verb, *units)
         if process.returncode:
             reason = (process.stderr.strip().splitlines() or ["no error output"])[0]
             raise ServiceError(
-                f"systemctl {' '.join([verb, *unit])}: {reason}",
-                hint=f"see `journalctl -u {unit[0]} -n 20`" if unit else "run as root",
+                f"systemctl {' '.join([verb, *units])}: {reason}",
+                hint=f"see `journalctl -u {units[0]} -n 20`" if units else "run as root",
             )
 
     def _get_property(self, name: str, unit: str) -> str:

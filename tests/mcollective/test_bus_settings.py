@@ -60,22 +60,21 @@ def test_fuel_config_is_parsed(tmp_path: Path) -> None:
     assert settings.hosts == (BrokerHost("10.20.0.2", 61613, "mcollective", "CANARY-password"),)
     assert settings.signer.psk == b"CANARY-psk=with=signs"
     assert (settings.signer.identity, settings.signer.caller, settings.signer.ttl) == ("master", "uid=0", 4294957)
-    assert (settings.vhost, settings.heartbeat, settings.base64, settings.multiplex) == (
-        "mcollective",
-        30,
-        False,
-        False,
-    )
+    assert settings.vhost == "mcollective"
+    assert settings.heartbeat == 30
+    assert not settings.base64
+    assert not settings.multiplex
     assert settings.warnings == ()
     assert "CANARY" not in repr(settings) + str(settings) + repr(settings.signer) + repr(settings.hosts)
     assert set(settings.secrets) == {"CANARY-psk=with=signs", "CANARY-password"}
 
 
-def remove_options(*names: str) -> str:
-    return "".join(line for line in FUEL_CONFIG.splitlines(True) if not line.startswith(names))
+def remove_options(*prefixes: str) -> str:
+    """Return ``FUEL_CONFIG`` without the lines that start with any of ``prefixes``."""
+    return "".join(line for line in FUEL_CONFIG.splitlines(True) if not line.startswith(prefixes))
 
 
-def test_defaults(tmp_path: Path) -> None:
+def test_missing_options_use_their_defaults(tmp_path: Path) -> None:
     settings = parse_config(
         tmp_path,
         remove_options(
@@ -102,9 +101,7 @@ def test_whitespace_and_comments_are_handled_like_ruby(tmp_path: Path) -> None:
 
 def test_psk_may_contain_any_bytes(tmp_path: Path) -> None:
     text = FUEL_CONFIG.replace("CANARY-psk=with=signs", "é\udcff\u2028x")
-    assert parse_config(tmp_path, text).signer.psk == "é\u2028x".encode().replace(
-        "\u2028".encode(), b"\xff\xe2\x80\xa8"
-    )
+    assert parse_config(tmp_path, text).signer.psk == "é".encode() + b"\xff" + "\u2028x".encode()
 
 
 def test_later_lines_and_plugin_files_take_precedence(tmp_path: Path) -> None:
@@ -160,7 +157,9 @@ def test_optional_features(tmp_path: Path) -> None:
         + "plugin.rabbitmq.base64 = y\nplugin.rabbitmq.agents_multiplex = True\nplugin.psk.callertype = identity\n"
     )
     settings = parse_config(tmp_path, text.replace("interval = 30", "interval = 5"))
-    assert (settings.base64, settings.multiplex, settings.heartbeat) == (True, True, 30)
+    assert settings.base64
+    assert settings.multiplex
+    assert settings.heartbeat == 30  # shorter intervals are raised to the minimum
     assert settings.signer.caller == "identity=master"
 
 
@@ -169,12 +168,12 @@ def test_optional_features(tmp_path: Path) -> None:
     [
         (remove_options("connector"), "connector is 'activemq'"),
         (FUEL_CONFIG.replace("provider = psk", "provider = ssl"), "securityprovider is 'ssl'"),
-        (remove_options("plugin.psk"), "has no plugin.psk (add it to the file or set MCOLLECTIVE_PSK)"),
+        (remove_options("plugin.psk"), "has no plugin.psk (add the option to the file or set MCOLLECTIVE_PSK)"),
         (remove_options("plugin.rabbitmq.pool.size"), "has no plugin.rabbitmq.pool.size"),
         (remove_options("plugin.rabbitmq.pool.1.host"), "has no plugin.rabbitmq.pool.1.host"),
         (
             remove_options("plugin.rabbitmq.pool.1.pass"),
-            "pool.1.password (add it to the file or set STOMP_PASSWORD)",
+            "pool.1.password (add the option to the file or set STOMP_PASSWORD)",
         ),
         (FUEL_CONFIG + "plugin.rabbitmq.pool.size = 0\n", "plugin.rabbitmq.pool.size is '0'"),
         (FUEL_CONFIG + "plugin.rabbitmq.pool.size = 999999\n", "plugin.rabbitmq.pool.size is '999999'"),

@@ -64,8 +64,8 @@ def test_outside_nodes_are_skipped_without_nailgun(
     assert result.code == ExitCode.OK, result.out
     assert [line for line in result.out.splitlines() if line.startswith("note:")] == [
         "note: nodes 8, 9: skipped: it is not in environment 5",
-        "note: node 2: skipped: it does not respond",
-        "note: node 3: skipped: it has not been deployed yet",
+        "note: node 2: skipped: the node does not respond",
+        "note: node 3: skipped: the node has not been deployed yet",
     ]
     assert ": 1 node, 2 documents uploaded" in result.out
     assert result.out.splitlines()[-1].startswith("ok:")

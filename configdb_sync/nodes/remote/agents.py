@@ -15,6 +15,8 @@ SHELL_AGENT, SHELL_ACTION = "execute_shell_command", "execute"
 UPLOAD_AGENT, UPLOAD_ACTION = "uploadfile", "upload"
 
 MAX_PATH_LENGTH = 256
+_TEMP_SUFFIX_LENGTH = len("/.configdb-sync.0123456789abcdef.tmp/new")
+"""The length that an upload's path adds to the directory of the file being written."""
 _UNSAFE_PATH_PATTERN = re.compile(r"[`$;|<>]|&&")
 
 MAX_UPLOAD_BYTES = 1_500_000
@@ -107,7 +109,7 @@ def check_upload_path(path: str) -> None:
     if len(path) > MAX_PATH_LENGTH:
         raise NodeFileError(
             f"cannot be written: the path is too long; the upload agent accepts {MAX_PATH_LENGTH} characters, which"
-            f" leaves {MAX_PATH_LENGTH - 35} for the directory"
+            f" leaves {MAX_PATH_LENGTH - _TEMP_SUFFIX_LENGTH} for the directory"
         )
     match = _UNSAFE_PATH_PATTERN.search(path)
     if match is not None:

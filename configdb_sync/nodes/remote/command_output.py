@@ -140,7 +140,8 @@ class FileState:
     @property
     def inode(self) -> bytes:
         """The device and inode numbers, which identify the file regardless of its path."""
-        return self.stamp.split(b" ", 1)[1]
+        _mtime, _, device_and_inode = self.stamp.partition(b" ")
+        return device_and_inode
 
 
 def _parse_file_state(text: bytes) -> FileState:
@@ -212,12 +213,13 @@ class _ListingParser:
 
     def _parse_hiera_yaml(self) -> None:
         if self._content.startswith(b"h ", self._offset):
-            content = decode_base64(self._read_record()[2:])
+            content = decode_base64(self._read_record().removeprefix(b"h "))
             self._listing.hiera_yaml = content if len(content) <= MAX_HIERA_YAML_BYTES else None
 
     def _parse_record(self) -> None:
+        """Parse the next record, whose first letter gives its type. ``scripts/read.sh`` documents the types."""
         record = self._read_record()
-        tag, payload = record[:2], record[2:]
+        tag, payload = record[:2], record[2:]  # the tag is a letter and a space
         state, separator, path = payload.partition(b" /")
         if record == b"s":
             self._parse_content_section()
@@ -245,6 +247,7 @@ class _ListingParser:
             self._offset = end
 
     def _parse_digest_line(self, line: bytes) -> bytes:
+        """Record the digest from one line of ``sha256sum`` output, and return the file's path."""
         match = _DIGEST_PATTERN.fullmatch(line)
         if match is None:
             raise OutputError("the output has a malformed digest")
@@ -302,6 +305,7 @@ class ChunkedDownload:
             self._append_chunk(chunk, state, digest, encoded_content)
 
     def _append_chunk(self, chunk: FileChunk, state: FileState, digest: bytes, encoded_content: bytes) -> None:
+        """Add a chunk. After the last one, set ``content`` if the digest matches, or else restart the download."""
         if not chunk.offset:
             self.state, self.digest, self.size = state, digest.decode("ascii", "replace"), state.size
         stream = decompress_output(encoded_content, chunk.length)
@@ -327,23 +331,25 @@ class ChunkedDownload:
         self.error, self.parts = error, []
 
 
-def plan_next_chunks(files: Iterable[ChunkedDownload]) -> list[FileChunk]:
+def plan_next_chunks(downloads: Iterable[ChunkedDownload]) -> list[FileChunk]:
     """Return the next chunks to request, covering as many files as fit in one command and one reply."""
     chunks: list[FileChunk] = []
     reply_budget, argument_budget = MAX_CHUNK_BATCH_BYTES, MAX_ARGUMENT_BYTES
-    for file in files:
-        length = min(max(file.size - file.received_bytes, 1), reply_budget)
-        argument_budget -= measure_argument(file.path) + _RANGE_ARGUMENT_BYTES
+    for download in downloads:
+        length = min(max(download.size - download.received_bytes, 1), reply_budget)
+        argument_budget -= measure_argument(download.path) + _RANGE_ARGUMENT_BYTES
         if chunks and (argument_budget < 0 or length <= 0):
             break
-        chunks.append(FileChunk(file.path, file.received_bytes, length))
+        chunks.append(FileChunk(download.path, download.received_bytes, length))
         reply_budget -= length + _CHUNK_OVERHEAD_BYTES
     return chunks
 
 
-def split_chunk_output(stdout: bytes, count: int) -> list[list[bytes]]:
-    """Split the output of ``chunks.sh`` into the lines for each of ``count`` chunks. Raises ``OutputError``."""
+def split_chunk_output(stdout: bytes, chunk_count: int) -> list[list[bytes]]:
+    """Split the output of ``chunks.sh`` into the lines for each of ``chunk_count`` chunks. Raises ``OutputError``."""
     lines = stdout.split(b"\n")
-    if len(lines) != count * _LINES_PER_CHUNK + 1:
+    if len(lines) != chunk_count * _LINES_PER_CHUNK + 1:
         raise OutputError("the output does not contain the requested number of file chunks")
-    return [lines[start : start + _LINES_PER_CHUNK] for start in range(0, count * _LINES_PER_CHUNK, _LINES_PER_CHUNK)]
+    return [
+        lines[start : start + _LINES_PER_CHUNK] for start in range(0, chunk_count * _LINES_PER_CHUNK, _LINES_PER_CHUNK)
+    ]

@@ -56,9 +56,9 @@ class RemoteNodeReader:
     _directories: dict[bytes, FileState] = field(default_factory=dict)
     _roots: list[bytes] = field(default_factory=list)
     _with_contents: bool = True
-    _prefetched: dict[bytes, tuple[str, bytes]] = field(default_factory=dict)
-    _followed: set[bytes] = field(default_factory=set)
-    _to_follow: list[bytes] = field(default_factory=list)
+    _prefetched_contents: dict[bytes, tuple[str, bytes]] = field(default_factory=dict)
+    _followed_links: set[bytes] = field(default_factory=set)
+    _links_to_follow: list[bytes] = field(default_factory=list)
     _remaining_bytes: int = 0
     _entry_count: int = 0
     _request_count: int = 0
@@ -86,7 +86,7 @@ class RemoteNodeReader:
             self._hiera_yaml = listing.hiera_yaml
             if not listing.is_complete:
                 # Keep the contents that arrived, and repeat the listing without contents.
-                self._prefetched = {
+                self._prefetched_contents = {
                     path: (listing.digests[path], content) for path, content in listing.contents.items()
                 }
                 self._with_contents = False
@@ -96,7 +96,7 @@ class RemoteNodeReader:
             return self._build_read_error(str(error))
 
     def _build_read_error(self, reason: str) -> NodeError:
-        return NodeError(f"cannot read the settings files: {reason}", hint="run again", node=self.node_id)
+        return NodeError(f"cannot read the settings files: {reason}", hint="run the command again", node=self.node_id)
 
     def _record_error(self, path: str, error: NodeFileError) -> None:
         file = escape_name(path)
@@ -105,6 +105,7 @@ class RemoteNodeReader:
         self._files.pop(path, None)
 
     def _process_listing(self, listing: FileListing) -> NextStep:
+        """Record the files of a complete listing, and queue its symlinked directories for another command."""
         hiera_dir = self.commands.hiera_dir.encode()
         if hiera_dir not in self._directories and hiera_dir not in listing.entries:
             return node_files.build_missing_hiera_error(self.node_id, listing.hiera_yaml)
@@ -125,9 +126,9 @@ class RemoteNodeReader:
                 except NodeFileError as error:
                     self._record_error(relative_path, error)
             elif self._should_follow(relative_path, path, listing):
-                self._followed.add(path)
-                self._to_follow.append(path)
-        if self._to_follow:
+                self._followed_links.add(path)
+                self._links_to_follow.append(path)
+        if self._links_to_follow:
             self._roots, self._with_contents = self._pop_next_roots(), True
             return self.commands.read(self._roots)
         return self._continue_or_finish()
@@ -135,12 +136,12 @@ class RemoteNodeReader:
     def _pop_next_roots(self) -> list[bytes]:
         """Remove and return as many pending directories as fit in one command."""
         argument_budget, count = MAX_ARGUMENT_BYTES, 0
-        for path in self._to_follow:
+        for path in self._links_to_follow:
             argument_budget -= measure_argument(decode_text(path))
             if argument_budget < 0:
                 break
             count += 1
-        roots, self._to_follow = self._to_follow[:count], self._to_follow[count:]
+        roots, self._links_to_follow = self._links_to_follow[:count], self._links_to_follow[count:]
         return roots
 
     def _should_follow(self, relative_path: str, path: bytes, listing: FileListing) -> bool:
@@ -148,7 +149,7 @@ class RemoteNodeReader:
         state = listing.entries.get(path)
         if state is not None and state.kind not in {"d", "l"}:
             return False
-        is_new_link = path in listing.targets and path not in self._followed
+        is_new_link = path in listing.targets and path not in self._followed_links
         reason = self._diagnose_directory(relative_path, path, listing, is_new_link=is_new_link)
         if reason is not None:
             self._record_error(relative_path + "/", NodeFileError(reason))
@@ -157,6 +158,7 @@ class RemoteNodeReader:
     def _diagnose_directory(
         self, relative_path: str, path: bytes, listing: FileListing, *, is_new_link: bool
     ) -> str | None:
+        """Return why a directory cannot be listed, or None if it can. ``is_new_link`` means an unvisited symlink."""
         state = listing.entries.get(path)
         if not is_printable_name(relative_path):
             return UNPRINTABLE_NAME_MESSAGE
@@ -174,6 +176,7 @@ class RemoteNodeReader:
         return None
 
     def _process_file(self, relative_path: str, path: bytes, listing: FileListing) -> None:
+        """Record a listed file, or queue its download if the content is missing. Raises ``NodeFileError``."""
         if not is_printable_name(relative_path):
             raise NodeFileError(UNPRINTABLE_NAME_MESSAGE)
         state = listing.entries.get(path)
@@ -205,9 +208,10 @@ class RemoteNodeReader:
             self._add_file(relative_path, state, content, listing.digests[path])
 
     def _find_content(self, path: bytes, listing: FileListing) -> bytes | None:
+        """Return a file's content from this listing or an earlier truncated one, or None if it is in neither."""
         if path in listing.contents:
             return listing.contents[path]
-        digest, content = self._prefetched.pop(path, ("", b""))
+        digest, content = self._prefetched_contents.pop(path, ("", b""))
         return content if digest and digest == listing.digests.get(path) else None
 
     def _resolve_target(self, path: bytes, listing: FileListing) -> str:

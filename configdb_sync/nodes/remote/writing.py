@@ -38,11 +38,14 @@ from configdb_sync.nodes.writable import ASTUTE_LINK, WritablePaths
 # A write command prints a status word with optional details, and sometimes a path on a second line.
 _REPLY_PATTERN = re.compile(rb"configdb-sync 1 (?P<status>[a-z]+)(?: (?P<details>[^\n]*))?\n(?:(?P<path>[^\n]*)\n)?")
 _WRITTEN_FILE_PATTERN = re.compile(rb"(?P<mode>[0-7]{1,4}) (?P<owner>\d+) (?P<group>\d+) (?P<sha256>[0-9a-f]{64})")
-_RETRY_HINT = "run again"
+_RETRY_HINT = "run the command again"
 _ERRORS_BY_STATUS = {
     "damaged": ("the upload was corrupted in transit", _RETRY_HINT),
     "lost": ("the temporary file disappeared, probably because another run wrote the same file", _RETRY_HINT),
-    "unsettled": ("the file was changed, but flushing it to the node's disk failed", "check the disk, then run again"),
+    "unsettled": (
+        "the file was changed, but flushing it to the node's disk failed",
+        "check the disk, then run the command again",
+    ),
     "undressed": (
         "cannot preserve the file's owner, group, mode or SELinux label",
         "check the file's attributes on the node",
@@ -109,6 +112,7 @@ class RemoteFileWriter:
         self._run(self.commands.remove(expected), "gone", action="removed")
 
     def _generate_temp_name(self, target: str) -> str:
+        """Return a temporary name whose hash prefix lets a later write of ``target`` find and remove leftovers."""
         return f".configdb-sync.{hashlib.sha256(target.encode()).hexdigest()[:8]}{self.generate_token()}.tmp"
 
     def _upload_parts(self, parts: Sequence[UploadPart], directory: str, temp_name: str, path: str) -> None:
@@ -164,7 +168,8 @@ def _build_status_error(reply: re.Match[bytes], output: CommandOutput, action: s
     if status == "appeared":
         return node_files.build_already_exists_error()
     if status == "linked":
-        return node_files.build_hard_link_error(int(details) if details.isdigit() else 2)
+        link_count = int(details) if details.isdigit() else 2
+        return node_files.build_hard_link_error(link_count)
     if status in _ERRORS_BY_STATUS:
         return NodeFileError(*_ERRORS_BY_STATUS[status])
     reason, hint = parse_system_error(output.stderr)
