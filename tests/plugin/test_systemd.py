@@ -17,7 +17,7 @@ from tests.support.waiting import wait_until
 CONFIGDB, TENANTS = "configdb-sync-configdb", "configdb-sync-tenants"
 SETTINGS_TEMPLATE = """
 services:
-  configdb: {{enabled: {enabled}, listen: "127.0.0.1:8082"{more}}}
+  configdb: {{enabled: {enabled}, listen: "127.0.0.1:8082"{extra_settings}}}
   tenants: {{enabled: {enabled}, admin: "127.0.0.1:8083", usage_log: /var/log/configdb-sync/usage.log}}
 """
 
@@ -78,7 +78,7 @@ def test_running_services_follow_the_settings(master: Jail, machine: Machine) ->
 
 @pytest.mark.long
 def test_the_watch_is_started_by_its_timer(master: Jail, machine: Machine) -> None:
-    """U29: a manual change appears in the metrics after the timer's next round, and disappears after a sync."""
+    """U29: a manual change appears in the metrics after the timer next fires, and disappears after a sync."""
     command = "configdb-sync {} --env 1 --from /trees"
     shutil.copytree(ROOT / "examples/small-cloud", master.root / "trees", symlinks=True)
     assert machine.run(command.format("sync")).returncode == 0
