@@ -21,10 +21,9 @@ PROJECT = "services"
 class FakeKeystone:
     """A WSGI application that issues tokens.
 
-    Like the Keystone of a Fuel master, it has its users and project only in ``domain``, and its unscoped tokens have no
-    catalog and no roles. ``logins`` records the path and body of each request. ``extra_endpoints`` (``region`` and
-    ``url``)
-    belong to a second service of type config. ``queued_responses`` are returned instead of the normal ones.
+    As on a Fuel master, the users and the project exist only in ``domain``, and unscoped tokens have no catalog and no
+    roles. ``logins`` records the path and body of each request. ``extra_endpoints`` (``region`` and ``url``) belong to
+    a second service of type config. ``queued_responses`` are returned instead of the normal ones.
     """
 
     url: str = ""

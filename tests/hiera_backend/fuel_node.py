@@ -44,7 +44,7 @@ FUEL_HIERA_YAML = """\
 
 @dataclass
 class FuelNode:
-    """A node's root directory with Fuel 9's files. A stub next to it reports the ``puppet`` version."""
+    """A node's root directory with Fuel 9's files. ``puppet`` is the version that a stub of Puppet reports."""
 
     root: Path
     server: Server

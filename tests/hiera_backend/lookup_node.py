@@ -10,6 +10,8 @@ from tests.hiera_backend.backend import Driver, write_settings
 from tests.hiera_backend.servers import ASTUTE, GLOBALS
 
 LEVELS = ["plugins/ldap", "override/node/node-1.domain.tld", "override/common", "class/nova", "globals", "astute"]
+# The position of each level's data in a lookup result.
+LDAP_LEVEL, NODE_LEVEL, COMMON_LEVEL, CLASS_LEVEL, GLOBALS_LEVEL, ASTUTE_LEVEL = range(len(LEVELS))
 EXPECTED_DATA = [encode_ruby_value(document) for document in ({}, {}, {}, {}, GLOBALS, ASTUTE)]
 FIRST_RUN_REQUESTS = ["/components", "etags", "resources/2/values?effective", "resources/1/values?effective"]
 

@@ -25,10 +25,8 @@ def test_every_setting_is_in_the_table_with_its_default(ruby: Driver) -> None:
         if documented_default in NO_DEFAULT or name in {"cache", "datadir"}:
             assert defaults[name] in (None, [], {}), name
         else:
-            assert (
-                yaml.safe_load(documented_default.strip("`")) == defaults[name]
-                or documented_default.strip("`") == defaults[name]
-            ), name
+            default_text = documented_default.strip("`")
+            assert defaults[name] in (yaml.safe_load(default_text), default_text), name
 
 
 def test_puppet_module_has_the_package_version() -> None:

@@ -19,7 +19,7 @@ def remove_backend(ruby: Driver, text: str) -> str:
     return str(ruby.ok("remove_backend", text=text))
 
 
-def test_fuel_file(ruby: Driver) -> None:
+def test_backend_replaces_yaml_in_fuels_file_and_can_be_removed(ruby: Driver) -> None:
     new_text = add_backend(ruby, FUEL_HIERA_YAML)
     assert new_text == FUEL_HIERA_YAML.replace("  - yaml\n", "  - configdb # configdb-sync: - yaml\n")
     assert add_backend(ruby, new_text) == new_text
@@ -47,7 +47,7 @@ def test_fuel_file(ruby: Driver) -> None:
         ("# é\n:backends:\n  - yaml\n", ["configdb"]),
     ],
 )
-def test_other_formats(ruby: Driver, text: str, backends: list[str]) -> None:
+def test_backend_is_added_and_removed_in_any_yaml_style(ruby: Driver, text: str, backends: list[str]) -> None:
     new_text = add_backend(ruby, text)
     assert yaml.safe_load(new_text)[":backends"] == backends
     other_settings = {key: value for key, value in (yaml.safe_load(text) or {}).items() if key != ":backends"}
@@ -56,8 +56,10 @@ def test_other_formats(ruby: Driver, text: str, backends: list[str]) -> None:
     assert remove_backend(ruby, new_text) == text
     text_with_yaml = add_backend(ruby, text, keep_yaml=True)
     had_yaml = "yaml" in text or ":backends" not in text
-    expected = backends[: backends.index("configdb") + 1] + ["yaml"] * had_yaml
-    assert yaml.safe_load(text_with_yaml)[":backends"] == expected + backends[backends.index("configdb") + 1 :]
+    expected_backends = list(backends)
+    if had_yaml:
+        expected_backends.insert(backends.index("configdb") + 1, "yaml")
+    assert yaml.safe_load(text_with_yaml)[":backends"] == expected_backends
     assert remove_backend(ruby, text_with_yaml) == text
 
 

@@ -46,8 +46,9 @@ def test_one_login_serves_many_runs(node: LookupNode, keystone: FakeKeystone, se
     for elapsed in (0, 400, 800):
         assert node.get_data(elapsed=elapsed) == EXPECTED_DATA
         node.start_new_run()
-    assert [path for path, _ in keystone.logins] == ["/v3/auth/tokens"]
-    assert keystone.logins[0][1]["auth"]["scope"]["project"] == {"name": "services", "domain": {"name": "fuel"}}
+    ((login_path, login_body),) = keystone.logins
+    assert login_path == "/v3/auth/tokens"
+    assert login_body["auth"]["scope"]["project"] == {"name": "services", "domain": {"name": "fuel"}}
     token_files = [path for path in (node.directory / "cache").iterdir() if path.name.startswith("token-")]
     assert [path.stat().st_mode & 0o777 for path in token_files] == [0o600]
     assert PASSWORD not in token_files[0].read_text()
@@ -98,7 +99,8 @@ def test_v2_is_used_if_keystone_has_no_v3(node: LookupNode, keystone: FakeKeysto
     keystone.versions = ("v2.0",)
     assert node.get_data() == EXPECTED_DATA
     assert [path for path, _ in keystone.logins] == ["/v3/auth/tokens", "/v2.0/tokens"]
-    assert keystone.logins[1][1]["auth"]["tenantName"] == "services"
+    _, v2_login_body = keystone.logins[-1]
+    assert v2_login_body["auth"]["tenantName"] == "services"
     assert server.pop_paths() == FIRST_RUN_REQUESTS
 
 
@@ -148,7 +150,7 @@ SECOND_URL = "http://127.0.0.1:9/second"
 def test_ambiguous_endpoints_are_listed(
     ruby: Driver, keystone: FakeKeystone, server: Server, tmp_path: Path, version: str
 ) -> None:
-    """R7: several services, or several regions."""
+    """R7: the catalog has several ConfigDB services, or one in several regions."""
     keystone.versions = (version,)
     keystone.extra_endpoints = [{"region": "RegionOne", "url": SECOND_URL}]
     response = LookupNode(ruby, tmp_path / "services", **build_settings(keystone)).look_up()
@@ -231,7 +233,7 @@ def test_cached_data_is_used_during_a_keystone_outage(node: LookupNode, keystone
 
 
 @pytest.mark.long
-def test_real_keystone(ruby: Driver, real_keystone: peer.Keystone, tmp_path: Path) -> None:
+def test_lookup_works_with_a_real_keystone(ruby: Driver, real_keystone: peer.Keystone, tmp_path: Path) -> None:
     """A read-only user finds ConfigDB in the catalog, and renews tokens that expire after two seconds."""
     real_keystone.add_user("hiera-reader", "CANARY-reader", "hiera-auditor")
     arguments = ["--auth", "keystone", "--read-role", "hiera-auditor", "--state", str(tmp_path / "state")]

@@ -10,7 +10,17 @@ import pytest
 
 from tests.hiera.ruby_oracle import encode_ruby_value
 from tests.hiera_backend.backend import Driver
-from tests.hiera_backend.lookup_node import EXPECTED_DATA, FIRST_RUN_REQUESTS, LookupNode
+from tests.hiera_backend.lookup_node import (
+    ASTUTE_LEVEL,
+    CLASS_LEVEL,
+    COMMON_LEVEL,
+    EXPECTED_DATA,
+    FIRST_RUN_REQUESTS,
+    GLOBALS_LEVEL,
+    LDAP_LEVEL,
+    NODE_LEVEL,
+    LookupNode,
+)
 from tests.hiera_backend.servers import ASTUTE, GLOBALS, Server
 
 
@@ -53,7 +63,7 @@ def test_only_changed_documents_are_fetched_again(node: LookupNode, server: Serv
     server.put("astute", {"debug": True}, "overrides")
     node.start_new_run()
     assert node.get_data(elapsed=10) == EXPECTED_DATA
-    assert node.get_data(elapsed=310)[-1] == encode_ruby_value({**ASTUTE, "debug": True})
+    assert node.get_data(elapsed=310)[ASTUTE_LEVEL] == encode_ruby_value({**ASTUTE, "debug": True})
     assert server.pop_paths() == ["/components", "etags", "resources/1/values?effective"]
 
 
@@ -61,32 +71,32 @@ def test_new_data_source_is_seen_after_the_ttl(node: LookupNode, server: Server)
     node.get_data()
     server.put("plugins/ldap", {"ldap": {"url": "x"}})
     server.put("override/node", {"uid": "1"})
-    assert node.get_data(elapsed=310)[:2] == [
-        encode_ruby_value({"ldap": {"url": "x"}}),
-        encode_ruby_value({"uid": "1"}),
-    ]
+    data = node.get_data(elapsed=310)
+    assert data[LDAP_LEVEL] == encode_ruby_value({"ldap": {"url": "x"}})
+    assert data[NODE_LEVEL] == encode_ruby_value({"uid": "1"})
 
 
 def test_component_added_to_the_environment_is_seen(node: LookupNode, server: Server) -> None:
     """The list of all components does not change, so only the digests reveal the addition."""
     node.get_data()
     both_components = {"components": [1, 2]}
+    # Rename a data source of the other component to a level of the node's hierarchy.
     server.send("PATCH", "/resource_definitions/6", {"name": "override/common"})
     node.get_data(elapsed=310)
     server.send("PATCH", "/environments/5", both_components)
     server.put("override/common", {"from": "the other"})
-    assert node.get_data(elapsed=620)[2] == encode_ruby_value({"from": "the other"})
+    assert node.get_data(elapsed=620)[COMMON_LEVEL] == encode_ruby_value({"from": "the other"})
     server.send("PATCH", "/environments/5", {"components": [1]})
-    assert node.get_data(elapsed=930)[2] == encode_ruby_value({})
+    assert node.get_data(elapsed=930)[COMMON_LEVEL] == encode_ruby_value({})
     server.send("PATCH", "/environments/5", both_components)
-    assert node.get_data(elapsed=1240)[2] == encode_ruby_value({"from": "the other"})
+    assert node.get_data(elapsed=1240)[COMMON_LEVEL] == encode_ruby_value({"from": "the other"})
 
 
 def test_puppet_master_with_many_nodes(node: LookupNode, server: Server) -> None:
-    for name in range(40):
-        server.put("astute", {"uid": name}, node=f"n{name}")
-    for name in (*range(40), 0):
-        assert node.look_up(node_id=f"n{name}")["ok"][-1] == encode_ruby_value({"uid": name})
+    for number in range(40):
+        server.put("astute", {"uid": number}, node=f"n{number}")
+    for number in (*range(40), 0):
+        assert node.look_up(node_id=f"n{number}")["ok"][ASTUTE_LEVEL] == encode_ruby_value({"uid": number})
     paths = [path for path, _ in server.requests]
     assert len(paths) == len(set(paths)) + 39  # Only the list of components is requested for every node.
 
@@ -163,24 +173,26 @@ class TestNodeFiles:
         return directory
 
     def test_file_is_used_if_configdb_has_no_data(self, node: LookupNode, datadir: Path) -> None:
-        assert node.get_data()[3] == {"h": [[{"s": "day"}, {"d": "2016-01-31"}]]}
+        # The driver encodes a Ruby Hash as "h", a String as "s" and a Date as "d".
+        assert node.get_data()[CLASS_LEVEL] == {"h": [[{"s": "day"}, {"d": "2016-01-31"}]]}
 
     def test_types_come_from_the_file(self, node: LookupNode, server: Server, datadir: Path) -> None:
         server.put("globals", {"debug": ":always"})
-        assert node.get_data()[4] == {"h": [[{"s": "debug"}, {"y": "always"}]]}
+        # The driver encodes a Ruby Hash as "h", a String as "s" and a Symbol as "y".
+        assert node.get_data()[GLOBALS_LEVEL] == {"h": [[{"s": "debug"}, {"y": "always"}]]}
         (datadir / "globals.yaml").write_text("debug: 'text'\n")
-        assert node.get_data()[4] == encode_ruby_value({"debug": ":always"})
+        assert node.get_data()[GLOBALS_LEVEL] == encode_ruby_value({"debug": ":always"})
 
     def test_modified_file_triggers_a_refresh(self, node: LookupNode, server: Server, datadir: Path) -> None:
         """A sync writes ConfigDB's changes to the file, so a newer file means that the cache is stale."""
         node.get_data()
         server.put("astute", {"debug": True}, "overrides")
-        assert node.get_data()[-1] == encode_ruby_value(ASTUTE)
+        assert node.get_data()[ASTUTE_LEVEL] == encode_ruby_value(ASTUTE)
         (datadir / "astute.yaml").write_text(json.dumps({**ASTUTE, "debug": True}))
         node.start_new_run()
-        assert node.get_data(elapsed=5)[-1] == encode_ruby_value({**ASTUTE, "debug": True})
+        assert node.get_data(elapsed=5)[ASTUTE_LEVEL] == encode_ruby_value({**ASTUTE, "debug": True})
         assert server.pop_paths() == ["/components", "etags", "resources/1/values?effective"]
-        assert node.get_data(elapsed=5)[-1] == encode_ruby_value({**ASTUTE, "debug": True})
+        assert node.get_data(elapsed=5)[ASTUTE_LEVEL] == encode_ruby_value({**ASTUTE, "debug": True})
         assert server.pop_paths() == []
 
     def test_files_setting_bypasses_configdb(self, ruby: Driver, server: Server, datadir: Path, tmp_path: Path) -> None:
@@ -190,16 +202,19 @@ class TestNodeFiles:
         (datadir / "override/node/node-1.domain.tld.yaml").write_text("from: file\n")
         server.put("override/node", {"from": "ConfigDB"})
         data = node.get_data()
-        assert data[1] == encode_ruby_value({"from": "file"})
-        assert data[4] == {"h": [[{"s": "debug"}, {"y": "sometimes"}], [{"s": "rates"}, encode_ruby_value([1, 2.5])]]}
-        assert data[5] == encode_ruby_value(ASTUTE)
+        assert data[NODE_LEVEL] == encode_ruby_value({"from": "file"})
+        # The driver encodes a Ruby Hash as "h", a String as "s" and a Symbol as "y".
+        assert data[GLOBALS_LEVEL] == {
+            "h": [[{"s": "debug"}, {"y": "sometimes"}], [{"s": "rates"}, encode_ruby_value([1, 2.5])]]
+        }
+        assert data[ASTUTE_LEVEL] == encode_ruby_value(ASTUTE)
 
     @pytest.mark.parametrize("content", [b"a: [", b"a: \xff", b"- list", b"a: !ruby/object:Object {}", b"--- text"])
     def test_invalid_file_only_loses_its_types(
         self, node: LookupNode, server: Server, datadir: Path, content: bytes
     ) -> None:
         (datadir / "globals.yaml").write_bytes(content)
-        assert node.look_up()["ok"][4] == encode_ruby_value(GLOBALS)
+        assert node.look_up()["ok"][GLOBALS_LEVEL] == encode_ruby_value(GLOBALS)
 
     def test_invalid_file_is_an_error_if_configdb_has_no_data(self, node: LookupNode, datadir: Path) -> None:
         (datadir / "class/nova.yaml").write_text("password: [CANARY")
@@ -225,7 +240,7 @@ def test_level_value_is_url_encoded(node: LookupNode, server: Server) -> None:
     value = "Bob's ∑ %41?#&"
     path = f"/environments/5/nodes/{quote(value, safe='')}/resources/astute/values"
     assert server.send("PUT", path, {"odd": True}).status_code == 204
-    assert node.look_up(node_id=value)["ok"][-1] == encode_ruby_value({"odd": True})
+    assert node.look_up(node_id=value)["ok"][ASTUTE_LEVEL] == encode_ruby_value({"odd": True})
 
 
 def test_records_and_foreign_data_sources_are_ignored(node: LookupNode, server: Server) -> None:

@@ -32,7 +32,7 @@ def sources(tmp_path: Path) -> list[Path]:
 
 
 def parse_as_ruby_1_9(*paths: Path) -> tuple[str, str]:
-    """Return the syntax trees and the errors. The parser prints both to standard output, and exits with 0."""
+    """Return the syntax trees and the errors. The parser prints both to standard output, and always exits with 0."""
     if shutil.which("ruby-parse") is None:
         pytest.skip("ruby-parse is not installed here")
     result = subprocess.run(
@@ -53,7 +53,7 @@ def test_all_sources_are_ruby_1_9(sources: list[Path]) -> None:
     assert NEWER_NAMES.findall(trees) == []
 
 
-def test_the_check_detects_newer_ruby(tmp_path: Path) -> None:
+def test_ruby_1_9_check_detects_newer_methods_and_syntax(tmp_path: Path) -> None:
     (tmp_path / "library.rb").write_text("[].to_h\n")
     (tmp_path / "syntax.rb").write_text("def connect(port: 80) end\n")
     trees, errors = parse_as_ruby_1_9(tmp_path / "library.rb", tmp_path / "syntax.rb")

@@ -187,7 +187,8 @@ def test_outage_is_an_error_if_configured(server: Server, ruby: Driver, tmp_path
     assert node.get_data(elapsed=200) == EXPECTED_DATA
     for _ in range(2):
         response = node.look_up(elapsed=400)
-        assert (response["error"], "503" in response["message"]) == ("UnavailableError", True)
+        assert response["error"] == "UnavailableError"
+        assert "503" in response["message"]
     server.is_unavailable = False
     assert node.get_data(elapsed=400) == EXPECTED_DATA
 

@@ -22,12 +22,15 @@ file { '%s':
   content => "${lookup('debug')} ${nova['workers']} ${deep['workers']} ${lookup('rates')} ${site['list']} ${site['a']}",
 }
 """
+EXPECTED_OUTPUT = "false 4 4 [1, 2.5] [a] 2"
+CHANGES_APPLIED = 2
+"""The exit code of ``puppet apply --detailed-exitcodes`` after a successful change."""
 LEVELS = ["override/node/%{facts.fqdn}", "override/common", "globals", "astute"]
 
 
 @pytest.fixture
 def datadir(server: Server, tmp_path: Path) -> Path:
-    """A node's data directory. Its file has a list that an override in ConfigDB shortens."""
+    """A node's data directory, whose ``globals.yaml`` has a list that an override in ConfigDB shortens."""
     directory = tmp_path / "hiera"
     directory.mkdir()
     site = {"list": ["a", "b"], "a": 1}
@@ -70,43 +73,43 @@ def apply_manifest(directory: Path, hiera_yaml: dict[str, Any], manifest: str) -
     )
 
 
-def build_version5_config(file: Path, **options: str) -> dict[str, Any]:
+def build_version5_config(settings_file: Path, **options: str) -> dict[str, Any]:
     entry = {"name": "ConfigDB", "data_hash": "configdb::data", "uris": LEVELS}
-    return {"version": 5, "hierarchy": [{**entry, "options": {"config": str(file), **options}}]}
+    return {"version": 5, "hierarchy": [{**entry, "options": {"config": str(settings_file), **options}}]}
 
 
-def build_version3_config(file: Path, datadir: Path) -> dict[str, Any]:
+def build_version3_config(settings_file: Path, datadir: Path) -> dict[str, Any]:
     """Return a configuration like Fuel's without ``:yaml:``, which Puppet 4.9 rejects for an unlisted backend."""
     levels = [level.replace("facts.", "::") for level in LEVELS]
-    options = {":configdb": {":config": str(file), ":datadir": str(datadir)}, ":merge_behavior": "deeper"}
+    options = {":configdb": {":config": str(settings_file), ":datadir": str(datadir)}, ":merge_behavior": "deeper"}
     return {":backends": ["configdb"], ":hierarchy": levels, **options}
 
 
 @pytest.mark.needs("puppet")
 def test_puppet_apply_with_hiera_5(server: Server, datadir: Path, tmp_path: Path) -> None:
     require_programs("puppet")
-    file = write_settings(tmp_path, url=server.url, levels="nodes=another")
+    settings_file = write_settings(tmp_path, url=server.url, levels="nodes=another")
     options = {"levels": "nodes=%{facts.node_id}", "datadir": str(datadir)}
-    process = apply_manifest(tmp_path, build_version5_config(file, **options), MANIFEST % (tmp_path / "out"))
-    assert process.returncode == 2, process.stdout + process.stderr
-    assert (tmp_path / "out").read_text() == "false 4 4 [1, 2.5] [a] 2"
+    process = apply_manifest(tmp_path, build_version5_config(settings_file, **options), MANIFEST % (tmp_path / "out"))
+    assert process.returncode == CHANGES_APPLIED, process.stdout + process.stderr
+    assert (tmp_path / "out").read_text() == EXPECTED_OUTPUT
 
 
 @pytest.mark.needs("puppet")
 def test_puppet_apply_with_hiera_3(server: Server, datadir: Path, tmp_path: Path) -> None:
     require_programs("puppet", "hiera")
-    file = write_settings(tmp_path, url=server.url)
-    process = apply_manifest(tmp_path, build_version3_config(file, datadir), MANIFEST % (tmp_path / "out"))
-    assert process.returncode == 2, process.stdout + process.stderr
-    assert (tmp_path / "out").read_text() == "false 4 4 [1, 2.5] [a] 2"
+    settings_file = write_settings(tmp_path, url=server.url)
+    process = apply_manifest(tmp_path, build_version3_config(settings_file, datadir), MANIFEST % (tmp_path / "out"))
+    assert process.returncode == CHANGES_APPLIED, process.stdout + process.stderr
+    assert (tmp_path / "out").read_text() == EXPECTED_OUTPUT
 
 
 @pytest.mark.needs("puppet")
 def test_failed_lookup_fails_the_catalog(server: Server, tmp_path: Path) -> None:
     require_programs("puppet")
-    file = write_settings(tmp_path, url=server.url, when_unavailable="error")
+    settings_file = write_settings(tmp_path, url=server.url, when_unavailable="error")
     server.is_unavailable = True
-    process = apply_manifest(tmp_path, build_version5_config(file), "notice(lookup('debug'))")
+    process = apply_manifest(tmp_path, build_version5_config(settings_file), "notice(lookup('debug'))")
     assert process.returncode == 1
     assert "configdb: ConfigDB returned HTTP 503" in process.stderr
 
@@ -119,8 +122,8 @@ def run_hiera(directory: Path, *arguments: str) -> subprocess.CompletedProcess[s
 
 def test_hiera_command(server: Server, datadir: Path, tmp_path: Path) -> None:
     require_programs("hiera")
-    file = write_settings(tmp_path, url=server.url)
-    (tmp_path / "hiera3.yaml").write_text(yaml.safe_dump(build_version3_config(file, datadir)))
+    settings_file = write_settings(tmp_path, url=server.url)
+    (tmp_path / "hiera3.yaml").write_text(yaml.safe_dump(build_version3_config(settings_file, datadir)))
     assert json.loads(run_hiera(tmp_path, "nova").stdout)["workers"] == 4
     # The node level is merged with the overridden globals. The file's longer list must not reappear.
     assert json.loads(run_hiera(tmp_path, "-h", "site").stdout) == {"a": 2, "list": ["a"]}

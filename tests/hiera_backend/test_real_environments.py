@@ -67,7 +67,9 @@ def compare_with_hiera3(nodes: list[RealNode], directory: Path, settings: dict[s
     report = run_hiera3([node.create_hiera3_case(directory, **settings) for node in nodes], compare=True)
     assert report["differences"] == []
     assert report["warnings"] == []
-    assert report["lookups"] > 1.5 * sum(len(node.keys) for node in nodes) > 100
+    key_count = sum(len(node.keys) for node in nodes)
+    # Most keys are looked up with more than one merge behavior.
+    assert report["lookups"] > 1.5 * key_count > 100
 
 
 def compare_with_hiera5(nodes: list[RealNode], directory: Path, settings: dict[str, Any]) -> None:

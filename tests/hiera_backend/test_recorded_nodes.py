@@ -58,15 +58,16 @@ def node(request: pytest.FixtureRequest, server: Server, product: Product, tmp_p
 @pytest.mark.parametrize("node", NODES, indirect=True)
 def test_install_look_up_and_remove(node: FuelNode, tmp_path: Path) -> None:
     (real_node,) = iter_real_nodes(1, node.root.parent)
-    before, original = snapshot_contents(node.root), node.hiera_yaml
+    before, original_hiera_yaml = snapshot_contents(node.root), node.hiera_yaml
     path = f"/environments/1/nodes/{real_node.uid}/resources/globals/overrides"
     node.server.send("PUT", path, {"debug": "überschrieben"}).raise_for_status()
     node.server.is_authorized = node.keystone.has_valid_token
 
     assert node.run_and_get_status("on").startswith("ok: Hiera uses ConfigDB")
-    assert node.hiera_yaml == original.replace("- yaml\n", "- configdb # configdb-sync: - yaml\n")
-    node_hierarchy = hierarchy.parse(original.encode())
-    assert (hierarchy.parse(node.hiera_yaml.encode()), node_hierarchy.notes) == (node_hierarchy, ())
+    assert node.hiera_yaml == original_hiera_yaml.replace("- yaml\n", "- configdb # configdb-sync: - yaml\n")
+    node_hierarchy = hierarchy.parse(original_hiera_yaml.encode())
+    assert hierarchy.parse(node.hiera_yaml.encode()) == node_hierarchy
+    assert node_hierarchy.notes == ()
     levels = node_hierarchy.resolve_paths(real_node.facts)
     assert levels[levels.index("globals") + 1 :] in (["astute"], ["node", "cluster"])
 
@@ -86,12 +87,12 @@ def test_install_look_up_and_remove(node: FuelNode, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("node", ["newton/node-1", "fuel-9.2/node-7"], indirect=True)
 def test_remove_before_and_after_fuel_rewrites_hiera_yaml(node: FuelNode, product: Product) -> None:
-    before, original = snapshot_contents(node.root), node.hiera_yaml
-    for rewrite in (False, True):
+    before, original_hiera_yaml = snapshot_contents(node.root), node.hiera_yaml
+    for fuel_rewrites_the_file in (False, True):
         assert node.run_and_get_status("on").startswith("ok:")
         assert "etc/configdb-sync/hiera.yaml" in find_secret_files(node.root)
-        if rewrite:
-            (node.root / "etc/hiera.yaml").write_text(original)
+        if fuel_rewrites_the_file:
+            (node.root / "etc/hiera.yaml").write_text(original_hiera_yaml)
         result = product("admin", "hiera-backend", "remove", "--env", 1, "--from", node.root.parent)
         assert result.code == 0, result.out + result.err
         assert find_changed_paths(node.root, before) == []

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import NodeError, SettingsError
 from configdb_sync.mcollective.outcomes import Outcome, Reply
 from configdb_sync.nodes.hiera_backend import RemovalRequest, build_removal_program, remove_over_bus
@@ -32,19 +33,18 @@ def test_removal_leaves_nothing(node: FuelNode, product: Product) -> None:
     trees = node.root.parent
     before = snapshot_contents(node.root)
     node.run("on")
-    assert {SETTINGS[1:], CACHE[1:]} <= {
-        name if "cache" not in name else CACHE[1:] for name in find_secret_files(node.root)
-    }
+    secret_paths = [f"/{name}" for name in find_secret_files(node.root)]
+    assert SETTINGS in secret_paths
+    assert any(path.startswith(CACHE) for path in secret_paths)
     installed_state = snapshot_contents(node.root)
     dry_run = product(*REMOVE, "--from", trees, "--dry-run")
     assert (dry_run.code, snapshot_contents(node.root)) == (0, installed_state)
     assert f"node 1: would remove /etc/hiera.yaml, {SETTINGS}, {CACHE}, " in " ".join(dry_run.out.split())
     result = product(*REMOVE, "--from", trees)
-    assert (result.code, result.out.split()) == (
-        0,
-        dry_run.out.replace("would remove", "removed").replace("to remove", "removed").split(),
-    )
-    assert (find_changed_paths(node.root, before), find_secret_files(node.root)) == ([], [])
+    assert result.code == 0
+    assert result.out.split() == dry_run.out.replace("would remove", "removed").replace("to remove", "removed").split()
+    assert find_changed_paths(node.root, before) == []
+    assert find_secret_files(node.root) == []
     assert not (node.root / "etc/configdb-sync").exists()
     second_run = product(*REMOVE, "--from", trees, "--format", "json")
     assert [(row["node"], row["result"]) for row in second_run.json["nodes"]] == [("1", "not-installed")]
@@ -61,7 +61,8 @@ def test_temporary_files_and_code_for_other_rubies_are_removed(node: FuelNode, p
     for name in (f"{SETTINGS}.1234.ab12", "/etc/hiera.yaml.77.new", f"{old_library}/configdb_hiera.rb.77.new"):
         write_private_file(Path(name if name.startswith(str(node.root)) else f"{node.root}{name}"), "CANARY")
     assert product(*REMOVE, "--from", node.root.parent).code == 0
-    assert (find_changed_paths(node.root, before), find_secret_files(node.root)) == ([], [])
+    assert find_changed_paths(node.root, before) == []
+    assert find_secret_files(node.root) == []
 
 
 def test_symlinks_do_not_escape_the_node_directory(node: FuelNode, product: Product, tmp_path: Path) -> None:
@@ -73,7 +74,7 @@ def test_symlinks_do_not_escape_the_node_directory(node: FuelNode, product: Prod
     node.run("on")
     (node.root / "etc/puppet/hiera.yaml").unlink()
     (node.root / "etc/puppet/hiera.yaml").symlink_to(outside / "hiera.yaml")
-    cache = node.root / CACHE[1:]
+    cache = node.root / CACHE.lstrip("/")
     shutil.rmtree(cache)
     cache.symlink_to(outside)
     (node.root / "etc/puppetlabs").symlink_to(f"{'../' * 20}{outside}")
@@ -92,19 +93,19 @@ def test_other_environments_are_skipped(node: FuelNode, product: Product) -> Non
     assert result.code == 0
     assert "1 skipped" in result.out
     result = product(*command, "--node", "1")
-    assert result.code == 3
+    assert result.code == ExitCode.PARTIAL
     assert "belongs to environment 5" in result.out
     assert snapshot_contents(node.root) == installed_state
 
 
 def test_node_with_unknown_environment_must_be_named(node: FuelNode, product: Product) -> None:
     node.run("on")
-    (node.root / SETTINGS[1:]).unlink()
+    (node.root / SETTINGS.lstrip("/")).unlink()
     (node.root / "etc/fuel/cluster/5/astute.yaml").write_text("{}\n")
     installed_state = snapshot_contents(node.root)
     trees = node.root.parent
     result = product(*REMOVE, "--from", trees)
-    assert (result.code, snapshot_contents(node.root)) == (3, installed_state)
+    assert (result.code, snapshot_contents(node.root)) == (ExitCode.PARTIAL, installed_state)
     assert "its environment is unknown" in result.out
     assert product(*REMOVE, "--from", trees, "--node", "1").code == 0
     assert find_secret_files(node.root) == []
@@ -116,7 +117,7 @@ def test_manually_added_backend_blocks_removal(node: FuelNode, product: Product)
     (node.root / "etc/hiera.yaml").write_text(FUEL_HIERA_YAML.replace("  - yaml", "  - configdb"))
     installed_state = snapshot_contents(node.root)
     result = product(*REMOVE, "--from", node.root.parent)
-    assert (result.code, snapshot_contents(node.root)) == (3, installed_state)
+    assert (result.code, snapshot_contents(node.root)) == (ExitCode.PARTIAL, installed_state)
     assert "/etc/hiera.yaml by hand" in result.out
     assert "by hand" in node.run_and_get_status("off", code=1)
 
@@ -131,7 +132,7 @@ def test_operator_settings_are_kept_and_reported(node: FuelNode, product: Produc
     assert result.code == 0
     assert any(SETTINGS in line and "hand-written" in line for line in result.out.splitlines())
     assert yaml.safe_load(node.settings.read_text()) == operator_settings
-    assert not (node.root / CACHE[1:]).exists()
+    assert not (node.root / CACHE.lstrip("/")).exists()
 
 
 def test_invalid_node_directories_are_reported(product: Product, tmp_path: Path) -> None:
@@ -139,7 +140,7 @@ def test_invalid_node_directories_are_reported(product: Product, tmp_path: Path)
     (tmp_path / "trees/node-1").mkdir(parents=True)
     (tmp_path / "trees/node-2").symlink_to(tmp_path)
     result = product(*REMOVE, "--from", tmp_path / "trees", "--node", "1,2,3")
-    assert result.code == 3
+    assert result.code == ExitCode.PARTIAL
     assert result.out.splitlines()[0] == "node 1: not installed"
     assert " ".join(result.out.split()).count("is not a node directory") == 2
     assert product(*REMOVE, "--from", tmp_path).code == 2
@@ -147,20 +148,18 @@ def test_invalid_node_directories_are_reported(product: Product, tmp_path: Path)
 
 def test_setting_help_and_docs_mention_the_command(product: Product) -> None:
     """A disabled plugin runs no tasks, so users must learn to remove the backend first."""
-    help_text = yaml.safe_load((ROOT / "environment_config.yaml").read_text())["attributes"]["hiera_backend"][
-        "description"
-    ]
-    removal = (ROOT / "docs/how-to/install.md").read_text().split("## Remove it")[1]
-    for text in (help_text, removal, (ROOT / "docs/how-to/hiera-backend.md").read_text()):
+    attributes = yaml.safe_load((ROOT / "environment_config.yaml").read_text())["attributes"]
+    help_text = attributes["hiera_backend"]["description"]
+    removal_section = (ROOT / "docs/how-to/install.md").read_text().split("## Remove it")[1]
+    for text in (help_text, removal_section, (ROOT / "docs/how-to/hiera-backend.md").read_text()):
         assert "configdb-sync admin hiera-backend remove" in text
-    assert removal.index("hiera-backend remove --env 5") < removal.index("fuel plugins --remove")
+    assert removal_section.index("hiera-backend remove --env 5") < removal_section.index("fuel plugins --remove")
     assert product("admin", "hiera-backend", "remove", "--help").code == 0
 
 
 def test_program_fits_in_a_command_line() -> None:
-    assert (
-        len(CommandBuilder().run_ruby(build_removal_program(ROOT), "/", "5", "no", "remove")) < MAX_ARGUMENT_BYTES // 2
-    )
+    command = CommandBuilder().run_ruby(build_removal_program(ROOT), "/", "5", "no", "remove")
+    assert len(command) < MAX_ARGUMENT_BYTES // 2
 
 
 def test_missing_ruby_code_is_reported(tmp_path: Path) -> None:

@@ -30,7 +30,7 @@ def write_settings_file(directory: Path, values: Any) -> Path:
     return write_private_file(directory / "hiera.yaml", values if isinstance(values, str) else yaml.safe_dump(values))
 
 
-def test_valid_file(ruby: Driver, tmp_path: Path) -> None:
+def test_valid_file_is_parsed_and_printed_without_its_values(ruby: Driver, tmp_path: Path) -> None:
     response = load_settings(
         ruby,
         write_settings_file(

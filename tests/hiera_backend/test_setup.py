@@ -49,7 +49,6 @@ def test_install_and_remove(node: FuelNode) -> None:
 
 
 def snapshot_without_cache(root: Path) -> dict[str, tuple[object, ...]]:
-    """Return a snapshot without the cache."""
     return {path: entry for path, entry in snapshot_contents(root).items() if not path.startswith("var/cache/")}
 
 
@@ -91,7 +90,7 @@ def test_rejected_login_is_a_warning_without_the_password(node: FuelNode) -> Non
     [(None, "", "fuel"), ("127.0.0.1", "", "fuel"), ("localhost", "", "Default"), (None, "büro", "büro")],
 )
 def test_the_domain_defaults_to_fuel_on_the_master(node: FuelNode, host: str | None, setting: str, domain: str) -> None:
-    """U5: the master is 127.0.0.1 here."""
+    """U5: the master's address is 127.0.0.1 in this test, so ``localhost`` counts as another host."""
     port = node.keystone.url.rpartition(":")[2]
     node.keystone.domain = domain
     metadata = {"keystone_port": port, "default_domain": "ignored"}
@@ -116,7 +115,7 @@ def test_a_node_without_the_backend_needs_neither_the_plugin_nor_ruby() -> None:
     assert (result.returncode, result.stderr) == (0, b"")
 
 
-def test_a_failed_installation_leaves_the_link_for_the_next_deployment(node: FuelNode) -> None:
+def test_failed_installation_leaves_a_link_to_the_script_for_later_removal(node: FuelNode) -> None:
     node.configure(ca_file="/nowhere.pem")
     node.run_and_get_status("on", code=1)
     assert node.settings.with_name("hiera_backend").resolve() == SCRIPT
@@ -170,10 +169,10 @@ def test_data_sources_setting_is_applied(node: FuelNode) -> None:
     assert settings["files"][-1] == "override/plugins"
 
 
-def test_catalog_and_fuel_10(node: FuelNode) -> None:
-    base = yaml.safe_load((node.root / "etc/fuel/cluster/5/astute.yaml").read_text())
-    base["configdb-sync"] |= {"configdb": "catalog", "configdb_url": "", "region": "RegionOne"}
-    cluster = {name: value for name, value in base.items() if name != "uid"}
+def test_configdb_is_found_in_the_catalog_with_fuel_10_files(node: FuelNode) -> None:
+    astute_data = yaml.safe_load((node.root / "etc/fuel/cluster/5/astute.yaml").read_text())
+    astute_data["configdb-sync"] |= {"configdb": "catalog", "configdb_url": "", "region": "RegionOne"}
+    cluster = {name: value for name, value in astute_data.items() if name != "uid"}
     (node.root / "etc/hiera/astute.yaml").unlink()
     (node.root / "etc/hiera/cluster.yaml").write_text(yaml.safe_dump(cluster))
     assert "expected astute.yaml" in node.run_and_get_status("on", code=1)
@@ -258,8 +257,6 @@ def test_whitespace_around_fields_is_stripped(node: FuelNode) -> None:
     node.configure(hiera_username=" reader\n", configdb_url=f"{node.server.url} ", project="services\n")
     assert node.run_and_get_status("on").startswith("ok: Hiera uses ConfigDB")
     settings = yaml.safe_load(node.settings.read_text())
-    assert (settings["url"], settings["login"]["username"], settings["login"]["project"]) == (
-        node.server.url,
-        "reader",
-        "services",
-    )
+    assert settings["url"] == node.server.url
+    assert settings["login"]["username"] == "reader"
+    assert settings["login"]["project"] == "services"

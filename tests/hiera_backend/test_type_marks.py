@@ -49,10 +49,10 @@ def test_generated_files_round_trip(ruby: Driver) -> None:
     reader = HieraReader()
     compared_count = typed_count = 0
     # Ruby 1.9 applies a merge key only to aliases.
-    merges_inline = ruby.ok("parse", yaml="<<: {a: 1}") == encode_ruby_value({"a": 1})
+    supports_inline_merge = ruby.ok("parse", yaml="<<: {a: 1}") == encode_ruby_value({"a": 1})
     for seed in range(1200):
         text = generate_yaml_document(random.Random(seed))
-        if "<<" in text and not merges_inline:
+        if "<<" in text and not supports_inline_merge:
             continue
         try:
             document = reader.read(text.encode())
@@ -73,12 +73,14 @@ def test_generated_files_round_trip(ruby: Driver) -> None:
 
 
 def _sort_keys(value: Any) -> Any:
-    """Sort the keys of encoded mappings. Ruby and Python may put a duplicate key in different positions."""
+    """Sort the entries of each encoded Hash (key ``h``). Ruby and Python may order a duplicate key differently."""
     if isinstance(value, dict):
-        pairs = {name: [_sort_keys(item) for item in items] for name, items in value.items() if isinstance(items, list)}
-        if "h" in pairs:
-            pairs["h"] = sorted(pairs["h"], key=json.dumps)
-        return {**value, **pairs}
+        sorted_lists = {
+            name: [_sort_keys(item) for item in items] for name, items in value.items() if isinstance(items, list)
+        }
+        if "h" in sorted_lists:
+            sorted_lists["h"] = sorted(sorted_lists["h"], key=json.dumps)
+        return {**value, **sorted_lists}
     return [_sort_keys(item) for item in value] if isinstance(value, list) else value
 
 
@@ -117,8 +119,8 @@ def test_marks_that_do_not_fit_are_ignored(ruby: Driver, marks: Any) -> None:
 def test_data_source_names_match_python(ruby: Driver) -> None:
     facts = {"fqdn": "node-1.domain.tld", "hostname": "node-1"}
     for layout, sources in DEFAULT_DATA_SOURCES.items():
-        members = ["plugins/ldap.yaml", "class/nova.yaml", "override/class/x::y.yaml", "override/module/z.yaml"]
-        node_map = map_node(sources, facts, [*layout.base_files, *members])
+        optional_files = ["plugins/ldap.yaml", "class/nova.yaml", "override/class/x::y.yaml", "override/module/z.yaml"]
+        node_map = map_node(sources, facts, [*layout.base_files, *optional_files])
         paths = {name: path.removesuffix(".yaml") for name, path in node_map.sources.items()}
         assert ruby.ok("names", paths=list(paths.values())) == list(paths)
     extra_sources = {"site": "site/%{datacentre}", "override/role": "override/role"}

@@ -39,7 +39,8 @@ class Broker:
             raise RuntimeError(f"port {self.stomp_port} is already in use")
         if not self.epmd.is_running:
             self.epmd.start()
-            self.epmd.wait_until(lambda: is_listening(int(self.epmd.command[2])), START_TIMEOUT_SECONDS, "epmd")
+            epmd_port = int(self.server.environ["ERL_EPMD_PORT"])
+            self.epmd.wait_until(lambda: is_listening(epmd_port), START_TIMEOUT_SECONDS, "epmd")
         self.server.start()
         self.server.wait_until(
             lambda: is_listening(self.stomp_port) and is_listening(self.tls_port), START_TIMEOUT_SECONDS, "RabbitMQ"
@@ -47,7 +48,7 @@ class Broker:
 
     def stop(self) -> None:
         """Stop the broker and epmd."""
-        self.server.stop(60)
+        self.server.stop(timeout=60)
         self.epmd.stop()
 
     def run_rabbitmqctl(self, *arguments: str) -> str:

@@ -91,7 +91,8 @@ def create_node(directory: Path, node_id: str, common_config: Sequence[str], *, 
     library = directory.parent / "plugins/mcollective/agent"
     if not library.exists():
         library.mkdir(parents=True)
-        for path in (*AGENTS_DIR.glob("*.ddl"), *AGENTS_DIR.glob("[!r]*.rb")):
+        agent_files = [path for path in AGENTS_DIR.glob("*.rb") if path.name != "ruby3.rb"]
+        for path in (*AGENTS_DIR.glob("*.ddl"), *agent_files):
             shutil.copy(path, library)
     directory.mkdir(parents=True)
     lines = [

@@ -81,9 +81,10 @@ def test_command_output_is_returned_byte_for_byte(laboratory: Laboratory, rpc: B
         assert run_command(rpc, "cat /etc/hiera/x") == {"stdout": content, "stderr": b"", "exit_code": 0}
 
 
-def test_exit_codes(rpc: BusRpc) -> None:
+def test_shell_agent_reports_exit_codes_and_output(rpc: BusRpc) -> None:
     assert run_command(rpc, "echo no >&2; exit 3") == {"stdout": b"", "stderr": b"no\n", "exit_code": 3}
-    assert run_command(rpc, "kill -9 $$")["exit_code"] == 137
+    assert run_command(rpc, "kill -9 $$")["exit_code"] == 128 + 9
+    # The agent reports 42 for a command that cannot be started.
     assert run_command(rpc, "/nonexistent/program")["exit_code"] == 42
     assert run_command(rpc, "")["exit_code"] == 42
     assert run_command(rpc, "echo 'quoted \"é\n' | cat; pwd")["stdout"] == 'quoted "é\n\n/tmp\n'.encode()
@@ -133,7 +134,7 @@ def test_rejected_upload_returns_status_code_and_message(
 def test_unknown_action_fails_and_unknown_agent_times_out(rpc: BusRpc) -> None:
     (outcome,) = rpc.call("execute_shell_command", "other", {"cmd": "true"}, ["1"], timeout=60)
     assert isinstance(outcome, ErrorReply)
-    assert outcome.code == 4
+    assert outcome.code == 4  # MCollective's status code for invalid input
     (outcome,) = rpc.call("nobody", "execute", {}, ["1"], timeout=1)
     assert isinstance(outcome, NoReply)
 
@@ -184,7 +185,7 @@ def test_login_error_has_the_reason_but_not_the_password(laboratory: Laboratory,
         settings = replace(settings, hosts=(replace(host, password=password, user=user),))
     with BusRpc(settings) as rpc, pytest.raises(LoginRefusedError) as error:
         rpc.discover(timeout=1)
-    assert "denied" in str(error.value) if wrong_setting == "vhost" else "refused" in str(error.value)
+    assert ("denied" if wrong_setting == "vhost" else "refused") in str(error.value)
     assert laboratory.broker.password not in f"{error.value!s} {error.value!r}"
     assert "CANARY-wrong" not in f"{error.value!s} {error.value!r}"
 
@@ -359,5 +360,6 @@ def test_tls_settings_come_from_client_cfg(laboratory: Laboratory, tmp_path: Pat
         process = subprocess.run(
             [*DOCTOR, str(file), "--node", ",".join(NODE_IDS)], capture_output=True, text=True, check=False, timeout=60
         )
-        assert (process.returncode, expected_text in process.stdout + process.stderr) == (code, True), process.stderr
+        assert process.returncode == code, process.stderr
+        assert expected_text in process.stdout + process.stderr
         assert laboratory.psk not in process.stderr

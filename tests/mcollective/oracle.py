@@ -33,7 +33,8 @@ class Oracle:
         status, *fields = self.process.stdout.readline().split()
         if status != "ok":
             return None
-        return fields[0], bytes.fromhex(fields[1])
+        description, hex_dump = fields
+        return description, bytes.fromhex(hex_dump)
 
 
 def describe(value: RubyValue) -> str:

@@ -27,17 +27,19 @@ def integers(draw: st.DrawFn) -> int:
 
 @st.composite
 def values(draw: st.DrawFn, depth: int = 4) -> RubyValue:
-    kind = draw(st.integers(0, 4 if depth == 0 else 7))
-    if kind == 0:
+    # Strings and Hashes are listed twice to make them more likely.
+    scalar_kinds = ["singleton", "integer", "string", "string", "symbol"]
+    kind = draw(st.sampled_from(scalar_kinds if depth == 0 else [*scalar_kinds, "array", "hash", "hash"]))
+    if kind == "singleton":
         return draw(st.sampled_from([None, True, False]))
-    if kind == 1:
+    if kind == "integer":
         return draw(integers())
-    if kind in {2, 3}:
+    if kind == "string":
         return draw(strings())
-    if kind == 4:
+    if kind == "symbol":
         return draw(names)
     count = draw(st.integers(0, 4))
-    if kind == 5:
+    if kind == "array":
         return [draw(values(depth - 1)) for _ in range(count)]
     entries: dict[object, tuple[RubyValue, RubyValue]] = {}
     for _ in range(count):

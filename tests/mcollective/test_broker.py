@@ -18,7 +18,7 @@ from configdb_sync.mcollective.broker import (
     IncompatibleBrokerError,
     LoginRefusedError,
 )
-from configdb_sync.mcollective.bus_settings import BusSettings, RabbitMQConnector, ReplyQueue
+from configdb_sync.mcollective.bus_settings import BusLimits, BusSettings, RabbitMQConnector, ReplyQueue
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.mcollective.transport import BrokerLostError
 from tests.mcollective.fake import PASSWORD, PSK, TIMEOUT_SECONDS, Peer, build_settings, reply_to_all, run_broker
@@ -158,8 +158,9 @@ def test_b17_refused_connection_is_retried_and_names_the_settings() -> None:
     with socket.socket() as sock:
         sock.bind(("127.0.0.1", 0))
         port = sock.getsockname()[1]
-        with pytest.raises(BrokerUnreachableError) as error, run_broker(reply_to_all) as broker:
-            call_nodes(BusRpc(build_settings(port, limits=broker.build_settings(connect_timeout=2, attempts=3).limits)))
+        settings = build_settings(port, limits=BusLimits(connect_timeout=2, attempts=3))
+        with pytest.raises(BrokerUnreachableError) as error:
+            call_nodes(BusRpc(settings))
     assert error.value.phase == "connect"
     assert f"127.0.0.1:{port}" in str(error.value)
     assert "Connection refused (tried 3 times)" in str(error.value)
@@ -174,17 +175,9 @@ def test_b17_unresponsive_host_times_out() -> None:
         for sock in (first, second):
             sock.setblocking(False)
             sock.connect_ex(listener.getsockname())
-        with (
-            run_broker(reply_to_all) as broker,
-            pytest.raises(BrokerUnreachableError, match=r"no response within 0\.5 s") as error,
-        ):
-            call_nodes(
-                BusRpc(
-                    build_settings(
-                        listener.getsockname()[1], limits=broker.build_settings(connect_timeout=0.5, attempts=2).limits
-                    )
-                )
-            )
+        settings = build_settings(listener.getsockname()[1], limits=BusLimits(connect_timeout=0.5, attempts=2))
+        with pytest.raises(BrokerUnreachableError, match=r"no response within 0\.5 s") as error:
+            call_nodes(BusRpc(settings))
     assert error.value.phase == "connect"
 
 
@@ -202,8 +195,9 @@ def test_error_names_every_unreachable_host() -> None:
         for sock in (first, second):
             sock.bind(("127.0.0.1", 0))
             ports.append(sock.getsockname()[1])
-        with pytest.raises(BrokerUnreachableError) as error, run_broker(reply_to_all) as broker:
-            call_nodes(BusRpc(build_settings(*ports, limits=broker.build_settings(attempts=2).limits)))
+        settings = build_settings(*ports, limits=BusLimits(connect_timeout=30, attempts=2))
+        with pytest.raises(BrokerUnreachableError) as error:
+            call_nodes(BusRpc(settings))
     for port in ports:
         assert f"127.0.0.1:{port}" in str(error.value)
 
@@ -338,7 +332,7 @@ def test_b16_reply_arriving_at_the_heartbeat_deadline_is_read() -> None:
         peer.accept_login(heartbeat="1000,1000")
         while peer.read() is not None:
             peer.send_raw(frame_bytes[:100])
-            clock.offset += 2.4995
+            clock.offset += 2.4995  # the heartbeat timeout is 2.5 seconds
             peer.send_raw(frame_bytes[100:600])
             peer.send_raw(frame_bytes[600:] + b"\n")
 
@@ -415,6 +409,7 @@ def test_secret_is_masked_before_the_message_is_truncated() -> None:
     def send_error(peer: Peer) -> None:
         peer.accept_login()
         peer.read()
+        # The message is truncated at 300 characters, which cuts off the last two characters of the key.
         peer.send("ERROR", {"message": "x"}, b"y" * (300 - len("x: ") - len(PSK) + 2) + PSK.encode())
 
     with (

@@ -30,9 +30,9 @@ def test_check_uses_both_exchanges_and_ignores_other_messages() -> None:
     def echo_twice(peer: Peer) -> None:
         received.extend(read_first_frames(peer))
         peer.send("MESSAGE", {"subscription": "x", "destination": "/y", "message-id": "0"}, b"another's")
-        deliver(peer, received[1])
+        deliver(peer, received[-1])
         received.extend(frame for frame in (peer.read(), peer.read()) if frame is not None)
-        deliver(peer, received[3])
+        deliver(peer, received[-1])
         peer.read()
 
     with run_broker(echo_twice) as broker:
@@ -47,7 +47,8 @@ def test_check_uses_both_exchanges_and_ignores_other_messages() -> None:
 
 def test_undelivered_message_fails_the_check() -> None:
     def echo_once(peer: Peer) -> None:
-        deliver(peer, read_first_frames(peer)[1])
+        _, sent_frame = read_first_frames(peer)
+        deliver(peer, sent_frame)
         while peer.read() is not None:
             pass
 

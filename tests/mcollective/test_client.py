@@ -81,33 +81,34 @@ def test_call_each_sends_different_inputs() -> None:
             for outcome in rpc.call_each("a", "b", requests, timeout=60)
             if isinstance(outcome, Reply)
         }
-    assert sizes["2"] - sizes["1"] > 990
+    assert sizes["2"] - sizes["1"] > 990  # the contents differ by 999 bytes
 
 
 def test_b04_reconnect_resends_only_to_pending_nodes() -> None:
     """The resent requests have a new ID, so a reply to the old ID counts as late."""
-    requests_by_connection: list[list[tuple[str, str]]] = [[], []]
+    original_requests: list[ReceivedFrame] = []
+    resent_requests: list[ReceivedFrame] = []
 
     def drop_connection(peer: Peer) -> None:
         peer.accept_login()
         requests = peer.iter_requests()
         frames = [next(requests) for _ in range(3)]
-        requests_by_connection[0] += [(frame.identity, frame.request.request_id) for frame in frames]
+        original_requests.extend(frames)
         peer.send_reply(frames[0])
 
     def serve(peer: Peer) -> None:
         peer.accept_login()
-        old_request_id = requests_by_connection[0][0][1]
+        old_request_id = original_requests[0].request.request_id
         for frame in peer.iter_calls("1", "2", "3"):
-            requests_by_connection[1].append((frame.identity, frame.request.request_id))
+            resent_requests.append(frame)
             peer.send_reply(frame, request_id=old_request_id, data={"n": "old"})
             peer.send_reply(frame)
 
     with run_broker(drop_connection, serve) as fake:
         outcomes, counts = call_nodes(fake, "1", "2", "3")
     assert all(outcome == Reply(outcome.identity, {"n": 1}) for outcome in outcomes.values())
-    assert [identity for identity, _ in requests_by_connection[1]] == ["2", "3"]
-    assert requests_by_connection[0][0][1] != requests_by_connection[1][0][1]
+    assert [frame.identity for frame in resent_requests] == ["2", "3"]
+    assert resent_requests[0].request.request_id != original_requests[0].request.request_id
     # The last stale reply may arrive after the call has ended.
     assert counts.lost_connections == 1
     assert counts.late >= 1
@@ -126,16 +127,18 @@ def test_b04_requests_are_resent_once_nodes_have_reconnected() -> None:
 
     def serve(peer: Peer) -> None:
         peer.accept_login()
-        pings = 0
+        ping_count = 0
         for frame in peer.iter_requests():
             if frame.is_ping:
-                pings += 1
-                assert sorted(frame.request.filters["identity"]) == ["1", "2", "3"][pings - 1 :]
-                peer.send_reply(frame, sender=str(pings), body=dumps("pong")) if pings < 3 else None
+                ping_count += 1
+                # Node 1 replies to the first ping, node 2 to the second, and node 3 never.
+                assert sorted(frame.request.filters["identity"]) == ["1", "2", "3"][ping_count - 1 :]
+                if ping_count < 3:
+                    peer.send_reply(frame, sender=str(ping_count), body=dumps("pong"))
             else:
-                resent_requests.append((pings, frame.identity))
+                resent_requests.append((ping_count, frame.identity))
                 peer.send_reply(frame)
-                if pings == 2:
+                if ping_count == 2:
                     clock.advance()
 
     with run_broker(drop_connection, serve) as fake:
@@ -244,10 +247,10 @@ def test_unrepeatable_request_is_not_resent() -> None:
             for outcome in rpc.call("a", "b", {}, ["1", "2", "3", "4"], timeout=60, repeatable=False)
         }
     assert isinstance(outcomes["1"], Reply)
-    missing = [identity for identity, outcome in outcomes.items() if isinstance(outcome, NoReply)]
+    abandoned_ids = [identity for identity, outcome in outcomes.items() if isinstance(outcome, NoReply)]
     # Nodes that already had the request are abandoned. The others get it after the reconnect.
-    assert missing
-    assert all("may have executed it" in outcomes[identity].reason for identity in missing)  # type: ignore[union-attr]
+    assert abandoned_ids
+    assert all("may have executed it" in outcomes[identity].reason for identity in abandoned_ids)  # type: ignore[union-attr]
     assert isinstance(outcomes["4"], Reply)
 
 
@@ -369,7 +372,7 @@ def test_b11_ttl_is_sent_and_mentioned_on_timeout() -> None:
         outcomes, _ = call_nodes(fake, "1", timeout=0.3)
         signer = replace(fake.build_settings().signer, ttl=60)
         call_nodes(fake, "1", timeout=0.3, signer=signer)
-    assert [frame.ttl for frame in requests] == [4294957, 60]
+    assert [request.ttl for request in requests] == [4294957, 60]
     assert abs(requests[0].sent_at - time.time()) < TIMEOUT_SECONDS
     assert isinstance(outcomes["1"], NoReply)
     assert "ttl of 4294957 s" in outcomes["1"].reason
@@ -579,6 +582,7 @@ def test_oversized_request_is_rejected_before_connecting() -> None:
         assert error.value.node == "2"
         with pytest.raises(MarshalError):
             rpc.call("a", "b", {"x": 1.5}, ["1"], timeout=5)
+        # Base64 grows this request from 3.2 MB to 4.2 MB.
         with BusRpc(fake.build_settings(base64=True)) as base64_rpc, pytest.raises(MarshalError, match="request is 42"):
             base64_rpc.call("a", "b", {"content": b"x" * 3_200_000}, ["1"], timeout=5)
     assert fake.connections == 0
@@ -608,7 +612,8 @@ def test_discovery_returns_the_nodes_that_reply() -> None:
         assert rpc.discover(timeout=60, expected=["2", "10"]) == ["2", "10"]
     assert frames[0].headers["destination"] == "/exchange/mcollective_broadcast/discovery"
     assert frames[0].request.agent == "discovery"
-    assert (rpc.counts.duplicates, rpc.counts.forged) >= (1, 1)
+    assert rpc.counts.duplicates >= 1
+    assert rpc.counts.forged >= 1
 
 
 def test_discovery_survives_a_lost_connection() -> None:

@@ -55,11 +55,9 @@ def test_ping_matches_ruby() -> None:
 
 def test_ruby_messages_are_parsed() -> None:
     request_envelope = node_messages.parse_request(REQUEST, MASTER)
-    assert (request_envelope.sender, request_envelope.request_id, request_envelope.agent) == (
-        "master",
-        REQUEST_ID,
-        AGENT,
-    )
+    assert request_envelope.sender == "master"
+    assert request_envelope.request_id == REQUEST_ID
+    assert request_envelope.agent == AGENT
     assert (request_envelope.sent_at, request_envelope.ttl) == (1480000000, 4294957)
     assert request_envelope.filters == {"fact": [], "cf_class": [], "agent": [AGENT], "identity": [], "compound": []}
     request = node_messages.parse_rpc_request(request_envelope.body)
@@ -161,7 +159,8 @@ def test_status_message_is_sanitized() -> None:
 
 
 def test_repr_hides_keys_and_bodies() -> None:
-    assert "unset" not in repr(MASTER)
+    assert PSK.decode() not in repr(MASTER)
+    # The sample request runs the command `cat`.
     assert "cat" not in repr(node_messages.parse_request(REQUEST, MASTER))
     assert "cat" not in repr(node_messages.parse_rpc_request(REQUEST_BODY))
 

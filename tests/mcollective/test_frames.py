@@ -12,12 +12,13 @@ from hypothesis import strategies as st
 from configdb_sync.mcollective.frames import MAX_HEAD_BYTES, FrameError, FrameSplitter, RawFrame
 
 
-def split(content: bytes, sizes: list[int], limit: int = 1 << 20) -> list[RawFrame]:
+def split(content: bytes, chunk_sizes: list[int], limit: int = 1 << 20) -> list[RawFrame]:
+    """Feed ``content`` to a splitter in chunks of the given sizes (if empty, all at once) and return the frames."""
     splitter = FrameSplitter(limit)
     frames = []
     offset = 0
     while offset < len(content):
-        size = sizes[offset % len(sizes)] if sizes else len(content)
+        size = chunk_sizes[offset % len(chunk_sizes)] if chunk_sizes else len(content)
         frames += list(splitter.feed(content[offset : offset + size]))
         offset += size
     return frames
@@ -91,10 +92,11 @@ def test_oversized_frame_is_skipped_in_bounded_memory(with_length: bool) -> None
     tracemalloc.start()
     try:
         frames = list(splitter.feed(head + b"\n\n"))
-        for _ in range(size >> 16):
+        for _ in range(size // len(chunk)):
             frames += list(splitter.feed(chunk))
         frames += list(splitter.feed(b"\0\nMESSAGE\n\nnext\0"))
-        assert tracemalloc.get_traced_memory()[1] < 1_000_000
+        _, peak_bytes = tracemalloc.get_traced_memory()
+        assert peak_bytes < 1_000_000
     finally:
         tracemalloc.stop()
     assert [(frame.head, frame.body, frame.size) for frame in frames] == [
@@ -108,7 +110,8 @@ def test_huge_content_length_allocates_nothing() -> None:
     tracemalloc.start()
     try:
         assert list(splitter.feed(b"MESSAGE\ncontent-length:2147483647\n\nabc")) == []
-        assert tracemalloc.get_traced_memory()[1] < 100_000
+        _, peak_bytes = tracemalloc.get_traced_memory()
+        assert peak_bytes < 100_000
     finally:
         tracemalloc.stop()
 

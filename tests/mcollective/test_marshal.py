@@ -62,7 +62,8 @@ def test_corrupt_data_that_we_accept_means_the_same_to_ruby(
         return
     response = ruby.load(raw)
     if response is not None and "encoding" not in str(raw):
-        assert response[0] == describe(parsed_value)
+        description, _ = response
+        assert description == describe(parsed_value)
 
 
 @given(raw=st.one_of(st.binary(max_size=200), st.binary(max_size=200).map(lambda rest: b"\x04\x08" + rest)))
@@ -134,7 +135,8 @@ def test_malicious_data_is_rejected_in_bounded_memory(name: str) -> None:
     try:
         with pytest.raises(MarshalError) as error:
             loads(MALICIOUS_DUMPS[name])
-        assert tracemalloc.get_traced_memory()[1] < 1_000_000
+        _, peak_bytes = tracemalloc.get_traced_memory()
+        assert peak_bytes < 1_000_000
     finally:
         tracemalloc.stop()
     assert "Foo" not in str(error.value)
@@ -142,8 +144,9 @@ def test_malicious_data_is_rejected_in_bounded_memory(name: str) -> None:
 
 def test_exponential_link_expansion_is_rejected() -> None:
     # Each array contains the previous one twice, which makes 2^40 values in 200 bytes.
-    raw = b"\x04\x08[" + bytes([45])
-    raw += b"[\x00" + b"".join(b"[\x07@" + dumps(index)[3:] + b"@" + dumps(index)[3:] for index in range(1, 40))
+    raw = b"\x04\x08[" + bytes([40 + 5])  # an Array of 40 elements; Marshal adds 5 to small integers
+    links = [b"@" + dumps(index).removeprefix(b"\x04\x08i") for index in range(1, 40)]
+    raw += b"[\x00" + b"".join(b"[\x07" + link + link for link in links)
     with pytest.raises(MarshalError, match="more than 100000 values"):
         loads(raw)
 

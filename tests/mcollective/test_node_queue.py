@@ -9,6 +9,7 @@ from configdb_sync.mcollective.client import NodeQueue
 
 
 def drain(nodes: NodeQueue, now: float) -> list[str]:
+    """Pop and return every node that may be sent its request at ``now``."""
     identities = []
     while (identity := nodes.pop_next(now)) is not None:
         identities.append(identity)

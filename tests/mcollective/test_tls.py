@@ -139,5 +139,5 @@ def test_incompatible_broker_does_not_stop_retries_of_the_others(authority: Auth
         with socket.socket() as unused_socket:
             unused_socket.bind(("127.0.0.1", 0))
             unreachable_host = replace(settings.hosts[0], port=unused_socket.getsockname()[1])
-            with pytest.raises(BrokerUnreachableError, match=r"reach|cannot be verified.*refused.*tried 3 times"):
+            with pytest.raises(BrokerUnreachableError, match=r"cannot be verified.*refused.*tried 3 times"):
                 BusRpc(replace(settings, hosts=(settings.hosts[0], unreachable_host))).discover(timeout=1)

@@ -50,8 +50,8 @@ def test_arbitrary_bytes_raise_only_broker_lost_error(chunks: list[bytes]) -> No
             with contextlib.suppress(BrokerLostError):
                 for _ in range(3):
                     transport.poll(0)
-            while (frame := inbox.pop()) is not None:
-                assert frame.body is None or isinstance(frame.body, bytes)
+            while (message := inbox.pop()) is not None:
+                assert message.body is None or isinstance(message.body, bytes)
             assert inbox.size == 0
         finally:
             transport.close()

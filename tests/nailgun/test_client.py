@@ -63,9 +63,9 @@ def test_custom_deployment_data_overrides_the_defaults(nailgun: Nailgun, create_
     if supports_split:
         nailgun.custom_data.append({"uid": "common", "openstack_version": "changed"})
     client = create_client(nailgun.url)
-    data = client.get_deployment_data(nailgun.env, [custom_id, default_id]) | client.get_deployment_data(
-        nailgun.env, [default_id]
-    )
+    data = client.get_deployment_data(nailgun.env, [custom_id, default_id])
+    # The second call must use the cached custom data.
+    data |= client.get_deployment_data(nailgun.env, [default_id])
     assert (data[custom_id]["fqdn"], data[custom_id]["only"]) == ("changed.example.com", {"a": 1})
     assert data[default_id]["fqdn"] == nailgun.get_deployment_data(default_id)["fqdn"]
     if supports_split:
@@ -207,7 +207,7 @@ def _build_node_handler(**changes: Any) -> Callable[[Any], Response]:
 @pytest.mark.parametrize(
     "handler",
     [
-        _build_handler("<html>Welcome</html>", kind="text/html"),
+        _build_handler("<html>Welcome</html>", content_type="text/html"),
         _build_handler("<html>Welcome</html>"),
         _build_handler('[{"id": 1,'),
         _build_handler(""),

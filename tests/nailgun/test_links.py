@@ -31,10 +31,8 @@ def test_link_is_created_updated_and_removed(nailgun: Nailgun, create_client: Cl
     assert list_our_urls(nailgun) == [f"{PAGE_URL}/status/environments/{env}"]
     link_id = nailgun.links[1]["id"]
     assert update_link(client, env, "http://fuel:8083/")
-    assert (list_our_urls(nailgun), nailgun.links[1]["id"]) == (
-        [f"http://fuel:8083/status/environments/{env}"],
-        link_id,
-    )
+    assert list_our_urls(nailgun) == [f"http://fuel:8083/status/environments/{env}"]
+    assert nailgun.links[1]["id"] == link_id
     assert update_link(client, env, None)
     assert not update_link(client, env, None)
     assert nailgun.links == [OTHER_LINK], "other links must be kept"
@@ -60,7 +58,9 @@ def test_existing_link_with_the_same_url_is_accepted(small_nailgun: Nailgun, cre
     assert [link["title"] for link in small_nailgun.links] == ["Zabbix"]
 
 
-def test_missing_link_and_missing_environment(small_nailgun: Nailgun, create_client: ClientFactory) -> None:
+def test_missing_link_is_ignored_but_missing_environment_is_an_error(
+    small_nailgun: Nailgun, create_client: ClientFactory
+) -> None:
     client = create_client(small_nailgun.url)
     assert client.list_links(99) == ()
     client.delete_link(5, 99)
@@ -69,7 +69,9 @@ def test_missing_link_and_missing_environment(small_nailgun: Nailgun, create_cli
             client.put_link(99, PluginLink("x", "http://x", id=link_id))
 
 
-def test_malformed_links(small_nailgun: Nailgun, create_client: ClientFactory) -> None:
+def test_link_with_invalid_texts_is_tolerated_but_one_without_an_id_is_not(
+    small_nailgun: Nailgun, create_client: ClientFactory
+) -> None:
     small_nailgun.links.append({"id": 1, "title": None, "url": 5})
     assert create_client(small_nailgun.url).list_links(5) == (PluginLink("", "", "", 1),)
     small_nailgun.links.append({"title": "no number"})
@@ -82,11 +84,16 @@ def test_dashboard_link_command(tmp_path: Path) -> None:
     with serve_with_login(small_nailgun) as url:
         command = ("admin", "dashboard-link", "--env", 5, "--nailgun", url)
         result = product(*command, "--page-url", PAGE_URL)
-        assert (result.code, result.out.split()[-1]) == (0, build_page_url(PAGE_URL, 5))
+        assert result.code == 0
+        assert result.out.split()[-1] == build_page_url(PAGE_URL, 5)
         assert product(*command, "--remove").out == "Removed the dashboard link.\n"
         assert product(*command, "--remove").out == "There is no dashboard link to remove.\n"
-        assert (product(*command).code, "--page-url" in product(*command).err) == (2, True)
-    assert (product("admin", "dashboard-link", "--env", 5, "--remove").code, small_nailgun.links) == (2, [])
+        result_without_url = product(*command)
+        assert result_without_url.code == 2
+        assert "--page-url" in result_without_url.err
+    result_without_nailgun = product("admin", "dashboard-link", "--env", 5, "--remove")
+    assert result_without_nailgun.code == 2
+    assert small_nailgun.links == []
 
 
 @pytest.mark.parametrize(
@@ -94,20 +101,23 @@ def test_dashboard_link_command(tmp_path: Path) -> None:
 )
 def test_invalid_page_url_is_rejected(tmp_path: Path, address: str) -> None:
     result = Product(tmp_path / "state")("admin", "dashboard-link", "--env", 5, "--page-url", address)
-    assert (result.code, "use a URL like" in result.err) == (2, True)
+    assert result.code == 2
+    assert "use a URL like" in result.err
 
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
 
 
-def run_deployment(tmp_path: Path, url: str, *extra_options: str, stage: str = "main") -> tuple[int, str]:
+def run_deployment(tmp_path: Path, url: str, *extra_options: str, stage: str = "main") -> str:
+    """Run a deployment stage, assert that it succeeds, and return the last line of its output."""
     cloud = tmp_path / "cloud"
     if not cloud.exists():
         shutil.copytree(CLOUD, cloud, symlinks=True)
     result = Product(tmp_path / "state")(
         "sync", "--env", 1, "--from", cloud, "--nailgun", url, "--stage", stage, *extra_options
     )
-    return result.code, result.out.splitlines()[-1]
+    assert result.code == 0, result.out + result.err
+    return result.out.splitlines()[-1]
 
 
 def create_cloud_nailgun() -> Nailgun:
@@ -120,18 +130,18 @@ def create_cloud_nailgun() -> Nailgun:
 def test_deployment_creates_and_removes_the_link(tmp_path: Path) -> None:
     nailgun = create_cloud_nailgun()
     with serve_with_login(nailgun) as url:
-        assert run_deployment(tmp_path, url, "--page-url", PAGE_URL)[0] == 0
+        run_deployment(tmp_path, url, "--page-url", PAGE_URL)
         assert list_our_urls(nailgun) == [build_page_url(PAGE_URL, 1)]
-        assert run_deployment(tmp_path, url)[0] == 0
+        run_deployment(tmp_path, url)
         assert list_our_urls(nailgun) == [build_page_url(PAGE_URL, 1)], "only the first stage may remove the link"
-        assert run_deployment(tmp_path, url, stage="pre")[0] == 0
+        run_deployment(tmp_path, url, stage="pre")
         assert list_our_urls(nailgun) == []
 
 
 def test_link_is_skipped_when_time_is_short(tmp_path: Path) -> None:
     nailgun = create_cloud_nailgun()
     with serve_with_login(nailgun) as url:
-        assert run_deployment(tmp_path, url, "--page-url", PAGE_URL, "--time-limit", "40")[0] == 0
+        run_deployment(tmp_path, url, "--page-url", PAGE_URL, "--time-limit", "40")
     assert nailgun.links == []
 
 
@@ -140,5 +150,5 @@ def test_link_errors_do_not_fail_the_deployment(tmp_path: Path, status: int) -> 
     nailgun = create_cloud_nailgun()
     nailgun.handlers["/clusters/1/plugin_links"] = lambda _: Response("<html>", status, content_type="text/html")
     with serve_with_login(nailgun) as url:
-        code, last_line = run_deployment(tmp_path, url, "--page-url", PAGE_URL)
-    assert (code, last_line.startswith("ok:")) == (0, True)
+        last_line = run_deployment(tmp_path, url, "--page-url", PAGE_URL)
+    assert last_line.startswith("ok:")

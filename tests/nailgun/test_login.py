@@ -77,22 +77,27 @@ def test_keystone_on_nailguns_host_uses_the_same_ca_file(
     mock_http: responses.RequestsMock, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """U12."""
-    authority = tmp_path / "ca.pem"
-    authority.touch()
-    trust_settings: list[tuple[Path | None, bool]] = []
+    ca_file = tmp_path / "ca.pem"
+    ca_file.touch()
+    trust_settings: list[dict[str, object]] = []
 
     def read_login(environ: object, *, default_ca: Path | None, ignore_hostname: bool, limits: object) -> FixedToken:
-        trust_settings.append((default_ca, ignore_hostname))
+        trust_settings.append({"ca": default_ca, "ignore_hostname": ignore_hostname})
         return FixedToken("CANARY")
 
     monkeypatch.setattr(login, "read_login", read_login)
     for url in ("https://master.example:8443/keystone/v3", "https://elsewhere.example:5000/v3"):
         environ = ENVIRON | {"OS_AUTH_URL": url}
-        with connect(NAILGUN, environ=environ, ca_file=authority) as client:
+        with connect(NAILGUN, environ=environ, ca_file=ca_file) as client:
             client.get_version()
-        with connect(NAILGUN, environ=environ, master_certificate=authority) as client:
+        with connect(NAILGUN, environ=environ, master_certificate=ca_file) as client:
             client.get_version()
-    assert trust_settings == [(authority, False), (authority, True), (None, False), (None, False)]
+    assert trust_settings == [
+        {"ca": ca_file, "ignore_hostname": False},  # same host, with a CA file
+        {"ca": ca_file, "ignore_hostname": True},  # same host, with the master's certificate
+        {"ca": None, "ignore_hostname": False},  # another host always uses the system CAs
+        {"ca": None, "ignore_hostname": False},
+    ]
 
 
 PATHS = ("/keystone", "/keystone/", "/keystone/v3", "/keystone/v3/", "/keystone/v2.0")
@@ -112,6 +117,7 @@ def test_configured_auth_url_is_used_instead_of_the_advertised_one(nailgun: Nail
     assert [login_path for login_path, _ in nailgun.keystone.logins] == [token_path], (
         "all requests must share one login"
     )
+    # Only the first request, which detects whether a login is required, has no token.
     assert [token is None for _, token in nailgun.requests] == [True, False, False, False]
 
 

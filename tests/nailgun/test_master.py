@@ -71,7 +71,7 @@ def master(
     assert all(token is None or keystone.is_valid(token) for _, token in nailgun.requests)
 
 
-def test_doctor(product: Product, master: Master) -> None:
+def test_doctor_reports_nailgun_and_keystone(product: Product, master: Master) -> None:
     result = product("doctor", *master.build_options("--format", "json"))
     assert result.code == ExitCode.OK, result.out
     details = {row["name"]: row["message"] for row in result.json["checks"]}

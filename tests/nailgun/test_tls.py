@@ -26,6 +26,12 @@ def master_key_pair(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Pat
     return create_master_certificate(tmp_path_factory.mktemp("master"))
 
 
+@pytest.fixture(scope="module")
+def master_certificate(master_key_pair: tuple[Path, Path]) -> Path:
+    certificate, _ = master_key_pair
+    return certificate
+
+
 @pytest.fixture
 def tls_nailgun(master_key_pair: tuple[Path, Path]) -> Iterator[Nailgun]:
     nailgun = create_small_nailgun()
@@ -39,18 +45,16 @@ def connect_as_user(url: str, **options: Path | None) -> NailgunClient:
     return connect(url, environ=environ, policy=RetryPolicy(attempts=1), timing=fake_timing(), **options)  # type: ignore[arg-type]
 
 
-def test_master_certificate_is_trusted(tls_nailgun: Nailgun, master_key_pair: tuple[Path, Path]) -> None:
-    with connect_as_user(tls_nailgun.url, master_certificate=master_key_pair[0]) as client:
+def test_master_certificate_is_trusted(tls_nailgun: Nailgun, master_certificate: Path) -> None:
+    with connect_as_user(tls_nailgun.url, master_certificate=master_certificate) as client:
         assert len(client.list_nodes(5)) == 3
 
 
-def test_http_redirects_to_https_before_any_secret_is_sent(
-    tls_nailgun: Nailgun, master_key_pair: tuple[Path, Path]
-) -> None:
+def test_http_redirects_to_https_before_any_secret_is_sent(tls_nailgun: Nailgun, master_certificate: Path) -> None:
     http_requests: list[tuple[str, str | None]] = []
     with (
         serve_redirects(tls_nailgun.url, http_requests) as url,
-        connect_as_user(url, master_certificate=master_key_pair[0]) as client,
+        connect_as_user(url, master_certificate=master_certificate) as client,
     ):
         assert len(client.list_nodes(5)) == 3
         client.get_cluster(5)
@@ -63,13 +67,13 @@ def test_http_redirects_to_https_before_any_secret_is_sent(
 
 @pytest.mark.parametrize("path", ["/keystone", "/keystone/", "/keystone/v3", "/keystone/v2.0"])
 def test_no_password_is_sent_to_an_http_auth_url_that_redirects(
-    tls_nailgun: Nailgun, master_key_pair: tuple[Path, Path], path: str
+    tls_nailgun: Nailgun, master_certificate: Path, path: str
 ) -> None:
     """Keystone is behind the same web server. The plain HTTP URL that it advertises is ignored."""
     http_requests: list[tuple[str, str | None]] = []
     with serve_redirects(tls_nailgun.url, http_requests) as url:
         environ = {**tls_nailgun.login, "OS_AUTH_URL": url + path}
-        with connect(url, environ=environ, master_certificate=master_key_pair[0], timing=fake_timing()) as client:
+        with connect(url, environ=environ, master_certificate=master_certificate, timing=fake_timing()) as client:
             assert len(client.list_nodes(5)) == 3
             assert len(client.list_nodes(5)) == 3
     probe_path = path if path.endswith(("v3", "v2.0")) else "/keystone/"
@@ -80,14 +84,14 @@ def test_no_password_is_sent_to_an_http_auth_url_that_redirects(
 
 
 def test_no_password_is_sent_if_keystone_redirects_to_another_host(
-    tls_nailgun: Nailgun, master_key_pair: tuple[Path, Path]
+    tls_nailgun: Nailgun, master_certificate: Path
 ) -> None:
     http_requests: list[tuple[str, str | None]] = []
     with serve_redirects("https://elsewhere.example", http_requests) as keystone:
         environ = {**tls_nailgun.login, "OS_AUTH_URL": f"{keystone}/v3"}
         with (
             connect(
-                tls_nailgun.url, environ=environ, master_certificate=master_key_pair[0], timing=fake_timing()
+                tls_nailgun.url, environ=environ, master_certificate=master_certificate, timing=fake_timing()
             ) as client,
             pytest.raises(UnexpectedResponseError, match=r"redirect to https://elsewhere\.example/v3/auth.*no secret"),
         ):
@@ -95,10 +99,8 @@ def test_no_password_is_sent_if_keystone_redirects_to_another_host(
     assert http_requests == [("/v3", None), ("/v3/auth/tokens", None)], "these probes have no body"
 
 
-def test_copy_of_the_master_certificate_works_as_ca_file(
-    tls_nailgun: Nailgun, master_key_pair: tuple[Path, Path]
-) -> None:
-    with connect_as_user(tls_nailgun.url, ca_file=master_key_pair[0]) as client:
+def test_copy_of_the_master_certificate_works_as_ca_file(tls_nailgun: Nailgun, master_certificate: Path) -> None:
+    with connect_as_user(tls_nailgun.url, ca_file=master_certificate) as client:
         assert len(client.list_nodes(5)) == 3
 
 

@@ -34,13 +34,21 @@ from configdb_sync.nodes.remote.commands import MAX_CHUNK_BATCH_BYTES, CommandBu
 from configdb_sync.nodes.remote.reading import RemoteNodeReader
 from tests.nodes.shell import KERNEL_MAX_ARGUMENT_BYTES, ShellRpc, read
 
+HEADER = b"configdb-sync 1\0"
+HIERA_TARGET = b"t /etc/hiera\0/etc/hiera\0"
+HIERA_ENTRY = b"f d 755 0 0 4096 1.5 1 2 /etc/hiera\0"
+FILE_ENTRY = b"f f 644 0 0 5 1.5 1 3 /etc/hiera/a.yaml\0"
+FILE_TARGET = b"t /etc/hiera/a.yaml\0/etc/b.yaml\n.\0"
+BROKEN_FILE_TARGET = b"t /etc/hiera/a.yaml\0\0"
+FILE_CONTENT = b"s\0" + hashlib.sha256(b"a: 1\n").hexdigest().encode() + b" */etc/hiera/a.yaml\n\na: 1\n"
+CONTENT_WITH_WRONG_DIGEST = b"s\0" + b"0" * 64 + b" */etc/hiera/a.yaml\n\na: 1\n"
 RECORDS = [
-    b"configdb-sync 1\0",
-    b"t /etc/hiera\0/etc/hiera\0",
-    b"t /etc/hiera/a.yaml\0/etc/b.yaml\n.\0",
-    b"t /etc/hiera/a.yaml\0\0",
-    b"f d 755 0 0 4096 1.5 1 2 /etc/hiera\0",
-    b"f f 644 0 0 5 1.5 1 3 /etc/hiera/a.yaml\0",
+    HEADER,
+    HIERA_TARGET,
+    FILE_TARGET,
+    BROKEN_FILE_TARGET,
+    HIERA_ENTRY,
+    FILE_ENTRY,
     b"f l 777 0 0 5 1.5 1 3 /etc/hiera/l.yaml\0",
     b"f d 755 0 0 5 1.5 1 4 /etc/hiera/a\0",
     b"f d 755 0 0 5 1.5 1 2 /etc/hiera/l\0t /etc/hiera/l\0/etc/hiera\n.\0",
@@ -48,8 +56,8 @@ RECORDS = [
     b"x /etc/hiera/c.yaml\0",
     b"u /etc/hiera/a\0",
     b"u /etc/hiera\0",
-    b"s\0" + hashlib.sha256(b"a: 1\n").hexdigest().encode() + b" */etc/hiera/a.yaml\n\na: 1\n",
-    b"s\0" + b"0" * 64 + b" */etc/hiera/a.yaml\n\na: 1\n",
+    FILE_CONTENT,
+    CONTENT_WITH_WRONG_DIGEST,
     b"s\0\n",
     b"s\0\\" + b"0" * 64 + b" */etc/hiera/\\q\n\n",
     b"x elsewhere\0",
@@ -59,7 +67,7 @@ RECORDS = [
 ]
 streams = st.lists(st.one_of(st.sampled_from(RECORDS), st.binary(max_size=20)), max_size=12).map(b"".join)
 plausible_streams = st.lists(st.sampled_from(RECORDS), max_size=12).map(
-    lambda records: b"".join([*RECORDS[:2], *records, b"end"])
+    lambda records: b"".join([HEADER, HIERA_TARGET, *records, b"end"])
 )
 
 
@@ -69,7 +77,7 @@ def encode_output(content: bytes) -> bytes:
 
 @settings(max_examples=150, deadline=None)
 @given(st.one_of(streams, plausible_streams), st.booleans())
-@example(b"".join([*RECORDS[:2], RECORDS[5], RECORDS[13], RECORDS[14], b"end"]), True)
+@example(b"".join([HEADER, HIERA_TARGET, FILE_ENTRY, FILE_CONTENT, CONTENT_WITH_WRONG_DIGEST, b"end"]), True)
 def test_arbitrary_listing_parses_or_raises_output_error(content: bytes, contents: bool) -> None:
     try:
         listing = parse_listing(content, contents=contents)
@@ -84,7 +92,8 @@ def test_endless_symlinks_stop_at_the_request_limit() -> None:
     outcome: object = reader.build_first_command()
     for number in range(20):
         link = b"/etc/hiera/l%d" % number
-        content = b"".join(RECORDS[:5]) + b"f d 755 0 0 1 1.5 1 9%d %s\0t %s\0/x\n.\0end" % (number, link, link)
+        link_records = b"f d 755 0 0 1 1.5 1 9%d %s\0t %s\0/x\n.\0" % (number, link, link)
+        content = b"".join([HEADER, HIERA_TARGET, FILE_TARGET, BROKEN_FILE_TARGET, HIERA_ENTRY, link_records, b"end"])
         outcome = reader.feed(CommandOutput(encode_output(content), b"", 0))
         if not isinstance(outcome, str):
             break
@@ -95,10 +104,11 @@ def test_endless_symlinks_stop_at_the_request_limit() -> None:
 
 def test_listing_without_a_directory_target_yields_no_files() -> None:
     reader = RemoteNodeReader("46", CommandBuilder())
-    content = b"".join([RECORDS[0], *RECORDS[4:6], RECORDS[13], b"end"])
+    content = b"".join([HEADER, HIERA_ENTRY, FILE_ENTRY, FILE_CONTENT, b"end"])
     outcome = reader.feed(CommandOutput(encode_output(content), b"", 0))
     assert isinstance(outcome, NodeSnapshot)
-    assert (dict(outcome.files), len(outcome.errors)) == ({}, 1)
+    assert outcome.files == {}
+    assert len(outcome.errors) == 1
 
 
 @settings(max_examples=150, deadline=None)
@@ -137,9 +147,10 @@ def test_arbitrary_text_decompresses_or_raises_output_error(text: bytes, max_byt
 @given(st.binary(max_size=3000), st.integers(0, 4000))
 def test_truncated_stream_yields_its_prefix(content: bytes, length: int) -> None:
     text = encode_output(content)
-    output = decompress_output(text[: length // 4 * 4], 10_000)
+    truncated_length = length // 4 * 4  # base64 comes in groups of four characters
+    output = decompress_output(text[:truncated_length], 10_000)
     assert content.startswith(output.content)
-    assert output.is_complete == (length // 4 * 4 >= len(text))
+    assert output.is_complete == (truncated_length >= len(text))
 
 
 def test_decompression_bomb_stops_at_the_limit() -> None:
@@ -167,7 +178,7 @@ lines = st.lists(
 @settings(max_examples=150, deadline=None)
 @given(st.lists(lines, min_size=1, max_size=20))
 def test_arbitrary_chunks_never_yield_unverified_content(rounds: list[list[bytes]]) -> None:
-    download = ChunkedDownload("/etc/hiera/a.yaml", 100, 3, 5)
+    download = ChunkedDownload("/etc/hiera/a.yaml", max_bytes=100, attempts_left=3, size=5)
     for chunk_lines in rounds:
         if not download.is_pending:
             break
@@ -182,7 +193,10 @@ def test_arbitrary_chunks_never_yield_unverified_content(rounds: list[list[bytes
 
 @given(st.lists(st.tuples(st.integers(0, 40_000_000), st.integers(1, 4000)), min_size=1, max_size=200))
 def test_planned_chunks_fit_in_one_message_and_one_command(files: list[tuple[int, int]]) -> None:
-    downloads = [ChunkedDownload(f"/etc/hiera/{'n' * length}.yaml", 1 << 25, 3, size) for size, length in files]
+    downloads = [
+        ChunkedDownload(f"/etc/hiera/{'n' * name_length}.yaml", max_bytes=1 << 25, attempts_left=3, size=size)
+        for size, name_length in files
+    ]
     chunks = plan_next_chunks(downloads)
     assert chunks
     assert all(chunk.length > 0 for chunk in chunks)
@@ -232,9 +246,9 @@ def test_arbitrary_names_and_contents_are_read(files: dict[bytes, bytes]) -> Non
         hiera.mkdir(parents=True)
         for name, content in files.items():
             Path(os.fsdecode(os.fsencode(hiera) + b"/" + name + b".yaml")).write_bytes(content)
-        snapshot, count = read(Path(directory))
+        snapshot, command_count = read(Path(directory))
         assert isinstance(snapshot, NodeSnapshot)
-        assert count == 1
+        assert command_count == 1
         assert len(snapshot.files) + len(snapshot.errors) == len(files)
         for path, file in snapshot.files.items():
             assert files[path.removesuffix(".yaml").encode()] == file.content

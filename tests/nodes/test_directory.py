@@ -1,5 +1,6 @@
 """Listing, writing and removing files in local node trees (U10, U23, W02, W04)."""
 
+import errno
 import os
 import shutil
 import stat
@@ -16,7 +17,7 @@ import pytest
 from configdb_sync.errors import FileChangedError, NodeError, NodeFileError, SettingsError
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.node_files import Nodes, NodeSnapshot, ReadLimits
-from configdb_sync.nodes.tree_writing import MARKER_FILE
+from configdb_sync.nodes.tree_writing import MARKER_FILE, STALE_TEMP_FILE_SECONDS
 from tests.nodes.trees import (
     ASTUTE,
     count_open_descriptors,
@@ -43,7 +44,7 @@ def test_node_ids_are_listed_in_natural_order(tmp_path: Path) -> None:
         (tmp_path / name).mkdir()
     (tmp_path / "node-5").write_text("a file")
     (tmp_path / "node-9").symlink_to("node-2")
-    os.mkdir(os.fsencode(tmp_path) + b"/node-\xff")  # noqa: PTH102  bytes
+    os.mkdir(os.fsencode(tmp_path) + b"/node-\xff")  # noqa: PTH102  # Path does not accept bytes
     nodes = open_nodes(tmp_path)
     assert nodes.list_ids() == ["2", "07", "9", "10", "\\xff", "x"]
     assert all(isinstance(outcome, NodeError) for outcome in nodes.read(["9", "\\xff"]))
@@ -240,7 +241,7 @@ def test_failed_create_leaves_no_directory(tmp_path: Path, monkeypatch: pytest.M
     before = snapshot(tmp_path)
 
     def fail(*_: object, **__: object) -> None:
-        raise OSError(28, os.strerror(28))
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     monkeypatch.setattr(os, "link", fail)
     with pytest.raises(NodeFileError, match=r"cannot be written: No space left on device \(free space"):
@@ -318,7 +319,7 @@ def test_write_removes_stale_temp_files(tmp_path: Path) -> None:
     nodes = open_nodes(tmp_path)
     file = nodes.write("46", "astute.yaml", NEW_CONTENT, read_node_file(nodes, "astute.yaml"))
     assert leftover.exists()
-    later_nodes = DirectoryNodes(tmp_path, env=16, clock=lambda: leftover.stat().st_mtime + 601)
+    later_nodes = DirectoryNodes(tmp_path, env=16, clock=lambda: leftover.stat().st_mtime + STALE_TEMP_FILE_SECONDS + 1)
     later_nodes.write("46", "astute.yaml", ASTUTE, file)
     assert not leftover.exists()
 
@@ -393,7 +394,7 @@ def test_permission_errors_for_an_unprivileged_user(public_directory: Path) -> N
     shared_dir.mkdir()
     shared_dir.chmod(0o777)
     (shared_dir / "roots.yaml").write_bytes(b"x: 1\n")
-    lines = run_as_nobody(
+    *denied_errors, owner_error, new_file_owner = run_as_nobody(
         """
         from pathlib import Path
         from configdb_sync.errors import ConfigDBSyncError
@@ -413,17 +414,17 @@ def test_permission_errors_for_an_unprivileged_user(public_directory: Path) -> N
         str(public_directory),
     ).splitlines()
     denied_paths = ("locked.yaml", "plugins/", "astute.yaml", "new.yaml")
-    for line, path in zip(lines[:4], denied_paths, strict=True):
+    for line, path in zip(denied_errors, denied_paths, strict=True):
         assert line.startswith(f"node 46, file {path}: ")
         assert "Permission denied (run as root" in line
-    assert lines[4].startswith("node 46, file override/roots.yaml: the file is owned by 0:0")
-    assert lines[5] == "65534"
+    assert owner_error.startswith("node 46, file override/roots.yaml: the file is owned by 0:0")
+    assert new_file_owner == "65534"
     assert (shared_dir / "roots.yaml").read_bytes() == b"x: 1\n"
     assert sorted(entry.name for entry in shared_dir.iterdir()) == ["mine.yaml", "roots.yaml"]
 
 
 @pytest.mark.parametrize(
-    ("env", "count", "bases"),
+    ("env", "node_count", "targets_by_path"),
     [
         (37, 4, {"astute.yaml": "/etc/astute.yaml"}),
         (13, 7, {"astute.yaml": "/etc/astute.yaml"}),
@@ -439,18 +440,18 @@ def test_permission_errors_for_an_unprivileged_user(public_directory: Path) -> N
     ],
 )
 def test_real_trees_are_written_at_their_symlink_targets(
-    tmp_path: Path, env: int, count: int, bases: dict[str, str]
+    tmp_path: Path, env: int, node_count: int, targets_by_path: dict[str, str]
 ) -> None:
     copy = tmp_path / "trees"
     shutil.copytree(require_data() / f"clusters/env-{env}", copy, symlinks=True)
     make_writable(copy)
     before = snapshot(copy)
     nodes = DirectoryNodes(copy, env=env)
-    assert len(nodes.list_ids()) == count
+    assert len(nodes.list_ids()) == node_count
     for node_snapshot in nodes.read(nodes.list_ids()):
         assert isinstance(node_snapshot, NodeSnapshot)
         assert node_snapshot.errors == {}
-        for path, target in bases.items():
+        for path, target in targets_by_path.items():
             file = node_snapshot.files[path]
             assert file.target == target
             assert len(file.content) > 1000

@@ -32,8 +32,8 @@ def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Ser
     """Nodes 1 and 2 have a complete and a partial installation, 3 is in another environment, and 4 has none."""
     # The daemons are shared, and have logged the files that earlier tests uploaded.
     earlier_lines = {line for node in laboratory.nodes.values() for line in node.log.splitlines()}
-    nodes = [laboratory.nodes[name].root for name in ("1", "2", "3")]
-    with create_fuel_nodes(server, *nodes) as (complete_node, partial_node, foreign_node):
+    node_roots = [laboratory.nodes[name].root for name in ("1", "2", "3")]
+    with create_fuel_nodes(server, *node_roots) as (complete_node, partial_node, foreign_node):
         foreign_node.environment = 7
         foreign_node.create_files()
         before = [snapshot_contents(node.root) for node in (complete_node, partial_node)]
@@ -52,7 +52,8 @@ def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Ser
         assert (removal.code, results) == (0, ["removed", "removed", "skipped", "not-installed"])
         assert "CANARY" not in removal.out + removal.err
         for node, original_contents in zip((complete_node, partial_node), before, strict=True):
-            assert (find_changed_paths(node.root, original_contents), find_secret_files(node.root)) == ([], [])
+            assert find_changed_paths(node.root, original_contents) == []
+            assert find_secret_files(node.root) == []
         assert snapshot_contents(foreign_node.root) == foreign_contents
         second_removal = product(*REMOVE, *bus_options, "--node", "1,2,9", "--mco-timeout", 2)
         assert second_removal.code == 3

@@ -21,6 +21,7 @@ from configdb_sync.nodes.node_files import NodeFile, NodeSnapshot
 from configdb_sync.nodes.remote.agents import Agents
 from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
+from tests.nodes.trees import get_permissions, is_directory
 from tests.support import fixtures
 from tests.support.product import SKIP_TYPO_CHECKS, Product, snapshot, snapshot_contents
 
@@ -127,10 +128,10 @@ def test_sync_writes_overrides_and_is_idempotent(
     assert CANARY in (trees / f"121/root/etc/fuel/cluster/{ENVIRONMENT}/astute.yaml").read_text()
     after = snapshot_all_nodes(trees)
     changed_paths = {path for path in before | after if before.get(path) != after.get(path)}
-    files = {"121/etc/fuel/cluster/37/astute.yaml", "124/etc/hiera/globals.yaml"}
-    assert {path for path in changed_paths if not stat.S_ISDIR(int(str(after[path][0])))} == files
-    for path in files:
-        assert after[path][:3] == before[path][:3]
+    written_paths = {"121/etc/fuel/cluster/37/astute.yaml", "124/etc/hiera/globals.yaml"}
+    assert {path for path in changed_paths if not is_directory(after[path])} == written_paths
+    for path in written_paths:
+        assert get_permissions(after[path]) == get_permissions(before[path])
 
     third_run = run("sync", "--format", "json")
     assert (third_run.code, third_run.json["uploads"], third_run.json["writes"]) == (0, 0, 0)
@@ -197,7 +198,7 @@ def test_read_returns_content_and_attributes(trees: Path, nodes: MCollectiveNode
     for node_id, node_snapshot in snapshots.items():
         assert node_snapshot.errors == {}
         for file in node_snapshot.files.values():
-            path = trees / node_id / "root" / file.target[1:]
+            path = trees / node_id / "root" / file.target.lstrip("/")
             file_stat = path.stat()
             assert file.content == path.read_bytes()
             assert (file.mode, file.owner, file.group) == (

@@ -13,7 +13,7 @@ from tests.nodes import shell
 from tests.nodes.trees import count_open_descriptors, create_node, open_nodes, read_node
 
 CONTENT = b":hierarchy: [astute, globals]\n"
-HIERA_PATH, PUPPET_PATH, PUPPETLABS_PATH = HIERA_YAML_PATHS[2][1:], HIERA_YAML_PATHS[1][1:], HIERA_YAML_PATHS[0][1:]
+PUPPETLABS_PATH, PUPPET_PATH, HIERA_PATH = (path.lstrip("/") for path in HIERA_YAML_PATHS)
 
 
 def read_from_tree(node: Path) -> NodeSnapshot:
@@ -66,7 +66,9 @@ def test_oversized_hiera_yaml_is_ignored(tmp_path: Path, read: Reader) -> None:
     assert read(node).hiera_yaml == b"#" * MAX_HIERA_YAML_BYTES
     write_file(node, HIERA_PATH, os.urandom(MAX_HIERA_YAML_BYTES + 1))
     snapshot = read(node)
-    assert (snapshot.hiera_yaml, snapshot.errors, list(snapshot.files)) == (None, {}, ["astute.yaml"])
+    assert snapshot.hiera_yaml is None
+    assert snapshot.errors == {}
+    assert list(snapshot.files) == ["astute.yaml"]
 
 
 @with_both_readers
@@ -83,7 +85,9 @@ def test_non_regular_file_is_skipped(tmp_path: Path, read: Reader, kind: str) ->
         path.symlink_to({"loop": "hiera.yaml", "dangling": "none.yaml", "device": "/dev/zero"}[kind])
     descriptor_count = count_open_descriptors()
     snapshot = read(node)
-    assert (snapshot.hiera_yaml, snapshot.errors, list(snapshot.files)) == (None, {}, ["astute.yaml"])
+    assert snapshot.hiera_yaml is None
+    assert snapshot.errors == {}
+    assert list(snapshot.files) == ["astute.yaml"]
     write_file(node, HIERA_PATH)
     assert read(node).hiera_yaml == CONTENT
     assert count_open_descriptors() == descriptor_count

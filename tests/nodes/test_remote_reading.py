@@ -24,9 +24,10 @@ from tests.support import fixtures
 
 
 def read(node: Path, limits: ReadLimits | None = None, *, commands: int = 1) -> NodeSnapshot:
-    snapshot, count = shell.read(node, limits)
+    """Read a node, and assert that this succeeds with the given number of commands."""
+    snapshot, command_count = shell.read(node, limits)
     assert isinstance(snapshot, NodeSnapshot), snapshot
-    assert count == commands
+    assert command_count == commands
     return snapshot
 
 
@@ -220,9 +221,10 @@ def test_too_deep_directory_is_reported(tmp_path: Path) -> None:
 
 
 def test_missing_hiera_directory_is_a_node_error(tmp_path: Path) -> None:
-    error, count = shell.read(tmp_path)
+    error, command_count = shell.read(tmp_path)
     assert isinstance(error, NodeError)
-    assert (error.message, error.node, count) == ("/etc/hiera does not exist", "46", 1)
+    assert (error.message, error.node) == ("/etc/hiera does not exist", "46")
+    assert command_count == 1
 
 
 def test_files_larger_than_one_message_are_read_in_chunks(tmp_path: Path) -> None:
@@ -266,6 +268,7 @@ class SteppedRead:
         self.command = self.reader.build_first_command()
 
     def step(self) -> NodeSnapshot | NodeError | None:
+        """Run the next command, and return the result of the read, or None if more commands are needed."""
         outcome = self.reader.feed(shell.run(self.command))
         if isinstance(outcome, str):
             self.command = outcome
@@ -299,10 +302,8 @@ def test_file_that_keeps_changing_is_reported(tmp_path: Path) -> None:
             break
         path.write_bytes(path.read_bytes()[1:])
     assert isinstance(snapshot, NodeSnapshot)
-    assert (list(snapshot.files), get_error_messages(snapshot)) == (
-        ["astute.yaml"],
-        {"a.yaml": "the file kept changing while it was being read"},
-    )
+    assert list(snapshot.files) == ["astute.yaml"]
+    assert get_error_messages(snapshot) == {"a.yaml": "the file kept changing while it was being read"}
 
 
 def test_file_removed_or_replaced_between_chunks_is_reported(tmp_path: Path) -> None:
@@ -405,14 +406,14 @@ def test_follow_up_commands_stay_below_the_argument_limit(tmp_path: Path) -> Non
         (node / f"etc/hiera/{name}").symlink_to(node / f"srv/settings/{name}")
     reader = RemoteNodeReader("46", CommandBuilder(root=str(node)))
     outcome: object = reader.build_first_command()
-    max_length = count = 0
+    max_length = command_count = 0
     while isinstance(outcome, str):
-        count, max_length = count + 1, max(max_length, len(outcome.encode()))
+        command_count, max_length = command_count + 1, max(max_length, len(outcome.encode()))
         outcome = reader.feed(shell.run(outcome))
     assert isinstance(outcome, NodeSnapshot)
     assert outcome.errors == {}
     assert len(outcome.files) == 141
-    assert count > 2
+    assert command_count > 2
     assert max_length < shell.KERNEL_MAX_ARGUMENT_BYTES
 
 

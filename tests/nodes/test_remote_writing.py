@@ -23,7 +23,7 @@ from configdb_sync.nodes.node_files import NodeFile, NodeSnapshot, ReadLimits
 from configdb_sync.nodes.remote import commands
 from configdb_sync.nodes.remote.agents import split_upload
 from tests.nodes.shell import ShellRpc, wrap_program
-from tests.nodes.trees import ASTUTE, create_node, snapshot
+from tests.nodes.trees import ASTUTE, create_node, get_permissions, snapshot
 
 NEW_CONTENT = b"uid: '46'\ndeployment_id: 16\npassword: CANARY-7f3\n"
 MARKER_FILE = ".configdb-sync.directory"
@@ -70,7 +70,7 @@ def test_write_changes_only_the_target(node: Path) -> None:
     after = snapshot(node)
     assert {path for path in before | after if before.get(path) != after.get(path)} == {TARGET}
     assert target.read_bytes() == NEW_CONTENT
-    assert after[TARGET][:3] == before[TARGET][:3]
+    assert get_permissions(after[TARGET]) == get_permissions(before[TARGET])
     assert written_file == read_file(nodes, "astute.yaml")
     assert nodes.write("46", "astute.yaml", ASTUTE, written_file).content == ASTUTE
     assert snapshot(node) == before
@@ -92,13 +92,15 @@ def test_commands_work_in_dash_and_bash_with_any_environment(node: Path, tmp_pat
 
 def test_content_is_never_visible_to_other_users(node: Path) -> None:
     """W02, Y20: content is not part of any command, and the temporary file is 0600 in a 0700 directory."""
-    observations: list[tuple[int, int, bytes]] = []
+    observations: list[dict[str, object]] = []
 
     def inspect_request(_identity: str, agent: str, data: Mapping[str, Any]) -> Outcome | None:
         if agent == "uploadfile":
             path = Path(data["path"])
-            modes = [stat.S_IMODE(entry.stat().st_mode) for entry in (path.parent, path)]
-            observations.append((modes[0], modes[1], path.read_bytes()))
+            directory_mode, file_mode = (stat.S_IMODE(entry.stat().st_mode) for entry in (path.parent, path))
+            observations.append(
+                {"directory_mode": directory_mode, "file_mode": file_mode, "content": path.read_bytes()}
+            )
             assert data["permissions"] == "0600"
             assert isinstance(data["content"], bytes)
         else:
@@ -109,7 +111,7 @@ def test_content_is_never_visible_to_other_users(node: Path) -> None:
     nodes = open_nodes(node, rpc)
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
     nodes.write("46", "override/new.yaml", NEW_CONTENT, None)
-    assert observations == [(0o700, 0o600, b"")] * 2
+    assert observations == [{"directory_mode": 0o700, "file_mode": 0o600, "content": b""}] * 2
     assert [agent for agent, _ in rpc.requests].count("uploadfile") == 2
 
 
@@ -462,7 +464,7 @@ def test_only_old_temp_directories_of_other_files_are_removed(node: Path) -> Non
 
 
 def test_late_upload_leaves_nothing_behind(node: Path) -> None:
-    """The temporary directory is gone by then, and the agent does not recreate it."""
+    """An upload arrives after its temporary directory was removed, and the agent does not recreate the directory."""
     rpc = ShellRpc()
     nodes = open_nodes(node, rpc)
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
@@ -587,8 +589,8 @@ def test_labels_are_preserved_with_selinux(node: Path, tmp_path: Path, monkeypat
     )
     nodes = open_nodes(node, ShellRpc(path=path))
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
-    arguments = log.read_text().split()
-    assert arguments[:2] == ["chcon", "--reference=./astute.yaml"]
+    logged_words = log.read_text().split()
+    assert logged_words[:2] == ["chcon", "--reference=./astute.yaml"]
     log.unlink()
     nodes.write("46", "override/new.yaml", NEW_CONTENT, None)
     assert log.read_text().split() == ["restorecon", "--", "./override", "restorecon", "--", "./new.yaml"]

@@ -71,7 +71,8 @@ def test_nodes_of_other_environments_are_ignored() -> None:
 
 def test_source_is_not_read_if_all_nodes_are_skipped() -> None:
     source = FakeNodes()
-    selection = SelectedNodes(source, Roster("x", 5, ROSTER.nodes[1:2]), {"2"})
+    offline_node = ROSTER.by_id["2"]
+    selection = SelectedNodes(source, Roster("x", 5, [offline_node]), {"2"})
     assert [
         outcome.node_id for outcome in selection.read(selection.list_ids()) if isinstance(outcome, NodeSnapshot)
     ] == ["2"]

@@ -50,11 +50,12 @@ def check_node(shell_outcome: Outcome, upload_outcome: Outcome = FILE_EXISTS_REP
     return check
 
 
-def test_healthy_node() -> None:
+def test_healthy_node_has_no_error() -> None:
     assert check_node(build_shell_reply()) == NodeCheck("1")
 
 
-def test_clock_offset() -> None:
+def test_clock_offset_is_the_nodes_time_minus_ours() -> None:
+    # The local clock of `check_node` is fixed at 1000.
     assert check_node(build_shell_reply(sent_at=1090)).clock_offset == 90
     assert check_node(build_shell_reply(sent_at=10)).clock_offset == -990
 
@@ -88,5 +89,6 @@ def test_failure_is_reported(shell_outcome: Outcome, upload_outcome: Outcome, me
 def test_upload_probe_cannot_overwrite_anything() -> None:
     rpc = FakeRpc(build_shell_reply(), FILE_EXISTS_REPLY)
     list(check_over_bus(rpc, ["1"], timeout=5, now=lambda: 0.0))
-    assert rpc.requests[1][1]["path"] == "/"
-    assert rpc.requests[1][1]["overwrite"] is False
+    (upload_inputs,) = [inputs for agent, inputs in rpc.requests if agent == "uploadfile"]
+    assert upload_inputs["path"] == "/"
+    assert upload_inputs["overwrite"] is False

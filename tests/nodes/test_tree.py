@@ -105,14 +105,14 @@ def test_path_may_resolve_to_a_directory_or_the_root(tmp_path: Path) -> None:
     (node / "etc/hiera/up").symlink_to("..")
     (node / "etc/hiera/top").symlink_to("/")
     with open_tree(node) as tree:
-        for path, content in (
+        for path, expected_entry in (
             ("/etc/hiera/up", "hiera"),
             ("/etc/hiera/top", "etc"),
             ("/../..", "etc"),
             ("/etc/hiera/./", "up"),
         ):
             with tree.open_directory(path) as directory:
-                assert content in os.listdir(directory.descriptor)  # noqa: PTH208  a descriptor, no path
+                assert expected_entry in os.listdir(directory.descriptor)  # noqa: PTH208  # Path cannot list a descriptor
 
 
 def test_open_directory_resolves_names_like_the_tree(tmp_path: Path) -> None:
@@ -130,6 +130,7 @@ def test_open_directory_resolves_names_like_the_tree(tmp_path: Path) -> None:
     descriptor_count = count_open_descriptors()
 
     def describe(resolve: Callable[[str], AbstractContextManager[ResolvedPath]], name: str) -> object:
+        """Return the comparable parts of a resolved path, or the errno if resolving fails."""
         try:
             with resolve(name) as resolved:
                 return resolved.target, resolved.is_symlink, resolved.file_stat and resolved.file_stat.st_ino

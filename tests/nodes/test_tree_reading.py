@@ -77,7 +77,7 @@ def test_directory_error_applies_to_all_files_below_it(tmp_path: Path) -> None:
     (hiera / "plugins").symlink_to("/var/lib/plugins")
     (hiera / "override").mkdir()
     (hiera / "override/again").symlink_to("..")
-    os.mkdir(os.fsencode(hiera) + b"/odd\xff")  # noqa: PTH102  bytes
+    os.mkdir(os.fsencode(hiera) + b"/odd\xff")  # noqa: PTH102  # Path does not accept bytes
     snapshot = read_node(open_nodes(tmp_path))
     assert set(snapshot.errors) == {"plugins/", "override/again/", "odd\\xff/"}
     assert snapshot.find_error("plugins/ldap.yaml") is snapshot.errors["plugins/"]
@@ -146,7 +146,7 @@ def test_invalid_node_directories_are_node_errors(tmp_path: Path) -> None:
     assert isinstance(outcomes[0], NodeSnapshot)
     errors = [str(outcome) for outcome in outcomes[1:] if isinstance(outcome, NodeError)]
     assert len(errors) == len(outcomes) - 1
-    for error, text in zip(
+    for error, pattern in zip(
         errors,
         [
             "node 47: /etc/hiera does not exist",
@@ -161,7 +161,7 @@ def test_invalid_node_directories_are_node_errors(tmp_path: Path) -> None:
         ],
         strict=True,
     ):
-        assert re.match(text, error), error
+        assert re.match(pattern, error), error
 
 
 def test_nodes_are_read_lazily(tmp_path: Path) -> None:

@@ -83,7 +83,7 @@ def test_owner_and_group_are_preserved(directory: Directory) -> None:
 
 
 def test_temp_file_is_private_and_in_the_same_directory(directory: Directory, monkeypatch: pytest.MonkeyPatch) -> None:
-    """W02: other users can never read it, and Hiera ignores its name."""
+    """W02: other users can never read the temporary file, and Hiera ignores its name."""
     observations: list[tuple[str, int]] = []
     write_all = tree_writing._write_all
 
@@ -305,7 +305,7 @@ def test_only_old_temp_files_are_removed(directory: Directory) -> None:
         os.utime(directory.path / name, (now - age, now - age))
     (directory.path / ".configdb-sync.00000000000000ff.tmp").symlink_to("x.yaml")
     tree_writing.remove_stale_temp_files(directory.descriptor, now, None)
-    recent_names = [name for name, age in ages.items() if age < 600]
+    recent_names = [name for name, age in ages.items() if age < tree_writing.STALE_TEMP_FILE_SECONDS]
     assert directory.list_names() == sorted(
         [*recent_names, *unrelated_names, ".configdb-sync.00000000000000ff.tmp", "x.yaml"]
     )
@@ -341,8 +341,11 @@ def start_writer(path: Path, count: int) -> subprocess.Popen[bytes]:
 
 
 def is_complete(content: bytes) -> bool:
-    head, _, tail = content.partition(b": ")
-    return content == OLD_CONTENT or (len(tail) == 100_001 and tail == bytes([97 + int(head) % 26]) * 100_000 + b"\n")
+    """Return whether ``content`` is the original file or one whole version that ``WRITER`` wrote."""
+    version_number, _, letters = content.partition(b": ")
+    return content == OLD_CONTENT or (
+        len(letters) == 100_001 and letters == bytes([ord("a") + int(version_number) % 26]) * 100_000 + b"\n"
+    )
 
 
 def test_concurrent_reader_sees_only_complete_files(directory: Directory) -> None:
@@ -372,5 +375,7 @@ def test_killed_writer_leaves_a_complete_file(directory: Directory) -> None:
         assert all(
             name == "x.yaml" or tree_writing._TEMP_NAME_PATTERN.fullmatch(name) for name in directory.list_names()
         )
-    tree_writing.remove_stale_temp_files(directory.descriptor, time.time() + 700, None)
+    tree_writing.remove_stale_temp_files(
+        directory.descriptor, time.time() + tree_writing.STALE_TEMP_FILE_SECONDS + 100, None
+    )
     assert directory.list_names() == ["x.yaml"]

@@ -63,7 +63,8 @@ def test_role_file_is_written_if_astute_yaml_links_to_it(open_nodes: NodesFactor
     nodes = open_nodes()
     written_file = nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes))
     assert role_file.read_bytes() == NEW_CONTENT
-    assert (written_file.target, written_file) == ("/etc/primary-controller.yaml", read_file(nodes))
+    assert written_file.target == "/etc/primary-controller.yaml"
+    assert written_file == read_file(nodes)
     assert (role_file.parent / "astute.yaml").is_symlink()
 
 
@@ -137,7 +138,7 @@ def test_only_configured_paths_are_written(open_nodes: NodesFactory, node: Path)
 @pytest.mark.parametrize(
     "entry",
     [
-        *("", "/", "//", "etc/hiera", "./x", "/etc/../root", "/etc/./x", "/etc//x", "/etc/hiera\n"[:4] + "\n/x", "~/x"),
+        *("", "/", "//", "etc/hiera", "./x", "/etc/../root", "/etc/./x", "/etc//x", "/etc\n/x", "~/x"),
         *(
             "/etc",
             "/etc/fuel",

@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+import stat
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -56,6 +57,18 @@ def snapshot(root: Path) -> dict[str, tuple[object, ...]]:
             content = None
         entries[str(path.relative_to(root))] = (file_stat.st_mode, file_stat.st_uid, file_stat.st_gid, content)
     return entries
+
+
+def get_permissions(entry: tuple[object, ...]) -> tuple[object, ...]:
+    """Return the mode, owner and group from an entry of a ``snapshot``."""
+    mode, owner, group, _content = entry
+    return mode, owner, group
+
+
+def is_directory(entry: tuple[object, ...]) -> bool:
+    """Return whether an entry of a ``snapshot`` describes a directory."""
+    mode, *_ = entry
+    return isinstance(mode, int) and stat.S_ISDIR(mode)
 
 
 @contextmanager

@@ -29,19 +29,19 @@ _FUEL_TASKS = Path(__file__).with_name("fuel_tasks.yaml")
 
 @dataclass(frozen=True)
 class Graph:
-    """Maps each task instance to its direct predecessors."""
+    """A deployment graph. An instance is a task name and a node; ``predecessors`` has each instance's direct ones."""
 
-    before: Mapping[Instance, frozenset[Instance]]
+    predecessors: Mapping[Instance, frozenset[Instance]]
     resolved: Mapping[tuple[str, str, str], frozenset[Instance]] = field(repr=False)
     """The targets of each declared relation (task, kind, name). Empty if the relation was dropped."""
 
     def find(self, task: str) -> set[Instance]:
         """Return the instances of a task."""
-        return {instance for instance in self.before if instance[0] == task}
+        return {(name, node) for name, node in self.predecessors if name == task}
 
     def find_ancestors(self, instance: Instance) -> set[Instance]:
         """Return the instances that finish before this one starts."""
-        return _traverse(instance, self.before)
+        return _traverse(instance, self.predecessors)
 
     def find_descendants(self, instance: Instance) -> set[Instance]:
         """Return the instances that wait for this one."""
@@ -49,19 +49,19 @@ class Graph:
 
     def find_concurrent(self, instance: Instance) -> set[Instance]:
         """Return the instances that may run concurrently with this one."""
-        return self.before.keys() - self.find_ancestors(instance) - self.find_descendants(instance) - {instance}
+        return self.predecessors.keys() - self.find_ancestors(instance) - self.find_descendants(instance) - {instance}
 
     @functools.cached_property
     def _successors(self) -> Mapping[Instance, set[Instance]]:
-        successors: dict[Instance, set[Instance]] = {instance: set() for instance in self.before}
-        for instance, predecessors in self.before.items():
+        successors: dict[Instance, set[Instance]] = {instance: set() for instance in self.predecessors}
+        for instance, predecessors in self.predecessors.items():
             for predecessor in predecessors:
                 successors[predecessor].add(instance)
         return successors
 
     def find_cycle(self) -> list[Instance]:
         """Return the instances that are blocked by a cycle, if any."""
-        pending = {instance: set(predecessors) for instance, predecessors in self.before.items()}
+        pending = {instance: set(predecessors) for instance, predecessors in self.predecessors.items()}
         while True:
             unblocked = [instance for instance, predecessors in pending.items() if not predecessors]
             if not unblocked:
@@ -104,9 +104,9 @@ def find_dangling_relations(tasks: Iterable[Task], task_ids: Iterable[str]) -> l
 
 
 def build(tasks: Iterable[Task], roles: Mapping[str, Iterable[str]]) -> Graph:
-    """Return the graph of an environment: ``roles`` by node, without the master."""
+    """Return the graph of an environment. ``roles`` maps each node except the master to its roles."""
     nodes: dict[Node, set[str]] = {
-        **{node: set(members) for node, members in roles.items()},
+        **{node: set(node_roles) for node, node_roles in roles.items()},
         MASTER: {MASTER},
         None: set(),
     }
@@ -116,8 +116,8 @@ def build(tasks: Iterable[Task], roles: Mapping[str, Iterable[str]]) -> Graph:
     for group in groups:
         for name in group.get("tasks") or ():
             nodes_by_task[name].update(_iter_nodes(group, nodes))
-    before: dict[Instance, set[Instance]] = {
-        (name, node): set() for name, members in nodes_by_task.items() for node in members
+    predecessors: dict[Instance, set[Instance]] = {
+        (name, node): set() for name, task_nodes in nodes_by_task.items() for node in task_nodes
     }
     resolved: dict[tuple[str, str, str], set[Instance]] = {}
     for task in plain_tasks:
@@ -125,15 +125,15 @@ def build(tasks: Iterable[Task], roles: Mapping[str, Iterable[str]]) -> Graph:
             for relation in task.get(kind) or ():
                 targets = resolved.setdefault((task["id"], kind, _get_name(relation)), set())
                 for node in nodes_by_task[task["id"]]:
-                    for other in _iter_targets(relation, node, nodes_by_task, nodes):
-                        targets.add(other)
-                        first, second = (other, (task["id"], node))
+                    for target in _iter_targets(relation, node, nodes_by_task, nodes):
+                        targets.add(target)
+                        earlier, later = (target, (task["id"], node))
                         if kind in {"required_for", "cross-depended-by"}:
-                            first, second = second, first
+                            earlier, later = later, earlier
                         # One expression in Fuel 9 matches its own task, which Astute ignores.
-                        before[second] |= {first} - {second}
+                        predecessors[later] |= {earlier} - {later}
     return Graph(
-        {instance: frozenset(others) for instance, others in before.items()},
+        {instance: frozenset(instances) for instance, instances in predecessors.items()},
         {relation: frozenset(targets) for relation, targets in resolved.items()},
     )
 
@@ -164,6 +164,7 @@ def _iter_nodes(task: Task, nodes: Mapping[Node, set[str]]) -> Iterator[Node]:
 def _iter_targets(
     relation: Any, node: Node, nodes_by_task: Mapping[str, set[Node]], nodes: Mapping[Node, set[str]]
 ) -> Iterator[Instance]:
+    """Yield the task instances that a relation declared on ``node`` refers to."""
     role = None if isinstance(relation, str) else relation.get("role", "*")
     if isinstance(relation, str):
         target_nodes: set[Node] = {node, None}
@@ -188,8 +189,8 @@ def _select_by_role(patterns: str | Iterable[str], nodes: Mapping[Node, set[str]
             yield node
 
 
-def _matches(name: str, other: str) -> bool:
-    """Return whether a name, or a regular expression between slashes, matches another name."""
-    if len(name) > 1 and name.startswith("/") and name.endswith("/"):
-        return re.match(name[1:-1], other) is not None
-    return name == other
+def _matches(pattern: str, name: str) -> bool:
+    """Return whether ``pattern``, a plain name or a regular expression between slashes, matches ``name``."""
+    if len(pattern) > 1 and pattern.startswith("/") and pattern.endswith("/"):
+        return re.match(pattern[1:-1], name) is not None
+    return pattern == name

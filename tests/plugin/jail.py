@@ -53,7 +53,7 @@ class Jail:
         return f"exec chroot '{self.root}' /usr/bin/env -i {assignments} /bin/sh -c '{quoted}'"
 
     def rpm(self, *arguments: object) -> subprocess.CompletedProcess[str]:
-        """Run this machine's rpm on the root; the package's own scripts run confined to it."""
+        """Run this machine's ``rpm`` on the jail. The package's scripts run inside the jail."""
         words = " ".join(f"'{argument}'" for argument in arguments)
         return self._run_in_namespace(f"exec rpm --root '{self.root}' {words}")
 

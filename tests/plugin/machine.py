@@ -52,10 +52,20 @@ class Machine:
     root: Path
 
     def run(self, command: str) -> subprocess.CompletedProcess[str]:
-        """Run a shell command in it."""
-        line = ["nsenter", f"--target={self.init_pid}", "--mount", "--pid", "--net", "--ipc", "--uts", "--root", "--wd"]
-        line += ["/usr/bin/env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "/bin/sh", "-c", command]
-        return subprocess.run(line, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
+        """Run a shell command in the booted jail."""
+        arguments = [
+            "nsenter",
+            f"--target={self.init_pid}",
+            "--mount",
+            "--pid",
+            "--net",
+            "--ipc",
+            "--uts",
+            "--root",
+            "--wd",
+        ]
+        arguments += ["/usr/bin/env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "/bin/sh", "-c", command]
+        return subprocess.run(arguments, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
 
     def get_property(self, unit: str, name: str) -> str:
         """Return a property of a unit."""
@@ -107,7 +117,7 @@ def boot(jail: Jail) -> Iterator[Machine]:
 def get_skip_reason() -> str | None:
     """Return why systemd cannot be booted here, or None."""
     if not Path(SYSTEMD).exists() or not all(map(shutil.which, (*COMMANDS, "nsenter", "pivot_root", "ip"))):
-        return "it isn't installed"
+        return "systemd or one of the required tools is not installed"
     if Path("/run/systemd/system").is_dir():
         return "another systemd runs this machine"
     return None

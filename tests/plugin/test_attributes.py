@@ -40,20 +40,26 @@ def test_attributes_become_settings_with_an_origin() -> None:
 
 def test_empty_attributes_fall_through_to_the_defaults() -> None:
     settings = read_attributes({"configdb": "", "tenant": "", "parallel": "", "password": ""})
-    assert (settings.configdb, settings.tenant, settings.parallel, settings.login) == ("embedded", "admin", 4, {})
+    assert settings.configdb == "embedded"
+    assert settings.tenant == "admin"
+    assert settings.parallel == 4
+    assert settings.login == {}
 
 
 @pytest.mark.parametrize(
     ("attributes", "policy"),
     [
-        ({"stop_deploying": True, "stop_configdb": True, "stop_ready": False, "stop_post": False}, None),
+        (
+            {"stop_deploying": True, "stop_configdb": True, "stop_ready": False, "stop_post": False},
+            ("deploying", "configdb"),
+        ),
         ({"stop_deploying": False, "stop_configdb": False, "stop_ready": False, "stop_post": False}, ()),
         ({"stop_post": True, "stop_ready": True}, ("ready", "post")),
-        ({}, None),
+        ({}, ("deploying", "configdb")),
     ],
 )
-def test_checkboxes_set_the_failure_policy(attributes: dict[str, Any], policy: tuple[str, ...] | None) -> None:
-    assert read_attributes(attributes).failure_policy == (("deploying", "configdb") if policy is None else policy)
+def test_checkboxes_set_the_failure_policy(attributes: dict[str, Any], policy: tuple[str, ...]) -> None:
+    assert read_attributes(attributes).failure_policy == policy
 
 
 def test_login_combines_attributes_and_metadata() -> None:

@@ -12,13 +12,13 @@ from bill import BillError
 METADATA = "Metadata-Version: 2.1\nName: {}\nVersion: 1.2\n{}\n"
 
 
-def create_wheel(vendor: Path, name: str, declaration: str, *texts: str) -> Path:
+def create_wheel(vendor: Path, name: str, license_metadata: str, *file_names: str) -> Path:
     dist_info = vendor / f"{name}-1.2.dist-info"
     dist_info.mkdir(parents=True)
-    (dist_info / "METADATA").write_text(METADATA.format(name, declaration))
-    for text in texts:
-        (dist_info / text).parent.mkdir(exist_ok=True)
-        (dist_info / text).write_text("a licence")
+    (dist_info / "METADATA").write_text(METADATA.format(name, license_metadata))
+    for file_name in file_names:
+        (dist_info / file_name).parent.mkdir(exist_ok=True)
+        (dist_info / file_name).write_text("a licence")
     return dist_info
 
 
@@ -80,7 +80,7 @@ def test_conda_package_without_a_license_is_an_error() -> None:
         bill.describe_conda_package({"name": "libnew"})
 
 
-def test_every_native_library_has_its_text() -> None:
+def test_every_native_library_has_its_license_text() -> None:
     for library in bill.NATIVE_LIBRARIES:
         assert library["texts"]
         assert library["libraries"]

@@ -44,7 +44,7 @@ UNTRUSTED = "the certificate cannot be verified"
 
 @pytest.fixture(scope="module")
 def installed(rpm: Path, tmp_path_factory: pytest.TempPathFactory) -> Jail:
-    """The root with the plugin installed. In this module the ``master`` fixture uses it."""
+    """A CentOS 7 root with the plugin installed. It overrides the shared fixture, so ``master`` uses it here."""
     jails.create_jail(tmp_path_factory.mktemp("probe"))  # skips where there are no mount namespaces
     packages = conda_packages.install(
         Path(__file__).with_name("centos7.json"), ROOT / ".cache/conda/centos7", ROOT / ".cache", prefix="/usr"
@@ -75,12 +75,13 @@ def installed(rpm: Path, tmp_path_factory: pytest.TempPathFactory) -> Jail:
 
 @pytest.fixture
 def authority(master: Jail, tmp_path: Path) -> Authority:
-    """A CA that the master does not trust yet: its store holds another one."""
+    """A CA that the master does not trust yet, because the master's CA store holds an unrelated one."""
     shutil.copy(create_authority(tmp_path, "unrelated").certificate, master.root / CA_STORE)
     return create_authority(tmp_path, "private")
 
 
 def trust(master: Jail, authority: Authority) -> None:
+    """Add a CA to the master's system CA store."""
     with (master.root / CA_STORE).open("a") as store:
         store.write(authority.certificate.read_text())
 
@@ -136,12 +137,15 @@ def test_the_stages_trust_the_systems_ca_store_only(
         enable_plugin(
             master, FILE, ENVIRONMENT, None, build_metadata(nailgun), configdb="url", configdb_url=configdb_url, **login
         )
-        for missing, peer in ((authority, nailgun.url), (broker.broker.authority, f":{broker.broker.tls_port}")):
+        for untrusted_authority, peer_address in (
+            (authority, nailgun.url),
+            (broker.broker.authority, f":{broker.broker.tls_port}"),
+        ):
             result = run_stage(master, "pre", ENVIRONMENT)
             assert result.returncode != 0
             assert UNTRUSTED in result.stdout
-            assert peer in result.stdout
-            trust(master, missing)
+            assert peer_address in result.stdout
+            trust(master, untrusted_authority)
         deploy(master)
         check_override_is_written(master, trees)
 
@@ -167,7 +171,7 @@ def test_settings_and_variables_win_over_the_systems_ca_store(
 
 @pytest.mark.needs("postgresql")
 def test_postgresql_is_verified_against_the_systems_ca_store(master: Jail, authority: Authority) -> None:
-    """psycopg's wheel has its own OpenSSL, with its own default paths."""
+    """psycopg's wheel bundles a separate OpenSSL, whose default CA paths differ from the system's."""
     if reason := postgresql.get_skip_reason():
         pytest.skip(reason)
     port = find_free_port()
@@ -175,5 +179,5 @@ def test_postgresql_is_verified_against_the_systems_ca_store(master: Jail, autho
     with postgresql.run_cluster(tls=(port, *authority.sign("postgresql", "DNS:localhost"))):
         assert "certificate verify failed" in master.run(command).stderr
         trust(master, authority)
-        # The server says this only after the handshake.
+        # The server sends this error only after a successful TLS handshake.
         assert "no pg_hba.conf entry" in master.run(command).stderr

@@ -25,7 +25,7 @@ from tests.support.nailgun import serve_nailgun
 
 
 def write_package(directory: Path, version: str, glibc: str) -> dict[str, Any]:
-    """Write a package with one file, which holds its version. Return its entry for the channel's index."""
+    """Write a package whose only file holds the version, and return the package's entry for the channel's index."""
     index = {
         "name": "tool",
         "version": version,

@@ -57,24 +57,24 @@ def test_the_tasks_run_once_on_the_master(release: str) -> None:
 @pytest.mark.parametrize("release", RELEASES)
 def test_main_runs_after_every_task_that_writes_settings(release: str) -> None:
     graph = build_graph(release)
-    earlier = graph.find_ancestors((MAIN, MASTER))
+    before_main = graph.find_ancestors((MAIN, MASTER))
     writers = {"globals", "hiera", "override_configuration", "plugins_setup_repositories"}
-    writers |= WRITERS & get_names(graph.before)
+    writers |= WRITERS & get_names(graph.predecessors)
     for name in writers:
-        assert graph.find(name) <= earlier, name
+        assert graph.find(name) <= before_main, name
         assert {node for _, node in graph.find(name)} >= ROLES.keys(), name
-    assert {("pre_deployment_end", None), ("deploy_start", None), (PRE, MASTER)} <= earlier
+    assert {("pre_deployment_end", None), ("deploy_start", None), (PRE, MASTER)} <= before_main
 
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_main_is_before_every_other_deployment_task(release: str) -> None:
     graph = build_graph(release)
     assert graph.find_concurrent((MAIN, MASTER)) == set()
-    between = get_names(graph.find_ancestors((MAIN, MASTER)) - graph.find_ancestors((PRE, MASTER))) - {
+    between_pre_and_main = get_names(graph.find_ancestors((MAIN, MASTER)) - graph.find_ancestors((PRE, MASTER))) - {
         PRE,
         "deploy_start",
     }
-    assert between == BEFORE_MAIN | (set() if release == "9.0.1" else BEFORE_MAIN_FROM_9_2)
+    assert between_pre_and_main == BEFORE_MAIN | (set() if release == "9.0.1" else BEFORE_MAIN_FROM_9_2)
     assert {"logging", "netconfig", "primary-openstack-controller", "deploy_end"} <= get_names(
         graph.find_descendants((MAIN, MASTER))
     )
@@ -97,16 +97,16 @@ def test_pre_is_between_the_stages_and_post_at_the_end(release: str) -> None:
 def test_tasks_concurrent_with_pre_and_post(release: str) -> None:
     graph = build_graph(release)
     assert get_names(graph.find_concurrent((PRE, MASTER))) == {"reserved_ports"}
-    beside_post = get_names(graph.find_concurrent((POST, MASTER)))
-    assert {"update_hosts", "upload_cirros", "enable_quorum"} <= beside_post
-    assert 20 <= len(beside_post) <= 30
-    for name in beside_post:
+    concurrent_with_post = get_names(graph.find_concurrent((POST, MASTER)))
+    assert {"update_hosts", "upload_cirros", "enable_quorum"} <= concurrent_with_post
+    assert 20 <= len(concurrent_with_post) <= 30
+    for name in concurrent_with_post:
         assert all((MAIN, MASTER) in graph.find_ancestors(instance) for instance in graph.find(name)), name
 
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_hiera_backend_is_off_during_the_upload(release: str) -> None:
-    """U15: it is disabled before any upload, and enabled between the upload and the deployment, on nodes only."""
+    """U15: the backend is disabled on each node before any upload, and enabled again before the node is deployed."""
     graph = build_graph(release)
     for name in (OFF, ON):
         assert graph.find(name) == {(name, node) for node in ROLES}
@@ -139,9 +139,11 @@ def test_model_matches_a_recorded_nailgun(release: str) -> None:
     roles = _assign_roles(nodes)
     graph = build(tasks, roles)
     instance = (recorded_task["id"], MASTER)
-    assert graph.before[instance] == {(relation["name"], relation["node_id"]) for relation in recorded_task["requires"]}
-    after = {other for other, before in graph.before.items() if instance in before}
-    assert after == {(relation["name"], relation["node_id"]) for relation in recorded_task["required_for"]}
+    assert graph.predecessors[instance] == {
+        (relation["name"], relation["node_id"]) for relation in recorded_task["requires"]
+    }
+    successors = {other for other, predecessors in graph.predecessors.items() if instance in predecessors}
+    assert successors == {(relation["name"], relation["node_id"]) for relation in recorded_task["required_for"]}
 
 
 @pytest.mark.parametrize("release", ["9.0.1", "newton"])
@@ -158,18 +160,18 @@ def test_tasks_fit_into_a_recorded_graph(release: str) -> None:
     assert graph.find_cycle() == []
     for instance in graph.find("logging"):
         assert (MAIN, MASTER) in graph.find_ancestors(instance)
-    earlier = graph.find_ancestors((MAIN, MASTER))
+    before_main = graph.find_ancestors((MAIN, MASTER))
     for name in ("globals", "override_configuration", "upload_configuration", "upload_node_configuration"):
-        assert graph.find(name) <= earlier, name
+        assert graph.find(name) <= before_main, name
 
 
 def _assign_roles(nodes: list[dict[str, Any]]) -> dict[str, list[str]]:
     """Return the roles and tags by node; the first controller is the primary one."""
     roles_by_node: dict[str, list[str]] = {}
-    controller = CONTROLLER
+    next_controller_roles = CONTROLLER
     for node in nodes:
         roles = [*node["roles"], *node["pending_roles"]]
-        roles_by_node[str(node["id"])] = controller if "controller" in roles else roles
+        roles_by_node[str(node["id"])] = next_controller_roles if "controller" in roles else roles
         if "controller" in roles:
-            controller = [role.removeprefix("primary-") for role in CONTROLLER]
+            next_controller_roles = [role.removeprefix("primary-") for role in CONTROLLER]
     return roles_by_node

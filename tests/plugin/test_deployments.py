@@ -57,9 +57,9 @@ def deploy(master: Jail, env: int = ENVIRONMENT) -> str:
 
 def set_raw_override(master: Jail, env: int, node: str, data_source: str) -> None:
     """Set a raw override on a node with the installed command."""
-    address = f"--env {env} --level nodes={node} --data-source {data_source} --key debug"
+    options = f"--env {env} --level nodes={node} --data-source {data_source} --key debug"
     process = master.run(
-        f"configdb-sync config override {address} --value overridden --type str --change-type --new-key"
+        f"configdb-sync config override {options} --value overridden --type str --change-type --new-key"
     )
     assert process.returncode == 0, process.stdout + process.stderr
 
@@ -67,6 +67,7 @@ def set_raw_override(master: Jail, env: int, node: str, data_source: str) -> Non
 def check_override_is_written(
     master: Jail, trees: dict[str, Tree], env: int = ENVIRONMENT, data_source: str = "astute"
 ) -> None:
+    """Set an override on the second node, run the main stage, and assert that only that node changes."""
     node_id = sorted(trees)[1]
     set_raw_override(master, env, node_id, data_source)
     process = run_stage(master, "main", env)
@@ -96,7 +97,7 @@ def test_embedded_configdb(master: Jail, bus: Bus, nailgun_server: NailgunServer
 
 
 def test_a_recorded_deployment_passes_unchanged(master: Jail, bus: Bus, tmp_path: Path) -> None:
-    """F6: the master's file and the nodes' files are what newton wrote, byte for byte. Node 9 is a spare one."""
+    """F6: the master and the nodes have exactly the files that Fuel 10 wrote. Node 9 is in no environment."""
     data_file = master.root / "etc/fuel/cluster/1" / RECORDINGS["newton"]
     data_file.parent.mkdir(parents=True)
     data_file.write_text(read_recording("newton"))
@@ -111,7 +112,7 @@ def test_a_recorded_deployment_passes_unchanged(master: Jail, bus: Bus, tmp_path
 def test_recorded_fuel_9_data_deploys_with_a_login(
     master: Jail, bus: Bus, nailgun_server: NailgunServer, tmp_path: Path, release: str
 ) -> None:
-    """F6: only the addresses and the login in the master's file are changed, to those of this test's peers."""
+    """F6: the master's file is as recorded, except that its addresses and login point to this test's servers."""
     directory = copy_nodes("recorded/fuel-9.2", tmp_path / "nodes")
     trees = load_trees(directory)
     nailgun = create_small_nailgun(1).set_all_statuses("deploying")
@@ -141,12 +142,12 @@ class Cloud:
         """Return the plugin's login settings, without the password."""
         return {"auth_url": self.keystone.url, "username": self.region, "region": self.region}
 
-    def write_password(self, text: str) -> None:
+    def write_password(self, password: str) -> None:
         """Store the password in the settings file on the master."""
         directory = self.master.root / "etc/configdb-sync"
         directory.mkdir(mode=0o700, exist_ok=True)
         (directory / "settings.yaml").touch(mode=0o600)
-        (directory / "settings.yaml").write_text(f"login: {{password: {text}}}\n")
+        (directory / "settings.yaml").write_text(f"login: {{password: {password}}}\n")
 
 
 @contextlib.contextmanager
@@ -218,39 +219,39 @@ class Recording:
         enable_plugin(cloud.master, self.path, self.env, base, build_metadata(self.nailgun), **cloud.build_login())
 
 
-def load_recording(environment: Callable[[int], Path], number: int, release: str) -> Recording:
-    data = require_data() / "nailgun" / release
-    name = "astute-master.yaml" if release == "9.0.1" else "cluster.yaml"
+def load_recording(environment: Callable[[int], Path], env_id: int, release: str) -> Recording:
+    data_dir = require_data() / "nailgun" / release
+    file_name = "astute-master.yaml" if release == "9.0.1" else "cluster.yaml"
     path = (
-        f"etc/fuel/cluster/{number}/astute.yaml"
+        f"etc/fuel/cluster/{env_id}/astute.yaml"
         if release == "9.0.1"
-        else f"var/lib/fuel/configs/{number}/cluster.yaml"
+        else f"var/lib/fuel/configs/{env_id}/cluster.yaml"
     )
     return Recording(
-        number, environment(number), load_nailgun(release).set_all_statuses("deploying"), path, data / name
+        env_id, environment(env_id), load_nailgun(release).set_all_statuses("deploying"), path, data_dir / file_name
     )
 
 
-@pytest.mark.parametrize(("number", "release"), [(16, "9.0.1"), pytest.param(7, "newton", marks=pytest.mark.long)])
+@pytest.mark.parametrize(("env_id", "release"), [(16, "9.0.1"), pytest.param(7, "newton", marks=pytest.mark.long)])
 def test_real_environments_with_all_peers(
     master: Jail,
     bus: Bus,
     nailgun_server: NailgunServer,
     keystone: peer.Keystone,
     environment: Callable[[int], Path],
-    number: int,
+    env_id: int,
     release: str,
 ) -> None:
     """F4: with recorded data, and one Keystone token for both Nailgun and ConfigDB."""
-    recording = load_recording(environment, number, release)
+    recording = load_recording(environment, env_id, release)
     recording.nailgun.validate_token = keystone.is_valid
     trees = load_trees(recording.directory)
-    with serve_configdb(master, keystone, f"whole-{number}") as cloud, bus(trees), nailgun_server(recording.nailgun):
+    with serve_configdb(master, keystone, f"whole-{env_id}") as cloud, bus(trees), nailgun_server(recording.nailgun):
         recording.enable_plugin(cloud)
         cloud.write_password("CANARY-task")
-        assert "CANARY" not in deploy(master, number)
+        assert "CANARY" not in deploy(master, env_id)
         assert not any(tree.is_modified for tree in trees.values())
-        check_override_is_written(master, trees, number, "astute" if number == 16 else "node")
+        check_override_is_written(master, trees, env_id, "astute" if env_id == 16 else "node")
 
 
 @pytest.mark.long
@@ -284,8 +285,8 @@ def test_real_nodes(
         set_raw_override(master, recording.env, node_id, "astute")
         assert "1 file written" in run_stage(master, "main", recording.env).stdout
         assert yaml.safe_load(read_astute_files(lab)[node_id])["debug"] == "overridden"
-        address = f"--env {recording.env} --level nodes={node_id} --data-source astute --key debug"
-        assert master.run(f"configdb-sync config rm-override {address}").returncode == 0
+        options = f"--env {recording.env} --level nodes={node_id} --data-source astute --key debug"
+        assert master.run(f"configdb-sync config rm-override {options}").returncode == 0
         assert "1 file written" in run_stage(master, "main", recording.env).stdout
         assert read_astute_files(lab) == before
 

@@ -29,10 +29,12 @@ def test_packaged_command_removes_the_backend(master: Jail, tmp_path: Path) -> N
             original_files = snapshot_contents(root)
             assert node.run_and_get_status("on").startswith("ok:")
     process = master.run(REMOVE)
-    assert (process.returncode, "ruby is not installed" in process.stderr) == (2, True), process
+    assert process.returncode == 2, process
+    assert "ruby is not installed" in process.stderr
     shutil.copy(ruby, master.root / "usr/bin/ruby")
     process = master.run(REMOVE)
     assert process.returncode == 0, process.stdout + process.stderr
     assert process.stdout.startswith("node 1: removed /etc/hiera.yaml, ")
-    assert (find_changed_paths(root, original_files), find_secret_files(root)) == ([], [])
+    assert find_changed_paths(root, original_files) == []
+    assert find_secret_files(root) == []
     (master.root / "usr/bin/ruby").unlink()

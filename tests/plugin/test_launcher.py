@@ -27,7 +27,11 @@ def plugin(tmp_path: Path) -> Path:
 
 
 def create_fake_python(path: Path, version: str | None) -> Path:
-    """Create a fake Python that reports ``version`` (None: too old), or prints its arguments and environment."""
+    """Create a fake Python that prints its arguments and environment.
+
+    When the launcher probes it with ``-c``, it reports ``version``, or fails like a Python that is too old if that is
+    None.
+    """
     path.parent.mkdir(parents=True, exist_ok=True)
     probe_reply = "exit 1" if version is None else f"echo cp{version.replace('.', '')}; exit"
     path.write_text(
@@ -47,16 +51,15 @@ def run_launcher(plugin: Path, *arguments: str, path: str = PATH, **environ: str
 def test_command_line_and_environment(plugin: Path) -> None:
     runtime = create_fake_python(plugin / "runtime/bin/python3", "3.12")
     process = run_launcher(plugin, "--stage", "pre", "--env", "5", PYTHONHOME="/nowhere", LC_ALL="tlh")
-    assert process.stdout.splitlines() == [
-        str(runtime),
-        "-m configdb_sync sync --from mcollective --stage pre --env 5",
-        f"{plugin}:{plugin}/vendor/common:{plugin}/vendor/cp312",
-        "C utf-8:backslashreplace none none",
-        "none",
-    ]
+    executable, arguments, python_path, locale_and_homes, state_directory = process.stdout.splitlines()
+    assert executable == str(runtime)
+    assert arguments == "-m configdb_sync sync --from mcollective --stage pre --env 5"
+    assert python_path == f"{plugin}:{plugin}/vendor/common:{plugin}/vendor/cp312"
+    assert locale_and_homes == "C utf-8:backslashreplace none none"  # the fake prints "none" for an unset variable
+    assert state_directory == "none"
 
 
-def test_search_order(plugin: Path, tmp_path: Path) -> None:
+def test_explicit_python_wins_over_the_bundled_one_and_then_the_systems(plugin: Path, tmp_path: Path) -> None:
     explicit_python = create_fake_python(tmp_path / "my own/python", "3.11")
     system_python = create_fake_python(tmp_path / "bin/python3.11", "3.11")
     runtime = create_fake_python(plugin / "runtime/bin/python3", "3.12")
@@ -113,7 +116,8 @@ def test_last_error_line_of_the_bundled_python_is_shown(plugin: Path, tmp_path: 
     assert "error while loading shared libraries: libx.so.1" in process.stderr
     assert "a first line" not in process.stderr
     assert len(process.stderr.splitlines()) == 1
-    assert (process.returncode, process.stderr.split(":")[0]) == ((0, "warning") if has_fallback else (2, "failed"))
+    assert process.returncode == (0 if has_fallback else 2)
+    assert process.stderr.startswith("warning:" if has_fallback else "failed:")
 
 
 def _get_cache(jail: Jail) -> Path:
@@ -134,14 +138,14 @@ def test_cache_that_others_can_write_is_ignored(master: Jail, flaw: str) -> None
     shutil.rmtree(cache, ignore_errors=True)
     assert master.run("configdb-sync --version").stderr == ""
     (bytecode_file,) = cache.rglob("configdb_sync/common/package.cpython-*.pyc")
-    forged = bytecode_file.read_bytes().replace(b"0.1.0", b"6.6.6")
+    forged_bytecode = bytecode_file.read_bytes().replace(b"0.1.0", b"6.6.6")
     shutil.rmtree(cache)
     cache.mkdir(mode=0o700)
     try:
         CACHE_FLAWS[flaw](cache)
         if cache.is_dir():
             (cache / bytecode_file.relative_to(cache)).parent.mkdir(parents=True)
-            bytecode_file.write_bytes(forged)
+            bytecode_file.write_bytes(forged_bytecode)
         process = master.run("configdb-sync --version")
         assert process.stdout.startswith("configdb-sync, version 0.1.0"), process.stdout
         assert "/var/cache/configdb-sync is not used" in process.stderr
@@ -154,7 +158,7 @@ def test_cache_that_others_can_write_is_ignored(master: Jail, flaw: str) -> None
 
 
 def test_bytecode_in_a_private_cache_is_run(master: Jail) -> None:
-    """The control for the test above."""
+    """Forged bytecode does run from a trusted cache, so the tests of untrusted caches are able to fail."""
     cache = _get_cache(master)
     shutil.rmtree(cache, ignore_errors=True)
     assert master.run("configdb-sync --version").returncode == 0

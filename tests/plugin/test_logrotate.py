@@ -59,6 +59,6 @@ def test_rotation_loses_no_line_and_needs_no_restart(tmp_path: Path) -> None:
     assert names == ["usage.log", "usage.log.1", *(f"usage.log.{number}.gz" for number in range(2, 7))]
     assert {path.stat().st_mode & 0o777 for path in directory.iterdir()} == {0o600}
     request_ids = read_request_ids(directory)
-    # The service's self-checks may add up to two lines.
     assert len(request_ids) == len(set(request_ids))
+    # The service's self-checks may add up to two lines.
     assert sum(request_counts) <= len(request_ids) <= sum(request_counts) + 2

@@ -33,22 +33,22 @@ def test_required_files_exist() -> None:
 
 def test_versions_and_paths_match_the_package() -> None:
     assert METADATA["version"] == configdb_sync.__version__
-    short = ".".join(configdb_sync.__version__.split(".")[:2])
-    name = f"{METADATA['name']}-{short}"
+    minor_version = ".".join(configdb_sync.__version__.split(".")[:2])
+    name = f"{METADATA['name']}-{minor_version}"
     directories = {("master",): f"/var/www/nailgun/plugins/{name}", ("/.*/",): f"/etc/fuel/plugins/{name}"}
     for task in TASKS:
-        # That task runs before Fuel copies the plugin to the node.
+        # configdb_hiera_off runs before Fuel copies the plugin to the node.
         expected = "/" if task["id"] == "configdb_hiera_off" else directories[tuple(task["role"])]
         assert task["parameters"]["cwd"] == expected
 
 
-def test_fuel_9_10_and_11_on_ubuntu() -> None:
+def test_metadata_declares_fuel_9_10_and_11_on_ubuntu() -> None:
     assert METADATA["name"] == "configdb-sync"
     assert METADATA["package_version"] == "4.0.0"
     assert METADATA["fuel_version"] == ["9.0", "10.0", "11.0"]
     releases = [(release["os"], release["version"]) for release in METADATA["releases"]]
     assert releases == [("ubuntu", "mitaka-9.0"), ("ubuntu", "newton-10.0"), ("ubuntu", "ocata-11.0")]
-    # Since newton, Nailgun reads the value of any other such key as a file name.
+    # Since Fuel 10, Nailgun reads the value of any other key that ends in _path as a file name.
     allowed = {"deployment_scripts_path", "repository_path"}
     keys = {key for release in METADATA["releases"] for key in release} | METADATA.keys()
     assert {key for key in keys if key.endswith("_path")} == allowed
@@ -56,10 +56,8 @@ def test_fuel_9_10_and_11_on_ubuntu() -> None:
 
 def test_settings_cannot_contain_braces() -> None:
     # Fuel 9.0 formats every text of a plugin and fails on a brace.
-    code = "\n".join(line.partition("#")[0] for line in CONFIG_TEXT.splitlines())
-    texts = [
-        text for value in list_leaves(yaml.safe_load(code)) for text in ([value] if isinstance(value, str) else [])
-    ]
+    yaml_without_comments = "\n".join(line.partition("#")[0] for line in CONFIG_TEXT.splitlines())
+    texts = [value for value in list_leaves(yaml.safe_load(yaml_without_comments)) if isinstance(value, str)]
     assert [text for text in texts if "{" in text or "}" in text] == []
     for name, field in FIELDS.items():
         if field["type"] in {"text", "password"}:
@@ -107,15 +105,16 @@ def test_every_field_is_used_and_has_the_same_default_as_the_cli() -> None:
     differences = {"configdb": "catalog", "nailgun": "https://10.20.0.2:8443"}
     for name in PARSERS:
         assert getattr(ui_settings, name) == differences.get(name, getattr(cli_settings, name)), name
-    source = (ROOT / "configdb_sync/plugin/fuel_settings.py").read_text(encoding="utf-8")
+    python_source = (ROOT / "configdb_sync/plugin/fuel_settings.py").read_text(encoding="utf-8")
     # The node-only fields are read by the Ruby code.
-    node = (ROOT / "deployment_scripts/puppet/configdb/lib/configdb_hiera/setup/node.rb").read_text(encoding="utf-8")
-    readers = f"{source}{node.replace(chr(39), chr(34))}{(ROOT / 'deployment_tasks.yaml').read_text()}"
-    assert [name for name in FIELDS if f'"{name}"' not in readers and f".{name}." not in readers] == []
+    ruby_file = ROOT / "deployment_scripts/puppet/configdb/lib/configdb_hiera/setup/node.rb"
+    ruby_source = ruby_file.read_text(encoding="utf-8").replace("'", '"')
+    all_sources = python_source + ruby_source + (ROOT / "deployment_tasks.yaml").read_text()
+    assert [name for name in FIELDS if f'"{name}"' not in all_sources and f".{name}." not in all_sources] == []
 
 
 def test_values_accepted_by_the_ui_are_valid_settings() -> None:
-    for name, valid, invalid in (
+    for name, valid_values, invalid_values in (
         ("parallel", ["1", "64"], ["0", "65", "a", "1.5"]),
         ("unsafe_share", ["0", "0.5", "1", "1.0"], ["1.1", "-1", "."]),
         ("tenant", ["∑∞∆∏", "Bob's Tenant", "."], ["a/b", ""]),
@@ -123,22 +122,20 @@ def test_values_accepted_by_the_ui_are_valid_settings() -> None:
         ("ca_file", ["", "/etc/x"], ["etc/x"]),
     ):
         pattern = re.compile(FIELDS[name]["regex"]["source"])
-        assert [bool(pattern.search(text)) for text in (*valid, *invalid)] == [True] * len(valid) + [False] * len(
-            invalid
-        ), name
+        assert [text for text in (*valid_values, *invalid_values) if pattern.search(text)] == valid_values, name
         if name in PARSERS:
-            for text in valid:
+            for text in valid_values:
                 PARSERS[name](text)
 
 
 def test_the_nodes_tasks_are_off_by_default() -> None:
-    off, on = (task for task in TASKS if task["role"] != ["master"])
+    off_task, on_task = (task for task in TASKS if task["role"] != ["master"])
     assert FIELDS["hiera_backend"]["value"] is False
-    assert on["condition"] == "settings:configdb-sync.hiera_backend.value == true"
+    assert on_task["condition"] == "settings:configdb-sync.hiera_backend.value == true"
     expression = "$.get('configdb-sync').get('hiera_backend')"
     # The task also runs once after the backend was disabled, to remove it.
-    assert off["condition"]["yaql_exp"] == f"{expression} or changed({expression})"
-    for task in (off, on):
+    assert off_task["condition"]["yaql_exp"] == f"{expression} or changed({expression})"
+    for task in (off_task, on_task):
         assert f"/hiera_backend {task['id'].rpartition('_')[2]}" in task["parameters"]["cmd"]
         assert (task["type"], task["version"], task["role"]) == ("shell", "2.1.0", ["/.*/"])
         # Fuel copies only this directory to the nodes.

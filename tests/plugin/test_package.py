@@ -105,11 +105,11 @@ def test_bill_lists_every_component_with_version_and_license(master: Jail) -> No
 
 
 def test_the_bill_lists_exactly_the_conda_packages_that_are_shipped(master: Jail) -> None:
-    """F2: the lock file also pins build tools and readline, which are under the GPL and must stay out."""
+    """F2: the lock file also pins build tools and readline, which are under the GPL and must not be shipped."""
     root = master.root / DIRECTORY
     components = json.loads((root / "bom.cdx.json").read_text())["components"]
-    urls = {entry["name"]: entry["purl"] for entry in components if entry["purl"].startswith("pkg:conda/")}
-    owners = {
+    purls_by_name = {entry["name"]: entry["purl"] for entry in components if entry["purl"].startswith("pkg:conda/")}
+    package_by_library = {
         "libbz2": "bzip2",
         "libcrypto": "openssl",
         "libssl": "openssl",
@@ -117,16 +117,16 @@ def test_the_bill_lists_exactly_the_conda_packages_that_are_shipped(master: Jail
         "libz": "libzlib",
     }
     libraries = {path.name.partition(".")[0] for path in root.glob("runtime/lib/*.so*")}
-    assert urls.keys() == {"python", *(owners.get(library, library) for library in libraries)}
+    assert purls_by_name.keys() == {"python", *(package_by_library.get(library, library) for library in libraries)}
     pins = {package["name"]: package for package in json.loads(cpython.LOCK_FILE.read_text())["packages"]}
-    for name, url in urls.items():
+    for name, url in purls_by_name.items():
         assert all(pins[name][field] in url for field in ("version", "build", "sha256"))
         for text in (root / f"licenses/{name}-{pins[name]['version']}").iterdir():
             assert b"GNU GENERAL PUBLIC LICENSE" not in text.read_bytes(), text
 
 
 def test_the_runtime_is_small_and_holds_no_build_path(master: Jail) -> None:
-    """F2: anyone who could create that path on a master would control root's OpenSSL configuration."""
+    """F2: anyone who could create a leftover build path on a master would control root's OpenSSL configuration."""
     files = [path for path in (master.root / DIRECTORY / "runtime").rglob("*") if path.is_file()]
     build_paths = (bytes(ROOT / ".cache"), b"configdb-sync-plugin-", b"_placehold_")
     assert [path for path in files if any(text in path.read_bytes() for text in build_paths)] == []
@@ -147,8 +147,8 @@ def test_command_runs_without_a_system_python(master: Jail) -> None:
 
 def test_running_does_not_modify_the_package(master: Jail) -> None:
     master.run("configdb-sync --version")
-    changed = master.rpm("--verify", "--nodeps", "configdb-sync-0.1")
-    assert changed.stdout == ""
+    verification = master.rpm("--verify", "--nodeps", "configdb-sync-0.1")
+    assert verification.stdout == ""
     assert not list((master.root / DIRECTORY).rglob("__pycache__"))
     assert (master.root / "var/cache/configdb-sync").stat().st_mode & 0o777 == 0o700
 
@@ -157,14 +157,14 @@ def test_override_is_written_by_the_next_deployment(master: Jail) -> None:
     """The password in the plugin's settings must not appear in any output."""
     trees = create_node_trees(master.root / "trees", "1", "2")
     enable_plugin(master, "etc/fuel/cluster/5/astute.yaml", 5, configdb="embedded", password="CANARY", parallel="2")
-    start = snapshot_contents(trees)
+    original_contents = snapshot_contents(trees)
     output = ""
     for stage in ("pre", "main", "post"):
         process = run_stage(master, stage, 5, "--from", "/trees")
         assert process.returncode == 0, process.stdout + process.stderr
         assert process.stdout.splitlines()[-1].startswith("ok:"), process.stdout
         output += process.stdout + process.stderr
-    assert snapshot_contents(trees) == start
+    assert snapshot_contents(trees) == original_contents
     state = master.root / "var/lib/configdb-sync"
     assert state.stat().st_mode & 0o777 == 0o700
     assert (state / "configdb.sqlite").exists()
@@ -182,25 +182,25 @@ def test_override_is_written_by_the_next_deployment(master: Jail) -> None:
 
 
 @pytest.mark.parametrize(
-    ("number", "release", "data", "path"),
+    ("env_id", "release", "recording_name", "path"),
     [
         (16, "9.0.1", "astute-master.yaml", "etc/fuel/cluster/16/astute.yaml"),
         (7, "newton", "cluster.yaml", "var/lib/fuel/configs/7/cluster.yaml"),
     ],
 )
 def test_real_environments_of_fuel_9_and_10(
-    master: Jail, environment: Callable[[int], Path], number: int, release: str, data: str, path: str
+    master: Jail, environment: Callable[[int], Path], env_id: int, release: str, recording_name: str, path: str
 ) -> None:
-    shutil.copytree(environment(number), master.root / "trees", symlinks=True)
-    source = yaml.safe_load((require_data() / "nailgun" / release / data).read_text())
-    enable_plugin(master, path, number, source, configdb="embedded")
-    start = snapshot_contents(master.root / "trees")
+    shutil.copytree(environment(env_id), master.root / "trees", symlinks=True)
+    deployment_data = yaml.safe_load((require_data() / "nailgun" / release / recording_name).read_text())
+    enable_plugin(master, path, env_id, deployment_data, configdb="embedded")
+    original_contents = snapshot_contents(master.root / "trees")
     for stage in ("pre", "main"):
-        process = run_stage(master, stage, number, "--from", "/trees")
+        process = run_stage(master, stage, env_id, "--from", "/trees")
         assert process.returncode == 0, process.stdout + process.stderr
     assert "3 nodes" in process.stdout
     assert "0 documents uploaded, 0 files written" in process.stdout
-    assert snapshot_contents(master.root / "trees") == start
+    assert snapshot_contents(master.root / "trees") == original_contents
 
 
 def test_failure_is_reported_in_the_last_line_and_the_exit_code(master: Jail) -> None:

@@ -16,9 +16,8 @@ from configdb_sync.settings.loader import read_settings
 from tests.peers import browser
 
 ROOT = Path(__file__).resolve().parents[2]
-ATTRIBUTES: dict[str, Any] = yaml.safe_load((ROOT / "environment_config.yaml").read_text(encoding="utf-8"))[
-    "attributes"
-]
+CONFIG_TEXT = (ROOT / "environment_config.yaml").read_text(encoding="utf-8")
+ATTRIBUTES: dict[str, Any] = yaml.safe_load(CONFIG_TEXT)["attributes"]
 PATTERNS = {name: field["regex"]["source"] for name, field in ATTRIBUTES.items() if "regex" in field}
 VALID_VALUES = {
     "configdb_url": ["https://a:1/x"],
@@ -50,8 +49,8 @@ SAMPLES = {
 
 
 def test_every_text_field_has_an_anchored_pattern() -> None:
-    texts = {name for name, field in ATTRIBUTES.items() if field.get("type") in {"text", "password"}}
-    assert texts == PATTERNS.keys() == VALID_VALUES.keys()
+    text_fields = {name for name, field in ATTRIBUTES.items() if field.get("type") in {"text", "password"}}
+    assert text_fields == PATTERNS.keys() == VALID_VALUES.keys()
     for name, pattern in PATTERNS.items():
         assert pattern.startswith("^"), name
         assert pattern.endswith(r"(?![\s\S])"), name

@@ -75,5 +75,5 @@ def test_the_libraries_for_every_python_run_on_centos_7(tmp_path: Path) -> None:
         # Python 3.13 needs a backport of cgi, which must not hide the standard module on older versions.
         assert (tmp_path / "vendor" / f"cp{tag}" / "cgi.py").exists() is (version == "3.13")
     assert not (tmp_path / "vendor/common/cgi.py").exists()
-    assert all(path.parts[len(tmp_path.parts) + 1] != "common" for path in binaries)
+    assert not any(path.is_relative_to(tmp_path / "vendor/common") for path in binaries)
     assert VERSION in plugin_runtime.PYTHONS or sys.version_info >= (3, 14)

@@ -29,7 +29,7 @@ def data_file(tmp_path: Path, release: str) -> Path:
 
 
 @pytest.mark.parametrize("staged", [True, False])
-def test_an_enabled_plugin_is_recognised(tmp_path: Path, data_file: Path, staged: bool) -> None:
+def test_enabled_plugin_is_recognized(tmp_path: Path, data_file: Path, staged: bool) -> None:
     settings = read_settings({}, {}, None, load_plugin_layers(Master(tmp_path), tmp_path, 1, staged=staged))
     assert (settings.configdb, settings.origins["configdb"]) == ("embedded", f"{data_file} ({PLUGIN_NAME})")
     assert settings.nailgun == "https://10.20.0.2:8443"
@@ -37,7 +37,7 @@ def test_an_enabled_plugin_is_recognised(tmp_path: Path, data_file: Path, staged
 
 @pytest.mark.parametrize("keep_section", [True, False])
 @pytest.mark.parametrize("plugins", [[], [{"name": "ldap"}]])
-def test_a_disabled_plugin_is_recognised(tmp_path: Path, data_file: Path, plugins: object, keep_section: bool) -> None:
+def test_disabled_plugin_is_recognized(tmp_path: Path, data_file: Path, plugins: object, keep_section: bool) -> None:
     data = yaml.safe_load(data_file.read_text()) | {"plugins": plugins}
     if not keep_section:
         del data[PLUGIN_NAME]
@@ -45,20 +45,20 @@ def test_a_disabled_plugin_is_recognised(tmp_path: Path, data_file: Path, plugin
     assert load_plugin_layers(Master(tmp_path), tmp_path, 1, staged=False) == ()
 
 
-def test_the_double_generates_what_nailgun_generated(release: str) -> None:
-    recorded = yaml.safe_load(read_recording(release))
-    values = {name: value for name, value in recorded[PLUGIN_NAME].items() if name != "metadata"}
+def test_fake_deployment_data_matches_the_recording(release: str) -> None:
+    recorded_data = yaml.safe_load(read_recording(release))
+    values = {name: value for name, value in recorded_data[PLUGIN_NAME].items() if name != "metadata"}
     # The plugin declared this metadata when the data was recorded.
-    generated = serialize_plugin(
+    generated_section = serialize_plugin(
         values, {"enabled": False, "default_domain": "Default", "label": "ConfigDB synchronisation"}
     )
-    assert {name: generated[name] for name in recorded[PLUGIN_NAME]} == recorded[PLUGIN_NAME]
+    assert {name: generated_section[name] for name in recorded_data[PLUGIN_NAME]} == recorded_data[PLUGIN_NAME]
     environment = serialize_environment(1)
-    assert environment["plugins"][0].items() <= recorded["plugins"][0].items()
-    assert all(type(recorded["nodes"][0][key]) is type(value) for key, value in environment["nodes"][0].items())
+    assert environment["plugins"][0].items() <= recorded_data["plugins"][0].items()
+    assert all(type(recorded_data["nodes"][0][key]) is type(value) for key, value in environment["nodes"][0].items())
 
 
 @pytest.mark.usefixtures("data_file")
 def test_the_environments_nodes_are_listed(tmp_path: Path, release: str) -> None:
-    assert Master(tmp_path).list_node_ids(1) == frozenset("123" if release == "newton" else "12")
+    assert Master(tmp_path).list_node_ids(1) == frozenset({"1", "2", "3"} if release == "newton" else {"1", "2"})
     assert Master(tmp_path).list_node_ids(2) is None

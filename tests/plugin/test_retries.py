@@ -43,7 +43,7 @@ def _is_stopped(group: int) -> bool:
     for path in Path("/proc").glob("[0-9]*/stat"):
         with contextlib.suppress(OSError):
             state, _, group_id = path.read_text(errors="replace").rpartition(")")[2].split()[:3]
-            if (state, group_id) == ("T", str(group)):
+            if state == "T" and group_id == str(group):  # T means stopped
                 return True
     return False
 
@@ -70,9 +70,10 @@ def test_retry_uploads_only_the_remaining_documents(master: Jail, bus: Bus, tree
         for point in ("run-started:1", "environment-created:1"):
             kill_at(master, point)
         kill_at(master, "after-upload:15")
-        # There are 40 documents. At each kill, up to three other threads may have finished an upload too.
         kill_at(master, "after-upload:10")
-        assert 40 - 25 - 6 <= count_uploads(master) <= 40 - 25
+        # Of the 40 documents, 15 + 10 are uploaded. At each kill, up to three other threads may have uploaded one too.
+        max_remaining = 40 - 15 - 10
+        assert max_remaining - 2 * 3 <= count_uploads(master) <= max_remaining
         assert count_uploads(master) == 0
         history = master.run(f"configdb-sync history list --env {ENVIRONMENT}").stdout
         assert history.count("DIED") == 4
@@ -88,7 +89,7 @@ def test_retry_uploads_only_the_remaining_documents(master: Jail, bus: Bus, tree
     ],
 )
 def test_retry_after_a_kill_during_writes(master: Jail, bus: Bus, trees: dict[str, Tree], point: str) -> None:
-    """The override reaches the nodes, is not uploaded as their own value, and can be removed without a trace."""
+    """The override reaches the nodes, is not uploaded back as a node value, and can be removed without a trace."""
     enable_plugin(master, FILE, ENVIRONMENT, configdb="embedded", parallel="1")
     nodes = dict(list(trees.items())[:3])
     scope = f"--env {ENVIRONMENT} --all"

@@ -20,7 +20,8 @@ OTHER_UID = 12345
 UNITS = tuple(
     f"configdb-sync-{name}" for name in ("configdb.service", "tenants.service", "watch.service", "watch.timer")
 )
-SHARED_FILES = (*(f"etc/systemd/system/{unit}" for unit in UNITS), "etc/logrotate.d/configdb-sync")
+LOGROTATE_FILE = "etc/logrotate.d/configdb-sync"
+SHARED_FILES = (*(f"etc/systemd/system/{unit}" for unit in UNITS), LOGROTATE_FILE)
 LINKS = ("usr/share/bash-completion/completions/configdb-sync", "usr/share/man/man1/configdb-sync.1")
 RpmBuilder = Callable[[str], Path]
 
@@ -72,7 +73,8 @@ def install(jail: Jail, rpm: Path, *options: str) -> str:
 def erase(jail: Jail, *versions: str) -> None:
     (jail.root / "systemctl.calls").unlink(missing_ok=True)
     process = jail.rpm("--erase", "--nodeps", *(f"configdb-sync-{version}" for version in versions))
-    assert (process.returncode, "failed" in process.stderr) == (0, False), process.stderr
+    assert process.returncode == 0, process.stderr
+    assert "failed" not in process.stderr
 
 
 def list_systemctl_calls(jail: Jail) -> list[str]:
@@ -82,8 +84,9 @@ def list_systemctl_calls(jail: Jail) -> list[str]:
 
 def get_active_versions(jail: Jail) -> set[str]:
     """Return the versions of the installed command and units."""
-    units = {(jail.root / f"etc/systemd/system/{unit}").read_text().splitlines()[0][5:] for unit in UNITS}
-    return {jail.run("configdb-sync").stdout.strip(), *units}
+    # `build_rpm` starts each unit with the line "# of VERSION".
+    first_lines = [(jail.root / f"etc/systemd/system/{unit}").read_text().splitlines()[0] for unit in UNITS]
+    return {jail.run("configdb-sync").stdout.strip(), *(line.removeprefix("# of ") for line in first_lines)}
 
 
 def list_leftovers(jail: Jail) -> list[str]:
@@ -94,11 +97,12 @@ def test_remaining_version_takes_over_from_a_removed_one(machine: Jail, build_rp
     for version in ("0.1.0", "0.2.0"):
         install(machine, build_rpm(version))
         assert get_active_versions(machine) == {version}
-    (machine.root / SHARED_FILES[-1]).write_text("# an operator's own\n")
+    (machine.root / LOGROTATE_FILE).write_text("# an operator's own\n")
     erase(machine, "0.2")
     assert get_active_versions(machine) == {"0.1.0"}
-    assert [(machine.root / name).readlink().parts[5] for name in LINKS] == ["configdb-sync-0.1"] * 2
-    assert (machine.root / SHARED_FILES[-1]).read_text() == "# an operator's own\n"
+    for name in LINKS:
+        assert (machine.root / name).readlink().is_relative_to("/var/www/nailgun/plugins/configdb-sync-0.1")
+    assert (machine.root / LOGROTATE_FILE).read_text() == "# an operator's own\n"
     # Running services are restarted on the remaining version, and stay enabled.
     assert list_systemctl_calls(machine) == ["daemon-reload", "try-restart"]
     # The dashboard links are still valid.
@@ -170,7 +174,7 @@ def test_install_does_not_follow_another_users_link(machine: Jail, build_rpm: Rp
     os.lchown(link, OTHER_UID, OTHER_UID)
     assert f"/{path} belongs to another user" in install(machine, build_rpm("0.1.0"))
     assert target.stat().st_mode & 0o777 == 0o755
-    # Root's own link may lead to a bigger disk.
+    # A link that belongs to root is followed, because it may lead to a bigger disk.
     os.lchown(link, 0, 0)
     assert "another user" not in install(machine, build_rpm("0.1.0"), "--replacepkgs")
     assert target.stat().st_mode & 0o777 == 0o700

@@ -99,7 +99,7 @@ login: {password: CANARY-login}
     state.mkdir(mode=0o700)
     with (
         run_service(master, "configdb") as (configdb, (url,)),
-        run_service(master, "tenants") as (tenants, (admin, public)),
+        run_service(master, "tenants") as (tenants, (admin_url, public_url)),
     ):
         for process in (configdb, tenants):
             status = Path(f"/proc/{process.pid}/status").read_text()
@@ -113,9 +113,9 @@ login: {password: CANARY-login}
         token = (state / "configdb.token").read_text()
         assert [entry["id"] for entry in get(f"{url}/environments", token).json()] == [5]
         assert get(f"{url}/environments", "x" * 20).status_code == 401
-        response = get(f"{admin}/v1.0/admin", (state / "tenants.token").read_text())
+        response = get(f"{admin_url}/v1.0/admin", (state / "tenants.token").read_text())
         assert response.status_code == 200, response.text
-        assert get(f"{public}/v1.0/admin", "x" * 20).status_code == 401
+        assert get(f"{public_url}/v1.0/admin", "x" * 20).status_code == 401
         result = run_stage(master, "main", 5, "--from", "/trees")
         assert "0 documents uploaded" in result.stdout, result.stdout + result.stderr
         for line in ("admin backup /var/cache/b.tgz", "plan --env 5 --from /trees"):
@@ -130,9 +130,9 @@ login: {password: CANARY-login}
             assert (process.returncode, err) == (0, ""), err
             output += out
         secrets = [token, (state / "tenants.token").read_text(), (state / "mask.key").read_text(), "CANARY"]
-    usage = master.root / "var/log/configdb-sync/usage.log"
-    assert usage.stat().st_mode & 0o777 == 0o600
-    assert '"tenant": "admin"' in usage.read_text() or '"tenant":"admin"' in usage.read_text()
+    usage_log = master.root / "var/log/configdb-sync/usage.log"
+    assert usage_log.stat().st_mode & 0o777 == 0o600
+    assert '"tenant": "admin"' in usage_log.read_text() or '"tenant":"admin"' in usage_log.read_text()
     assert {path.stat().st_mode & 0o077 for path in state.iterdir()} == {0}
     (master.root / "var/log/puppet.log").write_text(output)
     snapshot = {path: path.read_bytes() for path in list_snapshot_files(master.root)}

@@ -64,11 +64,9 @@ def load_settings(master: Master, *, staged: bool, nailgun: PluginSection | None
 def test_environment_file_is_found_in_each_release(master: Master, path: str) -> None:
     write(master, path, SECTION.format(tenant="from-file"))
     settings = load_settings(master, staged=True)
-    assert (settings.tenant, settings.data_sources, settings.nailgun) == (
-        "from-file",
-        ("nova",),
-        "https://10.20.0.2:8443",
-    )
+    assert settings.tenant == "from-file"
+    assert settings.data_sources == ("nova",)
+    assert settings.nailgun == "https://10.20.0.2:8443"
     assert settings.origins["tenant"] == f"{master.root / path} (configdb-sync)"
     assert settings.login["OS_AUTH_URL"] == "http://10.20.0.2:5000"
 
@@ -81,11 +79,15 @@ def test_missing_keys_use_the_plugin_defaults(master: Master) -> None:
 
 
 def test_nailgun_wins_in_a_shell_but_not_in_a_deployment(master: Master) -> None:
-    section = PluginSection("Nailgun", {"tenant": "since", "username": "lcm", "password": "new"}, {})
+    section = PluginSection("Nailgun", {"tenant": "current", "username": "lcm", "password": "new"}, {})
     write(master, "etc/fuel/cluster/5/astute.yaml", SECTION.format(tenant="deployed"))
     assert load_settings(master, staged=True, nailgun=section).tenant == "deployed"
-    shell = load_settings(master, staged=False, nailgun=section)
-    assert (shell.tenant, shell.origins["tenant"], shell.login["OS_PASSWORD"]) == ("since", "Nailgun", "new")
+    shell_settings = load_settings(master, staged=False, nailgun=section)
+    assert (shell_settings.tenant, shell_settings.origins["tenant"], shell_settings.login["OS_PASSWORD"]) == (
+        "current",
+        "Nailgun",
+        "new",
+    )
     assert load_settings(master, staged=False).tenant == "deployed"
 
 

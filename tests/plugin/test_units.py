@@ -119,9 +119,9 @@ def test_drop_in_grants_write_access_only_to_other_paths() -> None:
     assert render_service_drop_in("configdb", [Path("/srv/b"), Path("/srv/a"), Path("/srv/b")]) == (
         '# Written by `configdb-sync admin services apply`.\n[Service]\nReadWritePaths="/srv/a" "/srv/b"\n'
     )
-    for bad in ("/srv/a\nExecStart=/bin/sh", '/srv/"', "/srv/\\x"):
+    for invalid_path in ("/srv/a\nExecStart=/bin/sh", '/srv/"', "/srv/\\x"):
         with pytest.raises(ValueError, match="a control character"):
-            render_service_drop_in("configdb", [Path(bad)])
+            render_service_drop_in("configdb", [Path(invalid_path)])
 
 
 TRANSITIONS = [
@@ -140,6 +140,7 @@ TRANSITIONS = [
 
 
 def apply_steps(current: UnitState, desired: DesiredUnitState) -> UnitState:
+    """Return the state that a unit would have after the planned steps."""
     enabled, active, failed, drop_in, fingerprint = (
         current.enabled,
         current.active,
@@ -170,7 +171,9 @@ def check_convergence(current: UnitState, desired: DesiredUnitState) -> None:
     assert not after.failed
     assert plan_steps(after, desired) == ()
     # A service in the desired state is not touched.
-    if desired.enabled and current == UnitState(True, True, True, False, desired.drop_in, desired.fingerprint):
+    if desired.enabled and current == UnitState(
+        installed=True, enabled=True, active=True, drop_in=desired.drop_in, fingerprint=desired.fingerprint
+    ):
         assert plan_steps(current, desired) == ()
     if current.active and desired.enabled:
         assert (UnitStep.RESTART in plan_steps(current, desired)) is (
@@ -182,14 +185,9 @@ def test_fingerprint_changes_with_key_settings_and_files() -> None:
     fingerprint = compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"})
     assert re.fullmatch("[0-9a-f]{64}", fingerprint)
     assert compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"}) == fingerprint
-    assert (
-        len(
-            {
-                fingerprint,
-                compute_fingerprint(b"l" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"}),
-                compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARy"}}, {"/x": b"CANARY"}),
-                compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARy"}),
-            }
-        )
-        == 4
-    )
+    changed_fingerprints = [
+        compute_fingerprint(b"l" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"CANARY"}),
+        compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "changed"}}, {"/x": b"CANARY"}),
+        compute_fingerprint(b"k" * 32, {"login": {"OS_PASSWORD": "CANARY"}}, {"/x": b"changed"}),
+    ]
+    assert len({fingerprint, *changed_fingerprints}) == 4

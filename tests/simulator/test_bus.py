@@ -121,6 +121,7 @@ def test_duplicate_and_delayed_replies_are_harmless(lab: Laboratory) -> None:
 
 
 def test_discovery_finds_mute_nodes_but_not_silent_ones(lab: Laboratory) -> None:
+    """A mute node replies only to pings, and a silent node to nothing."""
     with simulate_nodes(lab, 3, "1=silent", "2=mute"), connect_nodes(lab) as nodes:
         assert list(nodes.list_ids()) == ["2", "3"]
 
@@ -268,7 +269,8 @@ def test_simulator_starts_its_own_broker_by_default(lab: Laboratory) -> None:
 
 def test_simulator_loads_trees_from_a_directory(tmp_path: Path, lab: Laboratory) -> None:
     failed_run = run_command(build_simulator_command(lab, "--from", str(tmp_path)))
-    assert (failed_run.returncode, "contains no node-<id> directories" in failed_run.stderr) == (2, True)
+    assert failed_run.returncode == 2
+    assert "contains no node-<id> directories" in failed_run.stderr
     create_node(tmp_path, "46")
     with subprocess.Popen(build_simulator_command(lab, "--from", str(tmp_path)), stdout=subprocess.PIPE) as process:
         try:

@@ -89,6 +89,7 @@ def _describe_entry(entry: object) -> object:
 
 
 def _run_operation(operation: Callable[[MCollectiveNodes], Outcome], nodes: MCollectiveNodes) -> Outcome:
+    """Return the operation's result, or the type and text of its error, so that failures can be compared too."""
     try:
         return operation(nodes)
     except ConfigDBSyncError as error:
@@ -96,6 +97,7 @@ def _run_operation(operation: Callable[[MCollectiveNodes], Outcome], nodes: MCol
 
 
 def read_files(nodes: MCollectiveNodes) -> Outcome:
+    """Read node 46, and return its files and its error messages, both by path."""
     (snapshot,) = nodes.read(["46"])
     assert isinstance(snapshot, NodeSnapshot), snapshot
     return dict(snapshot.files), {path: str(error) for path, error in snapshot.errors.items()}
@@ -236,18 +238,20 @@ def test_node_handles_only_valid_requests_for_itself() -> None:
 def test_invalid_messages_are_ignored() -> None:
     nodes = SimulatedNodes({"46": Tree({})}, SIGNER)
     body = envelope.build_rpc_request("execute_shell_command", "execute", SIGNER.caller, {"cmd": "true"})
-    valid = envelope.build_request(SIGNER, body=body, agent="execute_shell_command", request_id="1" * 32, now=NOW)
+    valid_request = envelope.build_request(
+        SIGNER, body=body, agent="execute_shell_command", request_id="1" * 32, now=NOW
+    )
     wrong_signer = replace(SIGNER, psk=b"another key")
-    forged = envelope.build_request(
+    forged_request = envelope.build_request(
         wrong_signer, body=body, agent="execute_shell_command", request_id="1" * 32, now=NOW
     )
     reply_counts = [
         len(list(nodes.handle_request(raw, "46", NOW)))
-        for raw in (valid, b"\x04\x08?", valid, forged, valid, b"", valid)
+        for raw in (valid_request, b"\x04\x08?", valid_request, forged_request, valid_request, b"", valid_request)
     ]
     assert reply_counts == [1, 0, 1, 0, 1, 0, 1]
-    assert not list(nodes.handle_request(valid, "46", NOW + SIGNER.ttl + 1))
-    assert not list(nodes.handle_request(valid, "47", NOW))
+    assert not list(nodes.handle_request(valid_request, "46", NOW + SIGNER.ttl + 1))
+    assert not list(nodes.handle_request(valid_request, "47", NOW))
 
 
 def test_role_file_is_written_only_if_astute_yaml_links_to_it(tmp_path: Path) -> None:
