@@ -97,7 +97,7 @@ class _BusProvider(Provider):
 
         def report_ignored(node_ids: Sequence[str]) -> None:
             if on_note is not None:
-                on_note(format_note(node_ids, f"skipped: it is not in environment {env}"))
+                on_note(format_note(node_ids, f"skipped: not in environment {env}"))
 
         with open_bus(settings) as bus:
             connect = partial(_connect_bus_nodes, bus, settings, env)

@@ -63,7 +63,7 @@ def test_outside_nodes_are_skipped_without_nailgun(
     result = run_stage(product, stage=stage)
     assert result.code == ExitCode.OK, result.out
     assert [line for line in result.out.splitlines() if line.startswith("note:")] == [
-        "note: nodes 8, 9: skipped: it is not in environment 5",
+        "note: nodes 8, 9: skipped: not in environment 5",
         "note: node 2: skipped: the node does not respond",
         "note: node 3: skipped: the node has not been deployed yet",
     ]
