@@ -15,7 +15,7 @@ import pytest
 from xdist.scheduler import LoadFileScheduling
 
 from tests.support import fixtures, skips
-from tests.support.product import Product, create_product
+from tests.support.command_line import CommandLine, create_command_line
 
 pytest_plugins = (
     "pytester",
@@ -82,9 +82,9 @@ def environment(tmp_path: Path) -> Callable[[int], Path]:
 
 
 @pytest.fixture
-def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
+def cli(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
     """The command line, with an empty state directory."""
-    return create_product(tmp_path / "state", monkeypatch)
+    return create_command_line(tmp_path / "state", monkeypatch)
 
 
 @pytest.fixture

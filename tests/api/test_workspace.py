@@ -18,7 +18,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 from configdb_sync.plugin.fuel_settings import Master
 from configdb_sync.store.runs import DONE, RunInfo, RunJournal, RunNode, RunStore
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 
 
 class FixedClock(SystemClock):
@@ -36,8 +36,8 @@ def create_cloud(parent: Path, env: int) -> Path:
 
 
 @pytest.fixture
-def workspace(product: Product) -> Iterator[Workspace]:
-    with Workspace(state=product.state, author="alice", clock=FixedClock()) as workspace:
+def workspace(cli: CommandLine) -> Iterator[Workspace]:
+    with Workspace(state=cli.state, author="alice", clock=FixedClock()) as workspace:
         yield workspace
 
 
@@ -55,9 +55,9 @@ def test_each_sync_is_a_new_run_and_prints_nothing(
 
 
 @pytest.mark.parametrize("settings", [{"paralel": 2}, {"parallel": 0}, {"author": ""}, {"env": 0}])
-def test_invalid_settings_are_rejected(product: Product, settings: dict[str, Any]) -> None:
+def test_invalid_settings_are_rejected(cli: CommandLine, settings: dict[str, Any]) -> None:
     with pytest.raises(SettingsError, match=next(iter(settings))):
-        Workspace(product.state, **settings)
+        Workspace(cli.state, **settings)
 
 
 @pytest.mark.parametrize("arguments", [{"node": []}, {"accept": "both"}])
@@ -78,14 +78,14 @@ def test_default_environment_is_the_only_one(workspace: Workspace, tmp_path: Pat
 
 
 def test_env_setting_selects_environment_and_plugin_settings(
-    product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = tmp_path / "etc/fuel/cluster/7"
     cluster.mkdir(parents=True)
     (cluster / "astute.yaml").write_text("configdb-sync: {configdb: embedded, tenant: blue}\n")
     monkeypatch.setattr(session, "MASTER", Master(tmp_path))
     monkeypatch.setenv("CONFIGDB_SYNC_ENV", "7")
-    with Workspace(product.state) as workspace:
+    with Workspace(cli.state) as workspace:
         default_env, other_env = workspace.environment(), workspace.environment(0)
     assert (default_env.id, default_env.session.settings.tenant) == (7, "blue")
     assert (other_env.id, other_env.session.settings.tenant) == (0, "admin")
@@ -113,8 +113,8 @@ def test_default_source_prefers_node_files(
         workspace.environment(6).plan()
 
 
-def test_mistyped_environment_does_not_affect_defaults(product: Product, tmp_path: Path) -> None:
+def test_mistyped_environment_does_not_affect_defaults(cli: CommandLine, tmp_path: Path) -> None:
     cloud = create_cloud(tmp_path, 5)
-    assert product("sync", "--env", 5, "--from", cloud).code == ExitCode.OK
-    assert product("sync", "--env", 55, "--from", cloud).code != ExitCode.OK
-    assert [product("plan", "--exit-code").code, product("sync").code] == [ExitCode.OK, ExitCode.OK]
+    assert cli("sync", "--env", 5, "--from", cloud).code == ExitCode.OK
+    assert cli("sync", "--env", 55, "--from", cloud).code != ExitCode.OK
+    assert [cli("plan", "--exit-code").code, cli("sync").code] == [ExitCode.OK, ExitCode.OK]

@@ -24,7 +24,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import StateError
 from configdb_sync.store.bootstrap import STORE_TABLES, open_store
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 
 MASK_KEY = b"sixteen characters and more\n"
 
@@ -115,28 +115,28 @@ INVALID_ARCHIVES: dict[str, list[tuple[tarfile.TarInfo, bytes]]] = {
 
 
 @pytest.mark.parametrize("mode", [0o640, 0o604, 0o620, 0o602])
-def test_backup_accessible_to_others_is_rejected(mode: int, tmp_path: Path, product: Product) -> None:
+def test_backup_accessible_to_others_is_rejected(mode: int, tmp_path: Path, cli: CommandLine) -> None:
     path = write_archive(tmp_path / "a.tgz", [build_file_member(*MANIFEST), build_file_member("mask.key")])
     path.chmod(mode)
-    result = product("admin", "restore", path)
+    result = cli("admin", "restore", path)
     assert result.code == ExitCode.USAGE
     assert f"chmod 0600 {path}" in result.err
-    assert list(product.state.iterdir()) == []
+    assert list(cli.state.iterdir()) == []
     path.chmod(0o600)
-    assert product("admin", "restore", path).code == ExitCode.OK
+    assert cli("admin", "restore", path).code == ExitCode.OK
 
 
 @pytest.mark.parametrize("case", INVALID_ARCHIVES)
-def test_invalid_archive_restores_nothing(case: str, tmp_path: Path, product: Product) -> None:
+def test_invalid_archive_restores_nothing(case: str, tmp_path: Path, cli: CommandLine) -> None:
     path = write_archive(tmp_path / "a.tgz", INVALID_ARCHIVES[case])
-    result = product("admin", "restore", path)
+    result = cli("admin", "restore", path)
     assert result.code == ExitCode.USAGE, result.out
-    assert list(product.state.iterdir()) == []
+    assert list(cli.state.iterdir()) == []
     assert sorted(entry.name for entry in tmp_path.iterdir()) == ["a.tgz", "state"]
 
 
 @pytest.mark.parametrize("kind", [tarfile.XHDTYPE, tarfile.XGLTYPE, tarfile.GNUTYPE_LONGNAME, tarfile.GNUTYPE_LONGLINK])
-def test_extended_headers_are_rejected_unread(kind: bytes, tmp_path: Path, product: Product) -> None:
+def test_extended_headers_are_rejected_unread(kind: bytes, tmp_path: Path, cli: CommandLine) -> None:
     info = tarfile.TarInfo("x")
     info.type = kind
     info.size = 1 << 40  # tarfile would read this into memory
@@ -145,17 +145,17 @@ def test_extended_headers_are_rejected_unread(kind: bytes, tmp_path: Path, produ
     (tmp_path / "deep.tgz").write_bytes(gzip.compress(info.tobuf() * 3000 + bytes(1024)))
     for name in ("large.tgz", "deep.tgz"):
         (tmp_path / name).chmod(0o600)
-        result = product("admin", "restore", tmp_path / name)
+        result = cli("admin", "restore", tmp_path / name)
         assert result.code == ExitCode.USAGE
         assert "damaged" in result.err
         assert "Traceback" not in result.err
-    assert list(product.state.iterdir()) == []
+    assert list(cli.state.iterdir()) == []
 
 
-def test_valid_archive_is_restored(tmp_path: Path, product: Product) -> None:
+def test_valid_archive_is_restored(tmp_path: Path, cli: CommandLine) -> None:
     path = write_archive(tmp_path / "a.tgz", [build_file_member(*MANIFEST), build_file_member("mask.key")])
-    assert product("admin", "restore", path).code == ExitCode.OK
-    assert (product.state / "mask.key").read_bytes() == MASK_KEY
+    assert cli("admin", "restore", path).code == ExitCode.OK
+    assert (cli.state / "mask.key").read_bytes() == MASK_KEY
 
 
 @pytest.mark.parametrize(
@@ -172,12 +172,12 @@ def test_valid_archive_is_restored(tmp_path: Path, product: Product) -> None:
     ],
 )
 def test_file_that_is_not_an_archive_is_rejected(
-    create: Callable[[Path], Any], expected: str, tmp_path: Path, product: Product
+    create: Callable[[Path], Any], expected: str, tmp_path: Path, cli: CommandLine
 ) -> None:
     create(tmp_path / "a.tgz")
     if (tmp_path / "a.tgz").is_file():
         (tmp_path / "a.tgz").chmod(0o600)
-    result = product("admin", "restore", tmp_path / "a.tgz")
+    result = cli("admin", "restore", tmp_path / "a.tgz")
     assert result.code == ExitCode.USAGE
     assert expected in result.err
 
@@ -267,12 +267,12 @@ def write_backup(directory: Path, name: str, source: Path) -> Path:
     return directory / "a.tgz"
 
 
-def test_restore_upgrades_old_schema(tmp_path: Path, product: Product) -> None:
+def test_restore_upgrades_old_schema(tmp_path: Path, cli: CommandLine) -> None:
     source = tmp_path / "old.sqlite"
     with closing(sqlite3.connect(source)) as connection:
         connection.execute("CREATE TABLE older (n)")
-    assert product("admin", "restore", write_backup(tmp_path, archive.STATE_DATABASE_NAME, source)).code == ExitCode.OK
-    with closing(sqlite3.connect(product.state / "configdb-sync.sqlite")) as connection:
+    assert cli("admin", "restore", write_backup(tmp_path, archive.STATE_DATABASE_NAME, source)).code == ExitCode.OK
+    with closing(sqlite3.connect(cli.state / "configdb-sync.sqlite")) as connection:
         assert connection.execute(f"SELECT version_num FROM {STORE_TABLES.version_table}").fetchone() == (
             STORE_TABLES.head,
         )
@@ -281,7 +281,7 @@ def test_restore_upgrades_old_schema(tmp_path: Path, product: Product) -> None:
 
 
 @pytest.mark.parametrize("name", [archive.STATE_DATABASE_NAME, archive.CONFIGDB_DATABASE_NAME])
-def test_newer_schema_is_rejected(tmp_path: Path, product: Product, name: str) -> None:
+def test_newer_schema_is_rejected(tmp_path: Path, cli: CommandLine, name: str) -> None:
     source = tmp_path / "new.sqlite"
     open_database = open_store if name == archive.STATE_DATABASE_NAME else open_configdb
     with closing(open_database(f"sqlite:///{source}")):
@@ -291,18 +291,18 @@ def test_newer_schema_is_rejected(tmp_path: Path, product: Product, name: str) -
         connection.execute(f"UPDATE {table} SET version_num = '9999'")
         connection.commit()
         connection.execute("PRAGMA journal_mode=DELETE")
-    result = product("admin", "restore", write_backup(tmp_path, name, source))
+    result = cli("admin", "restore", write_backup(tmp_path, name, source))
     assert result.code == ExitCode.USAGE
     assert "version" in result.err
-    assert list(product.state.iterdir()) == []
+    assert list(cli.state.iterdir()) == []
 
 
-def test_corrupt_database_is_rejected(tmp_path: Path, product: Product) -> None:
+def test_corrupt_database_is_rejected(tmp_path: Path, cli: CommandLine) -> None:
     (tmp_path / "x").write_bytes(b"SQLite format 3\0" + b"x" * 5000)
-    result = product("admin", "restore", write_backup(tmp_path, archive.CONFIGDB_DATABASE_NAME, tmp_path / "x"))
+    result = cli("admin", "restore", write_backup(tmp_path, archive.CONFIGDB_DATABASE_NAME, tmp_path / "x"))
     assert result.code == ExitCode.USAGE
     assert "not a valid SQLite database" in result.err
-    assert list(product.state.iterdir()) == []
+    assert list(cli.state.iterdir()) == []
 
 
 def test_failed_write_overwrites_nothing_and_leaves_no_partial_file(tmp_path: Path) -> None:

@@ -13,8 +13,8 @@ from configdb_sync.common.clock import SystemClock
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.store.lease import acquire_file_lock
 from tests.support import processes
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, create_command_line, snapshot_contents
 from tests.support.configdb_server import NODE
-from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product, snapshot_contents
 from tests.support.service import create_sample_environment, run_configdb_server
 from tests.support.trees import create_node_trees
 
@@ -23,116 +23,116 @@ NODE_2_KEY = ("--env", 5, *NODE_2_DOCUMENT, "--key")
 
 
 @pytest.fixture
-def new_master(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
+def new_master(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
     """An installation with a separate state directory."""
-    return create_product(tmp_path / "other", monkeypatch)
+    return create_command_line(tmp_path / "other", monkeypatch)
 
 
-def run_ok(product: Product, *arguments: object) -> str:
-    result = product(*arguments)
+def run_ok(cli: CommandLine, *arguments: object) -> str:
+    result = cli(*arguments)
     assert result.code == ExitCode.OK, result.out + result.err
     return result.out
 
 
-def override_nova_debug(product: Product) -> None:
+def override_nova_debug(cli: CommandLine) -> None:
     """Set ``nova.debug`` to true on node 2 with a raw override."""
     value_options = ("--value", "true", "--type", "bool")
-    run_ok(product, "config", "override", *SKIP_TYPO_CHECKS, *NODE_2_KEY, "nova.debug", *value_options)
+    run_ok(cli, "config", "override", *SKIP_TYPO_CHECKS, *NODE_2_KEY, "nova.debug", *value_options)
 
 
 def test_move_to_new_master_keeps_overrides_and_writes_nothing(
-    product: Product, new_master: Product, tmp_path: Path
+    cli: CommandLine, new_master: CommandLine, tmp_path: Path
 ) -> None:
     """U18: a raw override of one node, and a rule for all nodes, including those that are added later."""
-    trees = create_node_trees(tmp_path / "trees", "1", "2", "3")
-    sync = ("sync", "--env", 5, "--from", trees)
-    original = snapshot_contents(trees)
-    run_ok(product, *sync)
-    override_nova_debug(product)
-    run_ok(product, "override", "set", "use_syslog=false", "--env", 5, "--all", "--reason", "ticket 4711")
-    run_ok(product, *sync)
-    run_ok(product, "tenant", "create", "blue")
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2", "3")
+    sync = ("sync", "--env", 5, "--from", nodes_dir)
+    original = snapshot_contents(nodes_dir)
+    run_ok(cli, *sync)
+    override_nova_debug(cli)
+    run_ok(cli, "override", "set", "use_syslog=false", "--env", 5, "--all", "--reason", "ticket 4711")
+    run_ok(cli, *sync)
+    run_ok(cli, "tenant", "create", "blue")
     archive = tmp_path / "a.tgz"
-    run_ok(product, "admin", "backup", archive)
+    run_ok(cli, "admin", "backup", archive)
     assert archive.stat().st_mode & 0o777 == 0o600
-    with_overrides = snapshot_contents(trees)
+    with_overrides = snapshot_contents(nodes_dir)
     assert with_overrides != original
 
     run_ok(new_master, "admin", "restore", archive)
     new_master.pop_writes()
     for command in (("override", "list"), ("history", "list"), ("history", "list", *NODE_2_DOCUMENT)):
-        assert run_ok(new_master, *command, "--env", 5) == run_ok(product, *command, "--env", 5)
+        assert run_ok(new_master, *command, "--env", 5) == run_ok(cli, *command, "--env", 5)
     assert "ticket 4711" in run_ok(new_master, "override", "list", "--env", 5)
     assert "blue" in run_ok(new_master, "tenant", "list")
     assert "0 documents uploaded, 0 files written" in run_ok(new_master, *sync, "--stage", "main")
     assert new_master.pop_writes() == []
-    assert snapshot_contents(trees) == with_overrides
+    assert snapshot_contents(nodes_dir) == with_overrides
     # A node added later gets the rule too. Removing the overrides restores every file byte for byte.
     create_node_trees(tmp_path / "late", "4")
-    (tmp_path / "late/node-4").rename(trees / "node-4")
+    (tmp_path / "late/node-4").rename(nodes_dir / "node-4")
     run_ok(new_master, *sync)
-    assert b"use_syslog: false" in (trees / "node-4/etc/hiera/globals.yaml").read_bytes()
+    assert b"use_syslog: false" in (nodes_dir / "node-4/etc/hiera/globals.yaml").read_bytes()
     run_ok(new_master, "override", "unset", "use_syslog", "--env", 5, "--all")
     run_ok(new_master, "config", "rm-override", *NODE_2_KEY, "nova.debug")
     run_ok(new_master, *sync)
-    assert {path: content for path, content in snapshot_contents(trees).items() if "node-4" not in path} == original
+    assert {path: content for path, content in snapshot_contents(nodes_dir).items() if "node-4" not in path} == original
 
 
 @pytest.mark.parametrize("point", ["run-started", "after-upload", "after-record", "after-write", "node-done"])
 def test_backup_of_interrupted_run_can_be_resumed(
-    product: Product, new_master: Product, tmp_path: Path, point: str
+    cli: CommandLine, new_master: CommandLine, tmp_path: Path, point: str
 ) -> None:
     """The run is killed before the backup. The old master then finishes it, so the nodes are ahead of the backup."""
-    trees = create_node_trees(tmp_path / "trees", "1", "2")
-    sync = ("sync", "--env", 5, "--from", trees)
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
+    sync = ("sync", "--env", 5, "--from", nodes_dir)
     if point not in {"run-started", "after-upload"}:
-        run_ok(product, *sync)
-        override_nova_debug(product)
-        run_ok(product, "override", "set", "use_syslog=false", "--env", 5, "--all")
-    assert processes.wait_for_child(processes.fork(lambda: product(*sync), point)), "the run was not killed"
-    run_ok(product, "admin", "backup", tmp_path / "a.tgz")
-    run_ok(product, *sync)
+        run_ok(cli, *sync)
+        override_nova_debug(cli)
+        run_ok(cli, "override", "set", "use_syslog=false", "--env", 5, "--all")
+    assert processes.wait_for_child(processes.fork(lambda: cli(*sync), point)), "the run was not killed"
+    run_ok(cli, "admin", "backup", tmp_path / "a.tgz")
+    run_ok(cli, *sync)
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
     run_ok(new_master, *sync)
-    assert run_ok(new_master, "override", "list", "--env", 5) == run_ok(product, "override", "list", "--env", 5)
+    assert run_ok(new_master, "override", "list", "--env", 5) == run_ok(cli, "override", "list", "--env", 5)
     new_master.pop_writes()
     run_ok(new_master, *sync)
     assert new_master.pop_writes() == []
 
 
-def test_backups_during_a_run_are_usable(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    trees = create_node_trees(tmp_path / "trees", *map(str, range(1, 13)))
-    before = snapshot_contents(trees)
-    sync = ("sync", "--env", 5, "--from", trees)
-    process = processes.start(product.state, *sync)
+def test_backups_during_a_run_are_usable(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    nodes_dir = create_node_trees(tmp_path / "trees", *map(str, range(1, 13)))
+    before = snapshot_contents(nodes_dir)
+    sync = ("sync", "--env", 5, "--from", nodes_dir)
+    process = processes.start(cli.state, *sync)
     archives: list[Path] = []
     while process.poll() is None or not archives:
         archive = tmp_path / f"{len(archives)}.tgz"
-        if product("admin", "backup", archive).code == ExitCode.OK:
+        if cli("admin", "backup", archive).code == ExitCode.OK:
             archives.append(archive)
     _, stderr = process.communicate()
     assert process.returncode == ExitCode.OK, stderr
     for archive in {archives[0], archives[len(archives) // 2], archives[-1]}:
-        new_master = create_product(tmp_path / f"{archive.stem}-state", monkeypatch)
+        new_master = create_command_line(tmp_path / f"{archive.stem}-state", monkeypatch)
         run_ok(new_master, "admin", "restore", archive)
         run_ok(new_master, *sync)
-        assert snapshot_contents(trees) == before
+        assert snapshot_contents(nodes_dir) == before
 
 
 def test_override_set_after_backup_does_not_become_the_nodes_value(
-    product: Product, new_master: Product, tmp_path: Path
+    cli: CommandLine, new_master: CommandLine, tmp_path: Path
 ) -> None:
     """U18: the restored records do not know these overrides, so they look like the node's changes."""
-    trees = create_node_trees(tmp_path / "trees", "1", "2")
-    sync = ("sync", "--env", 5, "--from", trees)
-    run_ok(product, *sync)
-    file = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
+    sync = ("sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, *sync)
+    file = nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml"
     original = yaml.safe_load(file.read_text())
-    run_ok(product, "admin", "backup", tmp_path / "a.tgz")
-    override_nova_debug(product)
+    run_ok(cli, "admin", "backup", tmp_path / "a.tgz")
+    override_nova_debug(cli)
     node_1_key = ("--env", 5, "-r", "override/common", "--level", "nodes=1", "--key", "x")
-    run_ok(product, "config", "override", *SKIP_TYPO_CHECKS, *node_1_key, "--value", "1", "--type", "int")
-    run_ok(product, *sync)
+    run_ok(cli, "config", "override", *SKIP_TYPO_CHECKS, *node_1_key, "--value", "1", "--type", "int")
+    run_ok(cli, *sync)
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
     for _ in range(2):
         result = new_master(*sync)
@@ -147,60 +147,60 @@ def test_override_set_after_backup_does_not_become_the_nodes_value(
 
 
 def test_a_rule_set_after_the_backup_does_not_become_the_nodes_value(
-    product: Product, new_master: Product, tmp_path: Path
+    cli: CommandLine, new_master: CommandLine, tmp_path: Path
 ) -> None:
     """U18: the restored state has the older rule, while the node's file has both."""
-    trees = create_node_trees(tmp_path / "trees", "2")
-    sync = ("sync", "--env", 5, "--from", trees)
-    run_ok(product, *sync)
-    run_ok(product, "override", "set", "use_syslog=false", "--env", 5, "--all")
-    run_ok(product, *sync)
-    run_ok(product, "admin", "backup", tmp_path / "a.tgz")
-    run_ok(product, "override", "set", "nova.debug=true", "--env", 5, "--all")
-    run_ok(product, *sync)
+    nodes_dir = create_node_trees(tmp_path / "trees", "2")
+    sync = ("sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, *sync)
+    run_ok(cli, "override", "set", "use_syslog=false", "--env", 5, "--all")
+    run_ok(cli, *sync)
+    run_ok(cli, "admin", "backup", tmp_path / "a.tgz")
+    run_ok(cli, "override", "set", "nova.debug=true", "--env", 5, "--all")
+    run_ok(cli, *sync)
 
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
     assert new_master(*sync).code == ExitCode.PARTIAL
     assert run_ok(new_master, "config", "get", *NODE_2_KEY, "nova.debug") == "false\n"
     run_ok(new_master, *sync, "--accept-configdb")
-    assert yaml.safe_load((trees / "node-2/etc/fuel/cluster/5/astute.yaml").read_text())["nova"]["debug"] is False
-    assert yaml.safe_load((trees / "node-2/etc/hiera/globals.yaml").read_text())["use_syslog"] is False
+    assert yaml.safe_load((nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml").read_text())["nova"]["debug"] is False
+    assert yaml.safe_load((nodes_dir / "node-2/etc/hiera/globals.yaml").read_text())["use_syslog"] is False
 
 
-def test_unchanged_node_is_trusted_after_one_sync(product: Product, new_master: Product, tmp_path: Path) -> None:
-    trees = create_node_trees(tmp_path / "trees", "1")
-    sync = ("sync", "--env", 5, "--from", trees)
-    run_ok(product, *sync)
-    run_ok(product, "admin", "backup", tmp_path / "a.tgz")
+def test_unchanged_node_is_trusted_after_one_sync(cli: CommandLine, new_master: CommandLine, tmp_path: Path) -> None:
+    nodes_dir = create_node_trees(tmp_path / "trees", "1")
+    sync = ("sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, *sync)
+    run_ok(cli, "admin", "backup", tmp_path / "a.tgz")
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
     run_ok(new_master, *sync)
-    file = trees / "node-1/etc/fuel/cluster/5/astute.yaml"
+    file = nodes_dir / "node-1/etc/fuel/cluster/5/astute.yaml"
     file.write_text(file.read_text().replace("workers: 4", "workers: 5"))
     assert "1 document uploaded" in run_ok(new_master, *sync, "--stage", "main")
 
 
-def test_restore_over_existing_state_requires_replace(product: Product, tmp_path: Path) -> None:
-    trees = create_node_trees(tmp_path / "trees", "1", "2")
-    run_ok(product, "sync", "--env", 5, "--from", trees)
-    run_ok(product, "admin", "backup", tmp_path / "a.tgz")
-    override_nova_debug(product)
-    result = product("admin", "restore", tmp_path / "a.tgz")
+def test_restore_over_existing_state_requires_replace(cli: CommandLine, tmp_path: Path) -> None:
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
+    run_ok(cli, "sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, "admin", "backup", tmp_path / "a.tgz")
+    override_nova_debug(cli)
+    result = cli("admin", "restore", tmp_path / "a.tgz")
     assert result.code == ExitCode.USAGE
     assert "--replace" in result.err
-    assert "nova" in run_ok(product, "override", "list", "--env", 5)
+    assert "nova" in run_ok(cli, "override", "list", "--env", 5)
     # An active run also blocks the restore.
-    with acquire_file_lock(product.state, 5, 0, SystemClock()):
-        assert product("admin", "restore", "--replace", tmp_path / "a.tgz", "--wait", 0).code == ExitCode.BUSY
-    assert "nova" in run_ok(product, "override", "list", "--env", 5)
-    run_ok(product, "admin", "restore", "--replace", tmp_path / "a.tgz")
-    assert "nova" not in run_ok(product, "override", "list", "--env", 5)
-    assert {path.stat().st_mode & 0o777 for path in product.state.iterdir()} == {0o600}
-    assert product("admin", "backup", tmp_path / "a.tgz").code == ExitCode.USAGE
+    with acquire_file_lock(cli.state, 5, 0, SystemClock()):
+        assert cli("admin", "restore", "--replace", tmp_path / "a.tgz", "--wait", 0).code == ExitCode.BUSY
+    assert "nova" in run_ok(cli, "override", "list", "--env", 5)
+    run_ok(cli, "admin", "restore", "--replace", tmp_path / "a.tgz")
+    assert "nova" not in run_ok(cli, "override", "list", "--env", 5)
+    assert {path.stat().st_mode & 0o777 for path in cli.state.iterdir()} == {0o600}
+    assert cli("admin", "backup", tmp_path / "a.tgz").code == ExitCode.USAGE
 
 
-def test_running_server_survives_backup_and_restore(product: Product, tmp_path: Path) -> None:
-    with run_configdb_server("--state", str(product.state)) as (url, _):
-        headers = {"X-Auth-Token": (product.state / "configdb.token").read_text()}
+def test_running_server_survives_backup_and_restore(cli: CommandLine, tmp_path: Path) -> None:
+    with run_configdb_server("--state", str(cli.state)) as (url, _):
+        headers = {"X-Auth-Token": (cli.state / "configdb.token").read_text()}
         create_sample_environment(url, headers)
 
         def put(value: int) -> None:
@@ -211,32 +211,30 @@ def test_running_server_survives_backup_and_restore(product: Product, tmp_path: 
             return int(requests.get(f"{url}{NODE}/values", headers=headers, timeout=20).json()["a"])
 
         put(1)
-        run_ok(product, "admin", "backup", tmp_path / "a.tgz")
+        run_ok(cli, "admin", "backup", tmp_path / "a.tgz")
         put(2)
-        run_ok(product, "admin", "restore", "--replace", tmp_path / "a.tgz")
+        run_ok(cli, "admin", "restore", "--replace", tmp_path / "a.tgz")
         assert read() == 1
         put(3)
         assert read() == 3
 
 
-def test_backup_of_empty_state_fails(product: Product, tmp_path: Path) -> None:
-    assert product("admin", "backup", tmp_path / "a.tgz").code == ExitCode.USAGE
+def test_backup_of_empty_state_fails(cli: CommandLine, tmp_path: Path) -> None:
+    assert cli("admin", "backup", tmp_path / "a.tgz").code == ExitCode.USAGE
     assert list(tmp_path.glob("*.tgz")) == []
 
 
 @pytest.mark.parametrize("server", ["db.example.com", "one.example.com:5432,two.example.com:5432"])
-def test_external_database_is_reported_without_password(product: Product, tmp_path: Path, server: str) -> None:
-    run_ok(product, "history", "list")
+def test_external_database_is_reported_without_password(cli: CommandLine, tmp_path: Path, server: str) -> None:
+    run_ok(cli, "history", "list")
     url = f"postgresql://lcm:CANARY@{server}/configdb"
-    output = run_ok(product, "admin", "backup", tmp_path / "a.tgz", "--configdb-database", url)
+    output = run_ok(cli, "admin", "backup", tmp_path / "a.tgz", "--configdb-database", url)
     assert f"postgresql://{server}/configdb" in output
     assert "pg_dump" in output
     assert b"CANARY" not in gzip.decompress((tmp_path / "a.tgz").read_bytes())
     assert "CANARY" not in output
-    restore = product("admin", "restore", "--replace", tmp_path / "a.tgz", "--database", url)
+    restore = cli("admin", "restore", "--replace", tmp_path / "a.tgz", "--database", url)
     assert restore.code == ExitCode.USAGE
     assert f"postgresql://{server}/configdb" in restore.err
     assert "CANARY" not in restore.err
-    assert "pg_restore" in run_ok(
-        product, "admin", "restore", "--replace", tmp_path / "a.tgz", "--configdb-database", url
-    )
+    assert "pg_restore" in run_ok(cli, "admin", "restore", "--replace", tmp_path / "a.tgz", "--configdb-database", url)

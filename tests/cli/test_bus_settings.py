@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 
 BROKER = """\
 plugin.rabbitmq.pool.size = 1
@@ -27,7 +27,7 @@ securityprovider = psk
     [("ca", None), ("ca", "no certificate"), ("cert", None), ("cert", "no certificate"), ("ciphers", None)],
 )
 def test_unusable_tls_file_is_a_usage_error(
-    product: Product, tmp_path: Path, option: str, content: str | None, stage: tuple[str, ...]
+    cli: CommandLine, tmp_path: Path, option: str, content: str | None, stage: tuple[str, ...]
 ) -> None:
     tls_file = tmp_path / "tls.pem"
     if content is not None:
@@ -37,7 +37,7 @@ def test_unusable_tls_file_is_a_usage_error(
     file.write_text(f"{BROKER}plugin.rabbitmq.pool.1.ssl = 1\nplugin.rabbitmq.pool.1.ssl.{option} = {tls_file}\n")
     # With these limits, the test would hang if the error were retried.
     bus_options = ("--from", "mcollective", "--mco-config", file, "--mco-attempts", 100, "--mco-connect-limit", 3600)
-    result = product("sync", "--env", 5, *bus_options, *stage)
+    result = cli("sync", "--env", 5, *bus_options, *stage)
     output = result.out + result.err
     assert result.code == ExitCode.USAGE, output
     assert "plugin.rabbitmq.pool.1.ssl" in output
@@ -56,11 +56,11 @@ def test_unusable_tls_file_is_a_usage_error(
     ],
 )
 def test_missing_file_is_reported_with_its_option(
-    product: Product, tmp_path: Path, options: tuple[str, ...], faulty_option: str
+    cli: CommandLine, tmp_path: Path, options: tuple[str, ...], faulty_option: str
 ) -> None:
     (tmp_path / "trees/node-1/etc/hiera").mkdir(parents=True)
     source = () if "--from" in options else ("--from", tmp_path / "trees")
-    result = product("sync", "--env", 5, *source, *options)
+    result = cli("sync", "--env", 5, *source, *options)
     assert result.code == ExitCode.USAGE, result.err
     assert faulty_option in result.err
     assert "/nowhere" in result.err

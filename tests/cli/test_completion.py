@@ -16,13 +16,13 @@ import pytest
 from click.shell_completion import ShellComplete
 
 from configdb_sync.cli import completion
-from configdb_sync.cli.main import cli
+from configdb_sync.cli.main import cli as root_command
 from configdb_sync.cli.shell import COMPLETION_VARIABLE, PortableBashComplete
 from configdb_sync.errors import ConnectionLostError
 from configdb_sync.http.transport import HttpRequest
 from tests.cli.test_help import LEAVES
 from tests.support import processes
-from tests.support.product import Product, create_product, snapshot
+from tests.support.command_line import CommandLine, create_command_line, snapshot
 from tests.support.trees import create_node_trees
 
 GET_GLOBALS = ("config", "get", "--env", "5", "-r", "globals")
@@ -32,19 +32,19 @@ GET_GLOBALS = ("config", "get", "--env", "5", "-r", "globals")
 def cloud(tmp_path_factory: pytest.TempPathFactory) -> Any:
     directory = tmp_path_factory.mktemp("completion")
     with pytest.MonkeyPatch.context() as patch:
-        product = create_product(directory / "state", patch)
-        assert product("sync", "--env", 5, "--from", create_node_trees(directory / "trees", "2", "10")).code == 0
-        assert product("tenant", "create", "acme").code == 0
+        cli = create_command_line(directory / "state", patch)
+        assert cli("sync", "--env", 5, "--from", create_node_trees(directory / "trees", "2", "10")).code == 0
+        assert cli("tenant", "create", "acme").code == 0
         # A slow machine must not fail these tests.
         patch.setattr(completion, "_TIMEOUT_SECONDS", 60)
-        yield product
+        yield cli
 
 
-def get_completions(product: Product, *words: str) -> list[str]:
+def get_completions(cli: CommandLine, *words: str) -> list[str]:
     *args, incomplete = words
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("CONFIGDB_SYNC_STATE", str(product.state))
-        items = ShellComplete(cli, {}, "configdb-sync", COMPLETION_VARIABLE).get_completions(args, incomplete)
+        patch.setenv("CONFIGDB_SYNC_STATE", str(cli.state))
+        items = ShellComplete(root_command, {}, "configdb-sync", COMPLETION_VARIABLE).get_completions(args, incomplete)
     return [item.value for item in items]
 
 
@@ -75,11 +75,11 @@ def get_completions(product: Product, *words: str) -> list[str]:
         (("history", "show", "la"), ["last"]),
     ],
 )
-def test_values_are_completed(cloud: Product, words: tuple[str, ...], expected: list[str]) -> None:
+def test_values_are_completed(cloud: CommandLine, words: tuple[str, ...], expected: list[str]) -> None:
     assert sorted(get_completions(cloud, *words)) == sorted(expected)
 
 
-def test_runs_are_completed(cloud: Product) -> None:
+def test_runs_are_completed(cloud: CommandLine) -> None:
     assert get_completions(cloud, "history", "show", "req-") == [
         cloud("status", "--format", "json").json["environments"][0]["last_run"]["id"]
     ]
@@ -100,7 +100,7 @@ def test_missing_state_is_neither_created_nor_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("CONFIGDB_SYNC_STATE", str(tmp_path / "state"))
-    complete = ShellComplete(cli, {}, "configdb-sync", COMPLETION_VARIABLE).get_completions
+    complete = ShellComplete(root_command, {}, "configdb-sync", COMPLETION_VARIABLE).get_completions
     for args in (
         ["plan", "--env"],
         ["config", "get", "--env", "5", "-k"],
@@ -114,7 +114,7 @@ def test_missing_state_is_neither_created_nor_reported(
     assert capfd.readouterr() == ("", "")
 
 
-def test_completion_does_not_modify_the_state(cloud: Product) -> None:
+def test_completion_does_not_modify_the_state(cloud: CommandLine) -> None:
     def snapshot_state() -> dict[str, Any]:
         # Even a reader changes SQLite's shared-memory files.
         return {path: details for path, details in snapshot(cloud.state).items() if "-shm" not in path}
@@ -124,7 +124,7 @@ def test_completion_does_not_modify_the_state(cloud: Product) -> None:
     assert snapshot_state() == before
 
 
-def test_outdated_database_is_not_upgraded(cloud: Product, tmp_path: Path) -> None:
+def test_outdated_database_is_not_upgraded(cloud: CommandLine, tmp_path: Path) -> None:
     database_path = tmp_path / "configdb.sqlite"
     with contextlib.closing(sqlite3.connect(database_path)) as database:
         database.execute("CREATE TABLE older (x)")
@@ -138,7 +138,7 @@ def test_outdated_database_is_not_upgraded(cloud: Product, tmp_path: Path) -> No
     assert database_path.read_bytes() == before
 
 
-def test_hanging_or_unavailable_configdb_yields_nothing(cloud: Product, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hanging_or_unavailable_configdb_yields_nothing(cloud: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(completion, "_TIMEOUT_SECONDS", 0.05)
     released = threading.Event()
 
@@ -170,13 +170,13 @@ def test_bash_gets_only_the_text_after_its_word_break(
     monkeypatch: pytest.MonkeyPatch, line: str, words: list[str], incomplete: str, candidate: str
 ) -> None:
     monkeypatch.setenv("COMP_LINE", line)
-    bash = PortableBashComplete(cli, {}, "configdb-sync", COMPLETION_VARIABLE)
+    bash = PortableBashComplete(root_command, {}, "configdb-sync", COMPLETION_VARIABLE)
     assert bash.get_completion_args() == (words, incomplete)
     assert bash.format_completion(click.shell_completion.CompletionItem("nodes=10")) == f"plain,{candidate}"
 
 
 @pytest.mark.skipif(shutil.which("bash") is None, reason="needs bash")
-def test_bash_completes_with_the_script(cloud: Product, tmp_path: Path) -> None:
+def test_bash_completes_with_the_script(cloud: CommandLine, tmp_path: Path) -> None:
     """Load the script as documented, then call the function that it defines."""
     tool = tmp_path / "configdb-sync"
     tool.write_text(f'#!/bin/sh\nexec {" ".join(processes.build_command())} "$@"\n')

@@ -11,8 +11,8 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.settings.loader import PARSERS
 from tests.cli.support import unwrap
 from tests.nailgun.conftest import create_small_nailgun
+from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
-from tests.support.product import Product
 from tests.support.trees import create_node_trees
 
 
@@ -21,15 +21,15 @@ class Check(NamedTuple):
     message: str
 
 
-def run_checks(product: Product, *arguments: object, code: ExitCode = ExitCode.OK) -> dict[str, Check]:
+def run_checks(cli: CommandLine, *arguments: object, code: ExitCode = ExitCode.OK) -> dict[str, Check]:
     """Run ``doctor``, assert its exit code, and return its checks by name."""
-    result = product("doctor", *arguments, "--format", "json")
+    result = cli("doctor", *arguments, "--format", "json")
     assert result.code == code, result.out + result.err
     return {check["name"]: Check(check["result"], check["message"]) for check in result.json["checks"]}
 
 
-def test_default_settings_pass(product: Product) -> None:
-    checks = run_checks(product)
+def test_default_settings_pass(cli: CommandLine) -> None:
+    checks = run_checks(cli)
     assert {name: result for name, (result, _) in checks.items()} == {
         "state directory": "ok",
         "database": "ok",
@@ -42,13 +42,13 @@ def test_default_settings_pass(product: Product) -> None:
 
 
 def test_each_setting_is_shown_with_its_origin(
-    product: Product, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+    cli: CommandLine, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     file = tmp_path / "settings.yaml"
     file.touch(0o600)
     file.write_text("tenant: from-file\n")
     monkeypatch.setenv("CONFIGDB_SYNC_PARALLEL", "7")
-    result = product("doctor", "--unsafe-share", "0.25", "--settings", file, "--format", "json")
+    result = cli("doctor", "--unsafe-share", "0.25", "--settings", file, "--format", "json")
     settings = {row["name"]: (row["value"], row["origin"]) for row in result.json["settings"]}
     assert settings.keys() == PARSERS.keys()
     assert settings["tenant"] == ("from-file", str(file))
@@ -58,14 +58,14 @@ def test_each_setting_is_shown_with_its_origin(
 
 
 @pytest.mark.usefixtures("terminal")
-def test_text_fits_80_columns(product: Product) -> None:
-    lines = product("doctor", "--env", 5, "--nailgun", "http://127.0.0.1:9").out.splitlines()
-    assert [line for line in lines if len(line) > 80 and str(product.state) not in line] == []
+def test_text_fits_80_columns(cli: CommandLine) -> None:
+    lines = cli("doctor", "--env", 5, "--nailgun", "http://127.0.0.1:9").out.splitlines()
+    assert [line for line in lines if len(line) > 80 and str(cli.state) not in line] == []
 
 
-def test_no_secret_is_shown(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_secret_is_shown(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OS_AUTH_URL", "http://user:CANARY@127.0.0.1:9/v3")
-    invalid_url = product("doctor")
+    invalid_url = cli("doctor")
     assert invalid_url.code == ExitCode.USAGE
     assert "OS_AUTH_URL" in invalid_url.err
     assert "CANARY" not in invalid_url.out + invalid_url.err
@@ -73,25 +73,25 @@ def test_no_secret_is_shown(product: Product, monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setenv("OS_PASSWORD", "CANARY")
     monkeypatch.setenv("OS_USERNAME", "admin")
     monkeypatch.setenv("OS_PROJECT_NAME", "admin")
-    result = product("doctor", "--database", "postgresql+psycopg://u:CANARY@127.0.0.1:9/x")
+    result = cli("doctor", "--database", "postgresql+psycopg://u:CANARY@127.0.0.1:9/x")
     assert result.code != ExitCode.OK
     assert "CANARY" not in result.out + result.err
     assert "OS_PASSWORD" in result.out
     assert "u:***@127.0.0.1" in result.out
 
 
-def test_invalid_database_url_fails_only_its_check(product: Product) -> None:
-    result = product("doctor", "--configdb-database", "postgresql://u:CANARY@one:5432,two:543x:1/x")
+def test_invalid_database_url_fails_only_its_check(cli: CommandLine) -> None:
+    result = cli("doctor", "--configdb-database", "postgresql://u:CANARY@one:5432,two:543x:1/x")
     assert result.code == ExitCode.USAGE
     assert "CANARY" not in result.out + result.err
     assert "ok    database" in result.out
 
 
-def test_failed_checks_have_hints_and_do_not_stop_the_others(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failed_checks_have_hints_and_do_not_stop_the_others(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OS_AUTH_URL", "http://127.0.0.1:9/v3")
     monkeypatch.setenv("OS_USERNAME", "admin")
     monkeypatch.setenv("OS_PASSWORD", "x")
-    result = product("doctor", "--nailgun", "http://127.0.0.1:9")
+    result = cli("doctor", "--nailgun", "http://127.0.0.1:9")
     assert result.code == ExitCode.CONFIGDB  # from Keystone, the first failure
     assert "FAIL  Keystone" in result.out
     assert "check OS_AUTH_URL" in unwrap(result.out)
@@ -101,33 +101,31 @@ def test_failed_checks_have_hints_and_do_not_stop_the_others(product: Product, m
     assert "2 of 7 checks failed." in result.out
 
 
-def test_unused_keystone_is_skipped(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unused_keystone_is_skipped(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
     """The plugin always names the master's Keystone, and an embedded ConfigDB needs no user."""
     monkeypatch.setenv("OS_AUTH_URL", "http://127.0.0.1:9/v3")
-    assert run_checks(product)["Keystone"].result == "skipped"
-    checks = run_checks(product, "--configdb", "catalog", code=ExitCode.USAGE)
+    assert run_checks(cli)["Keystone"].result == "skipped"
+    checks = run_checks(cli, "--configdb", "catalog", code=ExitCode.USAGE)
     assert checks["Keystone"] == Check("failed", "the Keystone login is missing username and password")
 
 
-def test_environment_is_looked_up_in_configdb_and_nailgun(product: Product, tmp_path: Path) -> None:
+def test_environment_is_looked_up_in_configdb_and_nailgun(cli: CommandLine, tmp_path: Path) -> None:
     nailgun = create_small_nailgun()
     nailgun.get_node("2")["online"] = False
     with serve_with_login(nailgun) as url:
-        checks = run_checks(product, "--env", 5, "--nailgun", url)
+        checks = run_checks(cli, "--env", 5, "--nailgun", url)
         assert "no environment 5 yet" in checks["ConfigDB"].message
         assert "Fuel 9.0" in checks["Nailgun"].message
         assert "2 of 3 nodes" in checks["Nailgun"].message
-        trees = create_node_trees(tmp_path / "trees", "1")
-        assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
-        assert "the levels nodes" in run_checks(product, "--env", 5, "--nailgun", url)["ConfigDB"].message
-        assert (
-            run_checks(product, "--env", 6, "--nailgun", url, code=ExitCode.ENVIRONMENT)["Nailgun"].result == "failed"
-        )
+        nodes_dir = create_node_trees(tmp_path / "trees", "1")
+        assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
+        assert "the levels nodes" in run_checks(cli, "--env", 5, "--nailgun", url)["ConfigDB"].message
+        assert run_checks(cli, "--env", 6, "--nailgun", url, code=ExitCode.ENVIRONMENT)["Nailgun"].result == "failed"
 
 
-def test_state_directory_with_open_permissions_fails(product: Product) -> None:
-    product.state.mkdir(mode=0o755)
-    result = product("doctor")
+def test_state_directory_with_open_permissions_fails(cli: CommandLine) -> None:
+    cli.state.mkdir(mode=0o755)
+    result = cli("doctor")
     assert result.code == ExitCode.USAGE
     assert "FAIL  state directory" in result.out
     assert "chmod 0700" in unwrap(result.out)

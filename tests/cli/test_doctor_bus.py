@@ -17,8 +17,8 @@ from configdb_sync.common.exit_codes import ExitCode
 from tests.lab.certificates import create_authority
 from tests.lab.laboratory import Laboratory
 from tests.nailgun.conftest import create_small_nailgun
+from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
-from tests.support.product import Product
 from tests.support.simulator.bus import Simulator
 from tests.support.simulator.faults import parse_faults
 from tests.support.simulator.nodes import SimulatedNodes
@@ -29,7 +29,7 @@ from tests.support.simulator.tree import Tree, build_sample_tree
 class Doctor:
     """Runs ``doctor`` with a modified copy of the laboratory's client.cfg."""
 
-    product: Product
+    command_line: CommandLine
     laboratory: Laboratory
     directory: Path
 
@@ -47,7 +47,7 @@ class Doctor:
         file = self.directory / "client.cfg"
         file.touch(mode=0o600)
         file.write_text("\n".join(lines) + "\n")
-        result = self.product(
+        result = self.command_line(
             *("doctor", "--mco-config", file, "--mco-connect-limit", 20, "--mco-attempts", 1),
             *("--format", "json", *arguments),
         )
@@ -61,8 +61,8 @@ class Doctor:
 
 
 @pytest.fixture
-def doctor(product: Product, laboratory: Laboratory, tmp_path: Path) -> Doctor:
-    return Doctor(product, laboratory, tmp_path)
+def doctor(cli: CommandLine, laboratory: Laboratory, tmp_path: Path) -> Doctor:
+    return Doctor(cli, laboratory, tmp_path)
 
 
 @dataclass(frozen=True)
@@ -140,8 +140,8 @@ def test_unreachable_broker_is_named(doctor: Doctor) -> None:
     assert "cannot connect to broker 127.0.0.1:1" in doctor(port=1, code=ExitCode.NODES)["broker"]
 
 
-def test_missing_mco_config_fails_if_it_was_set_explicitly(product: Product, tmp_path: Path) -> None:
-    result = product("doctor", "--mco-config", tmp_path / "none")
+def test_missing_mco_config_fails_if_it_was_set_explicitly(cli: CommandLine, tmp_path: Path) -> None:
+    result = cli("doctor", "--mco-config", tmp_path / "none")
     assert result.code == ExitCode.USAGE
     assert "FAIL  broker" in result.out
     assert "not checked" in result.out

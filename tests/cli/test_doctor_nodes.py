@@ -11,7 +11,7 @@ from configdb_sync.api import doctor, sources
 from configdb_sync.common.exit_codes import ExitCode
 from tests.cli.support import get_node_results
 from tests.simulator.direct import SIGNER, DirectRpc
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 from tests.support.simulator.faults import parse_faults
 from tests.support.simulator.nodes import SimulatedNodes
 from tests.support.simulator.tree import Tree, build_sample_tree
@@ -27,19 +27,19 @@ def connect_nodes(monkeypatch: pytest.MonkeyPatch, *node_ids: str) -> None:
     monkeypatch.setenv("CONFIGDB_SYNC_MCO_CONFIG", __file__)
 
 
-def test_every_replying_node_is_listed(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_replying_node_is_listed(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
     connect_nodes(monkeypatch, "10", "9", "master")
-    result = product("doctor")
+    result = cli("doctor")
     assert result.code == ExitCode.OK, result.out
     node_lines = result.out.partition("Nodes:\n")[2].splitlines()
     assert [line.split() for line in node_lines[:2]] == [["ok", "9,", "10"], ["not", "checked", "master"]]
 
 
-def test_selected_nodes_must_reply(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_selected_nodes_must_reply(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
     connect_nodes(monkeypatch, "9", "10", "master")
-    assert product("doctor", "--node", "9, 10").code == ExitCode.OK
-    assert product("doctor", "--node", "master").code == ExitCode.OK
-    result = product("doctor", "--node", "9,3", "--node", "4", "--mco-timeout", 60, "--format", "json")
+    assert cli("doctor", "--node", "9, 10").code == ExitCode.OK
+    assert cli("doctor", "--node", "master").code == ExitCode.OK
+    result = cli("doctor", "--node", "9,3", "--node", "4", "--mco-timeout", 60, "--format", "json")
     assert result.code == ExitCode.PARTIAL
     assert get_node_results(result.json) == {
         "3": "no-reply",
@@ -54,15 +54,15 @@ def test_selected_nodes_must_reply(product: Product, monkeypatch: pytest.MonkeyP
 
 @pytest.mark.parametrize("selection", ["--role=compute", "--node=node-3,node-9.example.com"])
 def test_nodes_are_selected_by_name_or_role(
-    product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, selection: str
+    cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, selection: str
 ) -> None:
-    assert product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "3", "9")).code == ExitCode.OK
+    assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "3", "9")).code == ExitCode.OK
     connect_nodes(monkeypatch, "9")
-    result = product("doctor", selection, "--format", "json")
+    result = cli("doctor", selection, "--format", "json")
     assert (result.code, get_node_results(result.json)) == (ExitCode.PARTIAL, {"3": "no-reply", "9": "ok"})
 
 
 @pytest.mark.parametrize("node_ids", [(), ("master",)])
-def test_bus_without_nodes_fails(product: Product, monkeypatch: pytest.MonkeyPatch, node_ids: tuple[str, ...]) -> None:
+def test_bus_without_nodes_fails(cli: CommandLine, monkeypatch: pytest.MonkeyPatch, node_ids: tuple[str, ...]) -> None:
     connect_nodes(monkeypatch, *node_ids)
-    assert product("doctor").code == ExitCode.NODES
+    assert cli("doctor").code == ExitCode.NODES

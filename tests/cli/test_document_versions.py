@@ -17,7 +17,7 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import connect
 from configdb_sync.overrides.storage import RENDER_COMMENT
 from configdb_sync.store.versions import EXTERNAL_CHANGE_COMMENT
-from tests.support.product import SKIP_TYPO_CHECKS, Product, Result
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result
 from tests.support.trees import create_node_trees
 
 ENV = 71
@@ -31,14 +31,14 @@ without_server_history = pytest.mark.parametrize("document", ["tuning-box", "imi
 class Document:
     """Runs commands on one document. ``client`` is the connection of another tool to the same server."""
 
-    product: Product
+    command_line: CommandLine
     server_options: tuple[str, ...]
     client: ConfigDBClient
     definition_id: int
 
     def run(self, command: str, *arguments: str, stdin: str = "", code: ExitCode = ExitCode.OK) -> Result:
         address = ("--env", ENV, "-r", "globals", "--level", "nodes=46")
-        result = self.product(*command.split(), *self.server_options, *address, *arguments, stdin=stdin)
+        result = self.command_line(*command.split(), *self.server_options, *address, *arguments, stdin=stdin)
         assert result.code == code, result.err
         return result
 
@@ -74,17 +74,17 @@ def create_document(client: ConfigDBClient) -> int:
 
 
 @pytest.fixture(params=["embedded", "tuning-box", "imitated"])
-def document(request: pytest.FixtureRequest, product: Product, tmp_path: Path) -> Iterator[Document]:
+def document(request: pytest.FixtureRequest, cli: CommandLine, tmp_path: Path) -> Iterator[Document]:
     """A document on the embedded server, on tuning-box 0.1.0, or on a server that imitates tuning-box's master."""
     if request.param == "tuning-box":
         url = request.getfixturevalue("legacy_url")
         with connect(url) as client:
-            yield Document(product, ("--configdb", url), client, create_document(client))
+            yield Document(cli, ("--configdb", url), client, create_document(client))
         return
-    product.mimics_tuning_box = request.param == "imitated"
+    cli.mimics_tuning_box = request.param == "imitated"
     database_url = f"sqlite:///{tmp_path}/configdb.sqlite"
     with connect_embedded(database_url) as client:
-        yield Document(product, ("--configdb-database", database_url), client, create_document(client))
+        yield Document(cli, ("--configdb-database", database_url), client, create_document(client))
 
 
 def test_versions_record_author_time_run_and_reason(document: Document) -> None:
@@ -175,77 +175,77 @@ def test_only_the_configured_number_of_versions_is_kept(document: Document) -> N
 
 
 @without_server_history
-def test_existing_content_and_loaded_dump_are_versions(document: Document, product: Product, tmp_path: Path) -> None:
+def test_existing_content_and_loaded_dump_are_versions(document: Document, cli: CommandLine, tmp_path: Path) -> None:
     assert document.list_comments("--values") == [EXTERNAL_CHANGE_COMMENT]
     levels = () if document.client.get_capabilities().supports_level_listing else ("--level", "nodes=46")
-    result = product("admin", "dump", *document.server_options, "--env", ENV, *levels, tmp_path / "dump")
+    result = cli("admin", "dump", *document.server_options, "--env", ENV, *levels, tmp_path / "dump")
     assert result.code == ExitCode.OK, result.err
     document.run("config set", "-k", "debug", "-t", "int", "-v", "5")
-    result = product("admin", "load", *document.server_options, "--replace", "--reason", "back", tmp_path / "dump")
+    result = cli("admin", "load", *document.server_options, "--replace", "--reason", "back", tmp_path / "dump")
     assert result.code == ExitCode.OK, result.err
     assert document.list_comments("--values") == ["back", None, EXTERNAL_CHANGE_COMMENT]
 
 
 @pytest.fixture
-def trees(product: Product, tmp_path: Path) -> Path:
+def nodes_dir(cli: CommandLine, tmp_path: Path) -> Path:
     """Two node trees that were synced to a server without a history."""
-    product.mimics_tuning_box = True
-    trees = create_node_trees(tmp_path / "trees", "1", "2")
-    assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
-    return trees
+    cli.mimics_tuning_box = True
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
+    assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
+    return nodes_dir
 
 
-def list_version_fields(product: Product, field: str, node_id: str, data_source: str, *options: str) -> list[Any]:
-    result = product("history", "list", "-r", data_source, "--level", f"nodes={node_id}", *options, "-f", "json")
+def list_version_fields(cli: CommandLine, field: str, node_id: str, data_source: str, *options: str) -> list[Any]:
+    result = cli("history", "list", "-r", data_source, "--level", f"nodes={node_id}", *options, "-f", "json")
     assert result.code == ExitCode.OK, result.err
     return [version[field] for version in result.json["versions"]]
 
 
-def get_last_run_id(product: Product) -> str:
-    return str(product("history", "show", "last", "--format", "json").json["id"])
+def get_last_run_id(cli: CommandLine) -> str:
+    return str(cli("history", "show", "last", "--format", "json").json["id"])
 
 
-def test_uploads_are_versions_of_their_run(product: Product, trees: Path) -> None:
-    first_run_id = get_last_run_id(product)
-    assert list_version_fields(product, "run", "2", "astute", "--values") == [first_run_id]
-    astute = trees / "node-1/etc/fuel/cluster/5/astute.yaml"
+def test_uploads_are_versions_of_their_run(cli: CommandLine, nodes_dir: Path) -> None:
+    first_run_id = get_last_run_id(cli)
+    assert list_version_fields(cli, "run", "2", "astute", "--values") == [first_run_id]
+    astute = nodes_dir / "node-1/etc/fuel/cluster/5/astute.yaml"
     astute.write_text(astute.read_text().replace("workers: 4", "workers: 5"))
-    assert product("sync").code == ExitCode.OK
-    assert list_version_fields(product, "run", "1", "astute", "--values") == [get_last_run_id(product), first_run_id]
-    assert list_version_fields(product, "run", "1", "globals", "--values") == [first_run_id]
-    output = product("diff", "-r", "astute", "--level", "nodes=1", "--values").out
+    assert cli("sync").code == ExitCode.OK
+    assert list_version_fields(cli, "run", "1", "astute", "--values") == [get_last_run_id(cli), first_run_id]
+    assert list_version_fields(cli, "run", "1", "globals", "--values") == [first_run_id]
+    output = cli("diff", "-r", "astute", "--level", "nodes=1", "--values").out
     assert "~ nova.workers: 4 -> 5" in output
     assert "CANARY" not in output
 
 
-def test_documents_written_by_rules_have_versions(product: Product, trees: Path) -> None:
-    assert product("override", "set", "use_syslog=false", "--all").code == ExitCode.OK
-    assert list_version_fields(product, "comment", "1", "globals") == [RENDER_COMMENT]
-    create_node_trees(trees, "3")
-    assert product("sync").code == ExitCode.OK
-    assert list_version_fields(product, "run", "3", "globals") == [get_last_run_id(product)]
-    product("override", "unset", "use_syslog", "--all", "--reason", "over")
-    assert list_version_fields(product, "comment", "3", "globals") == [RENDER_COMMENT] * 2
+def test_documents_written_by_rules_have_versions(cli: CommandLine, nodes_dir: Path) -> None:
+    assert cli("override", "set", "use_syslog=false", "--all").code == ExitCode.OK
+    assert list_version_fields(cli, "comment", "1", "globals") == [RENDER_COMMENT]
+    create_node_trees(nodes_dir, "3")
+    assert cli("sync").code == ExitCode.OK
+    assert list_version_fields(cli, "run", "3", "globals") == [get_last_run_id(cli)]
+    cli("override", "unset", "use_syslog", "--all", "--reason", "over")
+    assert list_version_fields(cli, "comment", "3", "globals") == [RENDER_COMMENT] * 2
 
 
-def test_forgetting_a_node_can_be_undone(product: Product, trees: Path) -> None:
-    (trees / "node-2").rename(trees.parent / "removed")
-    assert product("node", "forget", "--from", trees, "--remove").code == ExitCode.OK
-    assert "node" in list_version_fields(product, "comment", "2", "globals", "--values")[0]
-    result = product("history", "undo", "last", "-r", "globals", "--level", "nodes=2", "--values")
+def test_forgetting_a_node_can_be_undone(cli: CommandLine, nodes_dir: Path) -> None:
+    (nodes_dir / "node-2").rename(nodes_dir.parent / "removed")
+    assert cli("node", "forget", "--from", nodes_dir, "--remove").code == ExitCode.OK
+    assert "node" in list_version_fields(cli, "comment", "2", "globals", "--values")[0]
+    result = cli("history", "undo", "last", "-r", "globals", "--level", "nodes=2", "--values")
     assert "reverted: use_syslog, glance." in result.out
 
 
-@pytest.mark.usefixtures("trees")
-def test_history_of_the_records_data_source_is_rejected(product: Product) -> None:
-    result = product("history", "list", "-r", "records")
+@pytest.mark.usefixtures("nodes_dir")
+def test_history_of_the_records_data_source_is_rejected(cli: CommandLine) -> None:
+    result = cli("history", "list", "-r", "records")
     assert result.code == ExitCode.USAGE
     assert "override rules" in result.err
 
 
 @pytest.mark.parametrize("document", ["embedded"], indirect=True)
-def test_embedded_server_needs_no_local_versions(document: Document, product: Product) -> None:
+def test_embedded_server_needs_no_local_versions(document: Document, cli: CommandLine) -> None:
     document.override("debug", "-t", "int", "-v", "1")
-    with closing(sqlite3.connect(product.state / "configdb-sync.sqlite")) as connection:
+    with closing(sqlite3.connect(cli.state / "configdb-sync.sqlite")) as connection:
         assert connection.execute("SELECT COUNT(*) FROM document_versions").fetchone() == (0,)
     assert len(document.list_versions()) == 1

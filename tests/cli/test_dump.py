@@ -13,7 +13,7 @@ from configdb_sync.configdb import changes
 from configdb_sync.configdb.dump import InvalidDumpError, LoadConflictError
 from configdb_sync.errors import EnvironmentMismatchError, NotFoundError, SettingsError
 from tests.cli.support import Run
-from tests.support.product import Product, create_product
+from tests.support.command_line import CommandLine, create_command_line
 from tests.support.trees import create_node_trees
 
 
@@ -63,14 +63,14 @@ def test_dump_and_load_count_the_same_documents(run: Run, destination: Run, tmp_
     assert ": 4 documents written" in destination.bare("admin load", directory).stdout
 
 
-def test_rules_are_loaded_as_rules(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rules_are_loaded_as_rules(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """U32: the dump records which blocks the rules wrote, so these do not turn into raw overrides."""
-    assert product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == 0
-    assert product("override", "set", "nova.debug=true", "--all", "--reason", "ticket 4711").code == 0
-    assert product("admin", "dump", "--env", 5, tmp_path / "dump").code == 0
-    new_master = create_product(tmp_path / "new-state", monkeypatch)
+    assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == 0
+    assert cli("override", "set", "nova.debug=true", "--all", "--reason", "ticket 4711").code == 0
+    assert cli("admin", "dump", "--env", 5, tmp_path / "dump").code == 0
+    new_master = create_command_line(tmp_path / "new-state", monkeypatch)
     assert new_master("admin", "load", tmp_path / "dump").code == 0
-    assert new_master("override", "list", "-f", "json").json == product("override", "list", "-f", "json").json
+    assert new_master("override", "list", "-f", "json").json == cli("override", "list", "-f", "json").json
     assert "Environment 5 is in ConfigDB" in new_master("status").err
 
 

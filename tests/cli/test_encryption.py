@@ -12,7 +12,7 @@ import requests
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.store import keyring
 from tests.support import processes
-from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product, snapshot_contents
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, create_command_line, snapshot_contents
 from tests.support.service import run_configdb_server
 from tests.support.trees import create_node_trees
 
@@ -40,7 +40,7 @@ ENCRYPTED_COLUMNS: dict[str, dict[str, tuple[str, ...]]] = {
 
 
 @pytest.fixture
-def trees(tmp_path: Path) -> Path:
+def nodes_dir(tmp_path: Path) -> Path:
     return create_node_trees(tmp_path / "trees", "1", "2")
 
 
@@ -50,15 +50,15 @@ def key_file(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def encrypted(product: Product, key_file: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
+def encrypted(cli: CommandLine, key_file: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
     """An installation whose settings name a new key file."""
     keyring.create_key_file(key_file)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
-    return product
+    return cli
 
 
-def run_ok(product: Product, *arguments: object, stdin: str = "") -> str:
-    result = product(*arguments, stdin=stdin)
+def run_ok(cli: CommandLine, *arguments: object, stdin: str = "") -> str:
+    result = cli(*arguments, stdin=stdin)
     assert result.code == ExitCode.OK, result.out + result.err
     return result.out
 
@@ -79,26 +79,26 @@ def find_unencrypted_columns(state: Path) -> list[str]:
     return unencrypted
 
 
-def run_override_lifecycle(product: Product, trees: Path) -> None:
+def run_override_lifecycle(cli: CommandLine, nodes_dir: Path) -> None:
     """Upload the nodes, override a secret, sync it to a node, and remove the override again."""
-    sync = ("sync", "--env", 5, "--from", trees)
-    original = snapshot_contents(trees)
-    run_ok(product, *sync)
-    run_ok(product, *SET_SECRET, stdin=CANARY)
-    assert product("watch", "--env", 5, "--from", trees).code == ExitCode.DRIFT
-    run_ok(product, *sync)
-    assert CANARY.encode() in b"".join(path.read_bytes() for path in trees.rglob("*.yaml"))
-    assert run_ok(product, "config", "get", *SECRET_KEY).strip() == CANARY
-    run_ok(product, "config", "rm-override", *SECRET_KEY)
-    run_ok(product, *sync)
-    assert snapshot_contents(trees) == original
-    assert "0 documents uploaded, 0 files written" in run_ok(product, *sync, "--stage", "main")
-    run_ok(product, "history", "list", *DOCUMENT)
-    run_ok(product, "history", "list", "--env", 5)
+    sync = ("sync", "--env", 5, "--from", nodes_dir)
+    original = snapshot_contents(nodes_dir)
+    run_ok(cli, *sync)
+    run_ok(cli, *SET_SECRET, stdin=CANARY)
+    assert cli("watch", "--env", 5, "--from", nodes_dir).code == ExitCode.DRIFT
+    run_ok(cli, *sync)
+    assert CANARY.encode() in b"".join(path.read_bytes() for path in nodes_dir.rglob("*.yaml"))
+    assert run_ok(cli, "config", "get", *SECRET_KEY).strip() == CANARY
+    run_ok(cli, "config", "rm-override", *SECRET_KEY)
+    run_ok(cli, *sync)
+    assert snapshot_contents(nodes_dir) == original
+    assert "0 documents uploaded, 0 files written" in run_ok(cli, *sync, "--stage", "main")
+    run_ok(cli, "history", "list", *DOCUMENT)
+    run_ok(cli, "history", "list", "--env", 5)
 
 
-def test_override_lifecycle_stores_nothing_in_clear_text(encrypted: Product, trees: Path) -> None:
-    run_override_lifecycle(encrypted, trees)
+def test_override_lifecycle_stores_nothing_in_clear_text(encrypted: CommandLine, nodes_dir: Path) -> None:
+    run_override_lifecycle(encrypted, nodes_dir)
     assert find_unencrypted_columns(encrypted.state) == []
     with closing(sqlite3.connect(encrypted.state / "configdb-sync.sqlite")) as connection:
         assert connection.execute("SELECT count(*) FROM finding_changes").fetchone() == (1,)
@@ -112,42 +112,42 @@ def test_override_lifecycle_stores_nothing_in_clear_text(encrypted: Product, tre
 @pytest.mark.parametrize("mimics_tuning_box", [False, True], ids=["embedded", "without-versions"])
 @pytest.mark.parametrize("convert", [False, True], ids=["encrypted-from-the-start", "converted"])
 def test_rules_and_their_history_are_encrypted(
-    product: Product,
+    cli: CommandLine,
     key_file: Path,
-    trees: Path,
+    nodes_dir: Path,
     monkeypatch: pytest.MonkeyPatch,
     caplog: pytest.LogCaptureFixture,
     *,
     mimics_tuning_box: bool,
     convert: bool,
 ) -> None:
-    product.mimics_tuning_box = mimics_tuning_box
+    cli.mimics_tuning_box = mimics_tuning_box
     keyring.create_key_file(key_file)
     if not convert:
         monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
-    sync = ("sync", "--env", 5, "--from", trees)
-    run_ok(product, *sync)
-    run_ok(product, "override", "set", "--from-file", "motd=-", "--new-key", "--env", 5, "--all", stdin=CANARY)
-    run_ok(product, *sync)
-    run_ok(product, "override", "unset", "motd", "--env", 5, "--all")
+    sync = ("sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, *sync)
+    run_ok(cli, "override", "set", "--from-file", "motd=-", "--new-key", "--env", 5, "--all", stdin=CANARY)
+    run_ok(cli, *sync)
+    run_ok(cli, "override", "unset", "motd", "--env", 5, "--all")
     if convert:
-        assert find_unencrypted_columns(product.state)
+        assert find_unencrypted_columns(cli.state)
         monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
         caplog.clear()
-        assert "Encrypted" in run_ok(product, "admin", "encryption", "convert")
+        assert "Encrypted" in run_ok(cli, "admin", "encryption", "convert")
         assert "is not encrypted" not in caplog.text
-        assert "Encrypted" not in run_ok(product, "admin", "encryption", "convert")
+        assert "Encrypted" not in run_ok(cli, "admin", "encryption", "convert")
 
-    run_ok(product, "history", "undo", "last", "--env", 5)
-    run_ok(product, *sync)
-    assert CANARY.encode() in b"".join(path.read_bytes() for path in trees.rglob("*.yaml"))
-    assert find_unencrypted_columns(product.state) == []
-    assert [path for path in product.state.rglob("*") if path.is_file() and CANARY.encode() in path.read_bytes()] == []
+    run_ok(cli, "history", "undo", "last", "--env", 5)
+    run_ok(cli, *sync)
+    assert CANARY.encode() in b"".join(path.read_bytes() for path in nodes_dir.rglob("*.yaml"))
+    assert find_unencrypted_columns(cli.state) == []
+    assert [path for path in cli.state.rglob("*") if path.is_file() and CANARY.encode() in path.read_bytes()] == []
 
 
-def test_local_version_history_is_encrypted(encrypted: Product, trees: Path) -> None:
+def test_local_version_history_is_encrypted(encrypted: CommandLine, nodes_dir: Path) -> None:
     encrypted.mimics_tuning_box = True
-    run_ok(encrypted, "sync", "--env", 5, "--from", trees)
+    run_ok(encrypted, "sync", "--env", 5, "--from", nodes_dir)
     for value in ("a", "b", "a"):
         run_ok(encrypted, *SET_SECRET, stdin=value)
     assert find_unencrypted_columns(encrypted.state) == []
@@ -164,26 +164,26 @@ def test_local_version_history_is_encrypted(encrypted: Product, trees: Path) -> 
     "kill_point", ["database-marked:1", "rows-converted:1", "rows-converted:4", "database-converted:1"]
 )
 def test_interrupted_conversion_can_be_resumed(
-    product: Product, key_file: Path, trees: Path, kill_point: str, monkeypatch: pytest.MonkeyPatch
+    cli: CommandLine, key_file: Path, nodes_dir: Path, kill_point: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    run_ok(product, "sync", "--env", 5, "--from", trees)
-    run_ok(product, *SET_SECRET, stdin=CANARY)
-    overrides = run_ok(product, "override", "list", "--env", 5)
+    run_ok(cli, "sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, *SET_SECRET, stdin=CANARY)
+    overrides = run_ok(cli, "override", "list", "--env", 5)
     keyring.create_key_file(key_file)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
-    process_id = processes.fork(lambda: product("admin", "encryption", "convert"), kill_point)
+    process_id = processes.fork(lambda: cli("admin", "encryption", "convert"), kill_point)
     assert processes.wait_for_child(process_id), "the conversion was not killed"
     # A partly converted database is fully usable.
-    assert run_ok(product, "override", "list", "--env", 5) == overrides
-    run_ok(product, "sync", "--env", 5, "--from", trees)
-    run_ok(product, "admin", "encryption", "convert")
-    assert find_unencrypted_columns(product.state) == []
-    run_ok(product, "config", "rm-override", *SECRET_KEY)
-    assert "in clear" not in run_ok(product, "admin", "encryption", "list-keys")
+    assert run_ok(cli, "override", "list", "--env", 5) == overrides
+    run_ok(cli, "sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, "admin", "encryption", "convert")
+    assert find_unencrypted_columns(cli.state) == []
+    run_ok(cli, "config", "rm-override", *SECRET_KEY)
+    assert "in clear" not in run_ok(cli, "admin", "encryption", "list-keys")
 
 
-def test_key_rotation_while_the_server_runs(encrypted: Product, key_file: Path, trees: Path) -> None:
-    run_ok(encrypted, "sync", "--env", 5, "--from", trees)
+def test_key_rotation_while_the_server_runs(encrypted: CommandLine, key_file: Path, nodes_dir: Path) -> None:
+    run_ok(encrypted, "sync", "--env", 5, "--from", nodes_dir)
     old_key_id = keyring.read_key_file(key_file)[0].id
     environ = processes.build_environ(encrypted.state, CONFIGDB_SYNC_KEY_FILE=str(key_file))
     with run_configdb_server(environ=environ) as (url, _process):
@@ -209,13 +209,13 @@ def test_key_rotation_while_the_server_runs(encrypted: Product, key_file: Path, 
 
 
 def test_commands_name_the_missing_key(
-    encrypted: Product, key_file: Path, trees: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    encrypted: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    run_ok(encrypted, "sync", "--env", 5, "--from", trees)
+    run_ok(encrypted, "sync", "--env", 5, "--from", nodes_dir)
     key_id = keyring.read_key_file(key_file)[0].id
     keyring.create_key_file(tmp_path / "other")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(tmp_path / "other"))
-    commands: list[tuple[object, ...]] = [("sync", "--env", 5, "--from", trees), ("history", "list", "--env", 5)]
+    commands: list[tuple[object, ...]] = [("sync", "--env", 5, "--from", nodes_dir), ("history", "list", "--env", 5)]
     commands += [("config", "get", *DOCUMENT), ("status", "--env", 5), ("admin", "encryption", "convert")]
     for command in commands:
         result = encrypted(*command)
@@ -230,11 +230,11 @@ def test_commands_name_the_missing_key(
 
 
 def test_backup_stays_encrypted_and_contains_no_key(
-    encrypted: Product, key_file: Path, trees: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    encrypted: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    run_override_lifecycle(encrypted, trees)
+    run_override_lifecycle(encrypted, nodes_dir)
     run_ok(encrypted, "admin", "backup", tmp_path / "a.tgz")
-    new_master = create_product(tmp_path / "other", monkeypatch)
+    new_master = create_command_line(tmp_path / "other", monkeypatch)
     result = new_master("admin", "restore", tmp_path / "a.tgz")
     assert result.code == ExitCode.USAGE
     assert keyring.read_key_file(key_file)[0].id in result.err
@@ -242,31 +242,31 @@ def test_backup_stays_encrypted_and_contains_no_key(
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
     assert find_unencrypted_columns(new_master.state) == []
     assert "0 documents uploaded, 0 files written" in run_ok(
-        new_master, "sync", "--env", 5, "--from", trees, "--stage", "main"
+        new_master, "sync", "--env", 5, "--from", nodes_dir, "--stage", "main"
     )
 
 
 def test_restore_encrypts_a_clear_text_backup(
-    product: Product, key_file: Path, trees: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    run_ok(product, "sync", "--env", 5, "--from", trees)
-    run_ok(product, "admin", "backup", tmp_path / "a.tgz")
+    run_ok(cli, "sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, "admin", "backup", tmp_path / "a.tgz")
     keyring.create_key_file(key_file)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
-    run_ok(product, "admin", "restore", "--replace", tmp_path / "a.tgz")
-    assert find_unencrypted_columns(product.state) == []
-    run_ok(product, "admin", "encryption", "convert", "--to-clear")
+    run_ok(cli, "admin", "restore", "--replace", tmp_path / "a.tgz")
+    assert find_unencrypted_columns(cli.state) == []
+    run_ok(cli, "admin", "encryption", "convert", "--to-clear")
     monkeypatch.delenv("CONFIGDB_SYNC_KEY_FILE")
-    run_ok(product, "sync", "--env", 5, "--from", trees)
+    run_ok(cli, "sync", "--env", 5, "--from", nodes_dir)
 
 
 def test_a_dump_is_encrypted_on_request(
-    encrypted: Product, key_file: Path, trees: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    encrypted: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    run_ok(encrypted, "sync", "--env", 5, "--from", trees)
+    run_ok(encrypted, "sync", "--env", 5, "--from", nodes_dir)
     run_ok(encrypted, "admin", "dump", "--env", 5, "--encrypt", tmp_path / "dump")
     assert all(keyring.is_encrypted(path.read_bytes()) for path in (tmp_path / "dump").iterdir())
-    new_master = create_product(tmp_path / "other", monkeypatch)
+    new_master = create_command_line(tmp_path / "other", monkeypatch)
     result = new_master("admin", "load", tmp_path / "dump")
     assert keyring.read_key_file(key_file)[0].id in result.err
     assert "--encrypt needs a key file" in new_master("admin", "dump", "--env", 5, "--encrypt", tmp_path / "no").err
@@ -277,29 +277,29 @@ def test_a_dump_is_encrypted_on_request(
     )
 
 
-def test_commands_require_a_key_file(product: Product) -> None:
+def test_commands_require_a_key_file(cli: CommandLine) -> None:
     for command in (("add-key",), ("convert",), ("drop-key", "ab12cd34")):
-        result = product("admin", "encryption", *command)
+        result = cli("admin", "encryption", *command)
         assert result.code == ExitCode.USAGE
         assert "create-key FILE" in result.err
-    assert "No key file is set" in run_ok(product, "admin", "encryption", "list-keys")
+    assert "No key file is set" in run_ok(cli, "admin", "encryption", "list-keys")
 
 
-def test_create_key_prints_the_id_and_next_steps(product: Product, tmp_path: Path) -> None:
+def test_create_key_prints_the_id_and_next_steps(cli: CommandLine, tmp_path: Path) -> None:
     command = ("admin", "encryption", "create-key", tmp_path / "keys")
-    creation = product(*command, with_state=False)
+    creation = cli(*command, with_state=False)
     assert creation.code == ExitCode.OK, creation.err
     (key,) = keyring.read_key_file(tmp_path / "keys")
     assert key.id in creation.out
     assert "encryption convert" in creation.out
     assert key.text.decode() not in creation.out
-    repetition = product(*command, with_state=False)
+    repetition = cli(*command, with_state=False)
     assert repetition.code == ExitCode.USAGE
     assert "exists" in repetition.err
 
 
 def test_key_is_not_dropped_while_a_database_is_locked(
-    encrypted: Product, key_file: Path, monkeypatch: pytest.MonkeyPatch
+    encrypted: CommandLine, key_file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     old_key = keyring.read_key_file(key_file)[0]
     run_ok(encrypted, "history", "list")

@@ -19,7 +19,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import BusError, NodeFileError
 from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.settings.loader import ENVIRON_PREFIX
-from tests.support.product import Product, Result, create_product
+from tests.support.command_line import CommandLine, Result, create_command_line
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
 CANARY = "CANARY"
@@ -374,25 +374,25 @@ def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module")
-def synced_product(directory: Path) -> Iterator[Product]:
+def synced_cli(directory: Path) -> Iterator[CommandLine]:
     """Environment 1 with its three nodes, which no case changes."""
     with pytest.MonkeyPatch.context() as patch:
-        product = create_product(directory / "state", patch)
-        assert product("sync", "--env", 1, "--from", directory / "cloud").code == ExitCode.OK
-        yield product
+        cli = create_command_line(directory / "state", patch)
+        assert cli("sync", "--env", 1, "--from", directory / "cloud").code == ExitCode.OK
+        yield cli
 
 
-def run(product: Product, directory: Path, line: str) -> Result:
+def run(cli: CommandLine, directory: Path, line: str) -> Result:
     """Run a case's command line. In the output, the directory is replaced with ``TMP``."""
     words = shlex.split(line.replace("TMP", str(directory)))
     if "--state" in words:
         index = words.index("--state")
-        product = dataclasses.replace(product, state=Path(words[index + 1]))
+        cli = dataclasses.replace(cli, state=Path(words[index + 1]))
         del words[index : index + 2]
     with pytest.MonkeyPatch.context() as patch:
         while "=" in words[0]:
             patch.setenv(*words.pop(0).split("=", 1))
-        result = product(*words, is_misspelled=line.startswith(("overide ", "override exprt ")))
+        result = cli(*words, is_misspelled=line.startswith(("overide ", "override exprt ")))
     return Result(result.code, result.out.replace(str(directory), "TMP"), result.err.replace(str(directory), "TMP"))
 
 
@@ -411,11 +411,11 @@ def assert_error(result: Result, code: ExitCode, parts: tuple[str, ...]) -> None
     ("line", "code", "subject", "value", "hint"), ERROR_CASES, ids=[row[0][:70] for row in ERROR_CASES]
 )
 def test_error_names_subject_value_and_fix(
-    synced_product: Product, directory: Path, line: str, code: ExitCode, subject: str, value: str, hint: str
+    synced_cli: CommandLine, directory: Path, line: str, code: ExitCode, subject: str, value: str, hint: str
 ) -> None:
-    synced_product.pop_writes()
-    assert_error(run(synced_product, directory, line), code, (subject, value, hint))
-    assert synced_product.pop_writes() == []
+    synced_cli.pop_writes()
+    assert_error(run(synced_cli, directory, line), code, (subject, value, hint))
+    assert synced_cli.pop_writes() == []
 
 
 @pytest.mark.parametrize(
@@ -426,16 +426,16 @@ def test_error_names_subject_value_and_fix(
     ],
 )
 def test_rejected_login_suggests_checking_the_token(
-    synced_product: Product, directory: Path, status: int, code: ExitCode, parts: tuple[str, ...]
+    synced_cli: CommandLine, directory: Path, status: int, code: ExitCode, parts: tuple[str, ...]
 ) -> None:
     def reject(_: HttpRequest) -> HttpResponse:
         return HttpResponse(status, {"content-type": "text/plain"}, b"no")
 
-    synced_product.interceptor = reject
+    synced_cli.interceptor = reject
     try:
-        assert_error(run(synced_product, directory, "config get --env 1 -r globals"), code, parts)
+        assert_error(run(synced_cli, directory, "config get --env 1 -r globals"), code, parts)
     finally:
-        synced_product.interceptor = None
+        synced_cli.interceptor = None
 
 
 LIKELY_TYPOS = [
@@ -453,24 +453,24 @@ LIKELY_TYPOS = [
     ("options", "bypass_flag", "subject", "hint"), LIKELY_TYPOS, ids=[row[0] for row in LIKELY_TYPOS]
 )
 def test_likely_typo_is_rejected(
-    synced_product: Product, directory: Path, options: str, bypass_flag: str, subject: str, hint: str
+    synced_cli: CommandLine, directory: Path, options: str, bypass_flag: str, subject: str, hint: str
 ) -> None:
     """U25: the error names close matches, and the one flag that bypasses the check."""
     other_flags = {"--new-key", "--new-node", "--change-type"} - {bypass_flag}
-    synced_product.pop_writes()
+    synced_cli.pop_writes()
     for flag in ("", *sorted(other_flags)):
         assert_error(
-            run(synced_product, directory, f"config override --env 1 {options} {VALUE_TRUE} {flag}"),
+            run(synced_cli, directory, f"config override --env 1 {options} {VALUE_TRUE} {flag}"),
             USAGE,
             (subject, hint, bypass_flag),
         )
-    assert synced_product.pop_writes() == []
+    assert synced_cli.pop_writes() == []
 
 
-def test_likely_typo_is_accepted_with_its_flag(product: Product, directory: Path) -> None:
-    assert product("sync", "--env", 1, "--from", directory / "cloud").code == ExitCode.OK
+def test_likely_typo_is_accepted_with_its_flag(cli: CommandLine, directory: Path) -> None:
+    assert cli("sync", "--env", 1, "--from", directory / "cloud").code == ExitCode.OK
     for options, bypass_flag, *_ in LIKELY_TYPOS:
-        result = run(product, directory, f"config override --env 1 {options} {VALUE_TRUE} {bypass_flag}")
+        result = run(cli, directory, f"config override --env 1 {options} {VALUE_TRUE} {bypass_flag}")
         assert result.code == ExitCode.OK, result.err
 
 

@@ -13,7 +13,7 @@ from configdb_sync.errors import ConcurrentChangeError, ConnectionLostError
 from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.tenants.errors import ResourceBusyError
 from tests.cli.test_help import LEAVES
-from tests.support.product import SKIP_TYPO_CHECKS, Product, create_product
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, create_command_line
 from tests.support.trees import create_node_trees
 
 DOCUMENT = ("-r", "globals", "--level", "nodes=1")
@@ -61,18 +61,18 @@ def get_flags(path: tuple[str, ...]) -> set[str]:
 
 
 @pytest.fixture(scope="module")
-def cloud(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
+def cloud(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
     directory = tmp_path_factory.mktemp("codes")
     with pytest.MonkeyPatch.context() as patch:
-        product = create_product(directory / "state", patch)
-        assert product("sync", "--env", 5, "--from", create_node_trees(directory / "TREES", "1")).code == ExitCode.OK
+        cli = create_command_line(directory / "state", patch)
+        assert cli("sync", "--env", 5, "--from", create_node_trees(directory / "TREES", "1")).code == ExitCode.OK
         (directory / "FILE").write_text(
             "{version: 2, name: site, overrides: [{all: true, key: use_syslog, value: false}]}"
         )
-        yield product
+        yield cli
 
 
-def run_command(cloud: Product, name: str, *arguments: object) -> tuple[int, str]:
+def run_command(cloud: CommandLine, name: str, *arguments: object) -> tuple[int, str]:
     """Run a command of ``COMMANDS``, and return its exit code and the last line of its standard error."""
     directory = cloud.state.parent
     words = [str(directory / word) if word in {TREES, "FILE", "DIRECTORY"} else word for word in COMMANDS[name]]
@@ -90,7 +90,7 @@ def test_every_command_on_configdb_is_in_the_table() -> None:
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_common_mistakes_have_consistent_exit_codes(cloud: Product, name: str) -> None:
+def test_common_mistakes_have_consistent_exit_codes(cloud: CommandLine, name: str) -> None:
     env = ("--env", 5)
     missing = cloud.state.parent / "none"
     for invalid_options in ((*env, "--xyzzy"), ("--env", "five")):
@@ -143,7 +143,7 @@ UNKNOWN_NAME_COMMANDS = [
 
 
 @pytest.mark.parametrize("words", UNKNOWN_NAME_COMMANDS, ids=" ".join)
-def test_unknown_name_is_a_usage_error_that_quotes_it(cloud: Product, words: tuple[str, ...]) -> None:
+def test_unknown_name_is_a_usage_error_that_quotes_it(cloud: CommandLine, words: tuple[str, ...]) -> None:
     result = cloud(*words)
     assert result.code == ExitCode.USAGE
     message = result.err.splitlines()[-1]
@@ -151,7 +151,7 @@ def test_unknown_name_is_a_usage_error_that_quotes_it(cloud: Product, words: tup
 
 
 @pytest.mark.parametrize("command", ["plan", "sync"])
-def test_plan_and_sync_reject_an_unknown_node(cloud: Product, command: str) -> None:
+def test_plan_and_sync_reject_an_unknown_node(cloud: CommandLine, command: str) -> None:
     cloud.pop_writes()
     code, message = run_command(cloud, command, "--env", 5, "--node", "1,77")
     assert code == ExitCode.USAGE
@@ -165,7 +165,7 @@ def test_conflicts_are_not_reported_as_an_outage() -> None:
     assert get_exit_code(ResourceBusyError("a run is in progress", hint="wait")) is ExitCode.BUSY
 
 
-def test_retention_must_be_a_finite_number(cloud: Product) -> None:
+def test_retention_must_be_a_finite_number(cloud: CommandLine) -> None:
     result = cloud("tenant", "delete", "admin", "--retention", "nan")
     assert (result.code, "--retention" in result.err) == (ExitCode.USAGE, True)
 
@@ -182,7 +182,7 @@ def test_retention_must_be_a_finite_number(cloud: Product) -> None:
     ],
 )
 def test_dash_is_not_taken_for_a_file_name(
-    cloud: Product, command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    cloud: CommandLine, command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
     result = cloud(*command.split(), "-")

@@ -17,7 +17,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import BusError, ConfigDBSyncError, EnvironmentMismatchError, NailgunError
 from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply, ReplyCounts
 from configdb_sync.nailgun.model import NailgunNode
-from tests.support.product import Product, Result, create_product
+from tests.support.command_line import CommandLine, Result, create_command_line
 from tests.support.rpc import SequentialRpc
 
 
@@ -79,15 +79,15 @@ def bus(monkeypatch: pytest.MonkeyPatch) -> FakeBus:
 
 
 @pytest.fixture
-def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
-    return create_product(tmp_path / "state", monkeypatch)
+def cli(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
+    return create_command_line(tmp_path / "state", monkeypatch)
 
 
 def remove_backend(
-    product: Product, patch: pytest.MonkeyPatch, nailgun: FakeNailgun | None, *arguments: object
+    cli: CommandLine, patch: pytest.MonkeyPatch, nailgun: FakeNailgun | None, *arguments: object
 ) -> Result:
     patch.setattr(Session, "connect_nailgun", lambda session, **_: nailgun)
-    return product("admin", "hiera-backend", "remove", "--env", 5, "--mco-timeout", 1, *arguments)
+    return cli("admin", "hiera-backend", "remove", "--env", 5, "--mco-timeout", 1, *arguments)
 
 
 def get_node_results(result: Result) -> dict[str, str]:
@@ -98,64 +98,62 @@ JSON = ("--format", "json")
 
 
 def test_default_covers_replying_nodes_and_those_in_nailgun(
-    product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
+    cli: CommandLine, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    without_nailgun = remove_backend(product, monkeypatch, None, *JSON)
+    without_nailgun = remove_backend(cli, monkeypatch, None, *JSON)
     assert without_nailgun.code == ExitCode.OK
     assert get_node_results(without_nailgun) == {"1": "removed", "2": "removed", "3": "skipped"}
     # Node 2 was removed from Nailgun but still has the backend. Node 4 does not reply, and may have it.
-    with_nailgun = remove_backend(product, monkeypatch, FakeNailgun((1, 4)), *JSON)
+    with_nailgun = remove_backend(cli, monkeypatch, FakeNailgun((1, 4)), *JSON)
     assert with_nailgun.code == ExitCode.PARTIAL
     assert get_node_results(with_nailgun) == {"1": "removed", "2": "removed", "3": "skipped", "4": "failed"}
     assert "master" not in bus.called_ids
 
 
-def test_source_that_cannot_write_is_rejected(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
-    result = remove_backend(product, monkeypatch, FakeNailgun((1,)), "--from", "nailgun")
+def test_source_that_cannot_write_is_rejected(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
+    result = remove_backend(cli, monkeypatch, FakeNailgun((1,)), "--from", "nailgun")
     assert result.code == ExitCode.USAGE
     assert "cannot change files" in result.err
 
 
 def test_environment_deleted_from_nailgun_can_be_cleaned_up(
-    product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
+    cli: CommandLine, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    result = remove_backend(
-        product, monkeypatch, FakeNailgun(EnvironmentMismatchError("there is no environment 5")), *JSON
-    )
+    result = remove_backend(cli, monkeypatch, FakeNailgun(EnvironmentMismatchError("there is no environment 5")), *JSON)
     assert (result.code, get_node_results(result)["2"]) == (ExitCode.OK, "removed")
 
 
 def test_failing_nailgun_stops_the_command_unless_nodes_are_given(
-    product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
+    cli: CommandLine, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     failing_nailgun = FakeNailgun(NailgunError("unavailable"))
-    assert remove_backend(product, monkeypatch, failing_nailgun).code == ExitCode.NODES
+    assert remove_backend(cli, monkeypatch, failing_nailgun).code == ExitCode.NODES
     assert bus.called_ids == []
-    assert get_node_results(remove_backend(product, monkeypatch, failing_nailgun, "--node", "2,1", *JSON)) == {
+    assert get_node_results(remove_backend(cli, monkeypatch, failing_nailgun, "--node", "2,1", *JSON)) == {
         "1": "removed",
         "2": "removed",
     }
 
 
 def test_nodes_are_selected_by_any_name_or_role(
-    product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
+    cli: CommandLine, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for selection in ("--node=node-2.x", "--node=node-2", "--node=Server 2", "--role=role-2"):
-        result = remove_backend(product, monkeypatch, FakeNailgun((1, 2)), selection, *JSON)
+        result = remove_backend(cli, monkeypatch, FakeNailgun((1, 2)), selection, *JSON)
         assert (result.code, get_node_results(result)) == (ExitCode.OK, {"2": "removed"})
-    result = remove_backend(product, monkeypatch, None, "--node", "node-9.x")
+    result = remove_backend(cli, monkeypatch, None, "--node", "node-9.x")
     assert result.code == ExitCode.USAGE
     assert "node-9.x" in result.err
-    assert remove_backend(product, monkeypatch, None, "--node", ",").code == ExitCode.USAGE
-    node_of_other_environment = remove_backend(product, monkeypatch, None, "--node", "3")
+    assert remove_backend(cli, monkeypatch, None, "--node", ",").code == ExitCode.USAGE
+    node_of_other_environment = remove_backend(cli, monkeypatch, None, "--node", "3")
     assert node_of_other_environment.code == ExitCode.PARTIAL
     assert node_of_other_environment.out.startswith("node 3: failed")
     assert "environment 7" in node_of_other_environment.out
 
 
-def test_unavailable_bus_stops_the_command(product: Product, bus: FakeBus, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unavailable_bus_stops_the_command(cli: CommandLine, bus: FakeBus, monkeypatch: pytest.MonkeyPatch) -> None:
     def fail(*_: object, **__: object) -> list[str]:
         raise BusError("unavailable")
 
     monkeypatch.setattr(FakeBus, "discover", fail)
-    assert remove_backend(product, monkeypatch, None).code == ExitCode.NODES
+    assert remove_backend(cli, monkeypatch, None).code == ExitCode.NODES

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 
 OPTIONAL_LIBRARIES = (
@@ -55,10 +55,10 @@ def test_completing_command_names_does_not_import_the_api() -> None:
     assert not filter_modules(list_imported_modules(call=call), API_MODULES + OPTIONAL_LIBRARIES)
 
 
-def test_single_value_commands_do_not_import_optional_libraries(product: Product, tmp_path: Path) -> None:
-    assert product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == ExitCode.OK
+def test_single_value_commands_do_not_import_optional_libraries(cli: CommandLine, tmp_path: Path) -> None:
+    assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == ExitCode.OK
     for arguments in SINGLE_VALUE_COMMANDS:
-        modules = list_imported_modules(*arguments, "--env", "5", "--state", str(product.state))
+        modules = list_imported_modules(*arguments, "--env", "5", "--state", str(cli.state))
         assert "sqlalchemy.dialects.sqlite" in modules, "the command did not get as far as the database"
         unneeded_packages = (*OPTIONAL_LIBRARIES, "configdb_sync.tenant_service", "configdb_sync.backup")
         assert not filter_modules(modules, unneeded_packages), arguments

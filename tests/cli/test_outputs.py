@@ -18,7 +18,7 @@ from configdb_sync.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.configdb import typed
 from tests.cli.test_help import LEAVES
 from tests.support import outputs
-from tests.support.product import Product, Result, create_product
+from tests.support.command_line import CommandLine, Result, create_command_line
 from tests.support.trees import create_node_trees
 
 LONG_TEXT = "long-" * 40
@@ -67,7 +67,7 @@ FORMATS = {" ".join(path): formats for path, command in LEAVES.items() if (forma
 
 
 @pytest.fixture(scope="module")
-def cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
+def synced_cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
     """An environment with a run, overrides, findings and tenants, all with long texts."""
     directory = tmp_path_factory.mktemp("outputs")
     create_node_trees(directory / "trees", "1", "2")
@@ -75,7 +75,7 @@ def cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
         "{version: 2, name: site, environment: 5, overrides: [{all: true, key: nova.debug, value: true}]}"
     )
     with pytest.MonkeyPatch.context() as patch:
-        product = create_product(directory / "state", patch)
+        cli = create_command_line(directory / "state", patch)
         for command in (
             f"sync --env 5 --from {directory}/trees",
             f"config override {DOCUMENT} --new-key --set motd={LONG_TEXT} --reason {LONG_TEXT}",
@@ -83,14 +83,16 @@ def cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
             "watch",
             f"tenant create 0123456789abcdef0123456789abcdef --metadata note={LONG_TEXT}",
         ):
-            result = product(*command.split())
+            result = cli(*command.split())
             assert result.code in {ExitCode.OK, ExitCode.DRIFT}, result.err
-        yield product
+        yield cli
 
 
-def run(cli: Product, command: str, *options: str) -> Result:
-    run_id = cli("status", "-f", "json").json["environments"][0]["last_run"]["id"] if "{run_id}" in command else ""
-    result = cli(*shlex.split(command.format(directory=cli.state.parent, run_id=run_id)), *options)
+def run(synced_cli: CommandLine, command: str, *options: str) -> Result:
+    run_id = (
+        synced_cli("status", "-f", "json").json["environments"][0]["last_run"]["id"] if "{run_id}" in command else ""
+    )
+    result = synced_cli(*shlex.split(command.format(directory=synced_cli.state.parent, run_id=run_id)), *options)
     assert result.code in {ExitCode.OK, ExitCode.DRIFT}, result.err
     return result
 
@@ -116,27 +118,27 @@ def test_every_format_option_defaults_to_text_and_offers_json() -> None:
 
 
 @pytest.mark.parametrize("command", LIST_COMMANDS)
-def test_table_fits_80_columns_with_one_line_per_row(cli: Product, command: str) -> None:
-    lines = run(cli, command, "-f", "table").out.splitlines()
-    assert len(lines) == len(list(csv.reader(run(cli, command, "-f", "csv").out.splitlines()))) > 1
+def test_table_fits_80_columns_with_one_line_per_row(synced_cli: CommandLine, command: str) -> None:
+    lines = run(synced_cli, command, "-f", "table").out.splitlines()
+    assert len(lines) == len(list(csv.reader(run(synced_cli, command, "-f", "csv").out.splitlines()))) > 1
     assert [line for line in lines if len(line) > 80] == []
 
 
-def test_shortened_values_are_complete_in_other_formats(cli: Product) -> None:
-    assert LONG_TEXT not in run(cli, "override list").out
+def test_shortened_values_are_complete_in_other_formats(synced_cli: CommandLine) -> None:
+    assert LONG_TEXT not in run(synced_cli, "override list").out
     for options in (("-f", "json"), ("-f", "csv"), ("-c", "reason")):
-        assert LONG_TEXT in run(cli, "override list", *options).out
+        assert LONG_TEXT in run(synced_cli, "override list", *options).out
 
 
-def test_history_show_accepts_every_id_in_the_history_table(cli: Product) -> None:
-    for row in run(cli, "history list").out.splitlines()[1:]:
-        run(cli, "history show", row.split()[0])
+def test_history_show_accepts_every_id_in_the_history_table(synced_cli: CommandLine) -> None:
+    for row in run(synced_cli, "history list").out.splitlines()[1:]:
+        run(synced_cli, "history show", row.split()[0])
 
 
 @pytest.mark.parametrize("command", LIST_COMMANDS + OBJECT_COMMANDS)
-def test_json_matches_a_strict_schema(cli: Product, command: str) -> None:
-    # ``Product`` already validates all JSON output. This shows that the schema also rejects wrong output.
-    output = run(cli, command, "-f", "json").json
+def test_json_matches_a_strict_schema(synced_cli: CommandLine, command: str) -> None:
+    # ``CommandLine`` already validates all JSON output. This shows that the schema also rejects wrong output.
+    output = run(synced_cli, command, "-f", "json").json
     assert output["version"] == OUTPUT_VERSION
     if not command.startswith("lookup"):  # Without --explain, it prints any value.
         validator = outputs.get_validator(outputs.get_command_name(command.split()))
@@ -145,5 +147,5 @@ def test_json_matches_a_strict_schema(cli: Product, command: str) -> None:
 
 
 @pytest.mark.parametrize("command", [*VALUE_COMMANDS, "history list", "override list"])
-def test_yaml_equals_json(cli: Product, command: str) -> None:
-    assert typed.load_yaml(run(cli, command, "-f", "yaml").out) == run(cli, command, "-f", "json").json
+def test_yaml_equals_json(synced_cli: CommandLine, command: str) -> None:
+    assert typed.load_yaml(run(synced_cli, command, "-f", "yaml").out) == run(synced_cli, command, "-f", "json").json

@@ -15,18 +15,18 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.overrides.storage import OverrideStorage
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 
 SYNC_HINT = "configdb-sync sync"
 
 
 @pytest.fixture
-def cloud(product: Product, tmp_path: Path) -> Iterator[Cloud]:
-    with closing(Cloud(tmp_path / "nodes", product, dict(DEFAULT_SETTINGS))) as cloud:
+def cloud(cli: CommandLine, tmp_path: Path) -> Iterator[Cloud]:
+    with closing(Cloud(tmp_path / "nodes", cli, dict(DEFAULT_SETTINGS))) as cloud:
         cloud.add_node(1, "primary-controller", debug=False, release="1.9")
         cloud.add_node(2, "compute")
         cloud.sync()
-        product.pop_writes()
+        cli.pop_writes()
         yield cloud
 
 
@@ -100,17 +100,17 @@ def test_usage_errors_change_nothing(cloud: Cloud, command: str, hint: str) -> N
     output = run(cloud, command, stdin="<masked 12ab34cd>", code=ExitCode.USAGE)
     assert hint in output
     assert "CANARY" not in output
-    assert not cloud.product.pop_writes()
+    assert not cloud.command_line.pop_writes()
 
 
 def test_dry_run_shows_the_effect_and_changes_nothing(cloud: Cloud) -> None:
     run(cloud, "set debug=true --node 1")
     cloud.put_overrides(2, "astute", {"workers": 8})
-    cloud.product.pop_writes()
+    cloud.command_line.pop_writes()
     assert "nova.port: 1 -> 2" in run(cloud, "set nova.port=2 --all --dry-run")
     assert "globals task must run" in run(cloud, "unset debug --node 1 --dry-run")
     assert "workers = 8" in run(cloud, "adopt --dry-run")
-    assert not cloud.product.pop_writes()
+    assert not cloud.command_line.pop_writes()
 
 
 def test_value_from_a_file_is_literal_and_always_masked(cloud: Cloud) -> None:

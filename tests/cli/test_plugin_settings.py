@@ -13,8 +13,8 @@ from configdb_sync.api import session
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.plugin.fuel_settings import Master
 from tests.nailgun.conftest import create_small_nailgun
+from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun, serve_with_login
-from tests.support.product import Product
 from tests.support.trees import create_node_trees
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -42,17 +42,17 @@ class Setting(NamedTuple):
     origin: str
 
 
-def get_settings(product: Product, *arguments: object) -> dict[str, Setting]:
-    result = product("doctor", "--env", 5, "--format", "json", *arguments)
+def get_settings(cli: CommandLine, *arguments: object) -> dict[str, Setting]:
+    result = cli("doctor", "--env", 5, "--format", "json", *arguments)
     return {row["name"]: Setting(row["value"], row["origin"]) for row in result.json["settings"]}
 
 
 def test_plugin_settings_are_shown_with_their_origin(
-    product: Product, master: Path, monkeypatch: pytest.MonkeyPatch
+    cli: CommandLine, master: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     write_plugin_settings(master, tenant="from-ui", parallel="7", username="lcm", password="CANARY")
     monkeypatch.setenv("CONFIGDB_SYNC_TENANT", "from-variable")
-    settings = get_settings(product)
+    settings = get_settings(cli)
     origin = f"{master / FILE} (configdb-sync)"
     assert settings["tenant"] == ("from-variable", "CONFIGDB_SYNC_TENANT")
     assert settings["parallel"] == ("7", origin)
@@ -62,18 +62,18 @@ def test_plugin_settings_are_shown_with_their_origin(
 
 
 def test_newer_ui_settings_apply_in_a_shell_but_not_during_a_deployment(
-    product: Product, master: Path, tmp_path: Path
+    cli: CommandLine, master: Path, tmp_path: Path
 ) -> None:
     write_plugin_settings(master, tenant="deployed")
-    trees = create_node_trees(tmp_path / "trees", "1")
+    nodes_dir = create_node_trees(tmp_path / "trees", "1")
     nailgun = create_small_nailgun()
     nailgun.nodes = nailgun.nodes[:1]
     nailgun.attributes = build_attributes(tenant="changed-in-ui", configdb="embedded")
     with serve_with_login(nailgun) as url:
-        options = ("--nailgun", url, "--env", 5, "--from", trees)
-        assert get_settings(product, "--nailgun", url)["tenant"] == ("changed-in-ui", f"Nailgun {url} (configdb-sync)")
-        assert product("sync", *options, "--stage", "main").code == 0
-    dump = product("admin", "dump", "--env", 5, tmp_path / "dump")
+        options = ("--nailgun", url, "--env", 5, "--from", nodes_dir)
+        assert get_settings(cli, "--nailgun", url)["tenant"] == ("changed-in-ui", f"Nailgun {url} (configdb-sync)")
+        assert cli("sync", *options, "--stage", "main").code == 0
+    dump = cli("admin", "dump", "--env", 5, tmp_path / "dump")
     assert dump.code == 0, dump.err
     text = "".join(path.read_text() for path in (tmp_path / "dump").rglob("*") if path.is_file())
     assert "deployed/5" in text
@@ -88,26 +88,26 @@ def build_attributes(**values: str) -> dict[str, Any]:
     return {"editable": {"configdb-sync": {"metadata": metadata}}}
 
 
-def test_environment_file_applies_if_nailgun_is_unavailable(product: Product, master: Path) -> None:
+def test_environment_file_applies_if_nailgun_is_unavailable(cli: CommandLine, master: Path) -> None:
     write_plugin_settings(master, tenant="deployed")
-    assert get_settings(product, "--nailgun", "http://127.0.0.1:9")["tenant"].value == "deployed"
+    assert get_settings(cli, "--nailgun", "http://127.0.0.1:9")["tenant"].value == "deployed"
 
 
-def test_environment_file_applies_if_nailgun_lacks_the_plugin(product: Product, master: Path) -> None:
+def test_environment_file_applies_if_nailgun_lacks_the_plugin(cli: CommandLine, master: Path) -> None:
     write_plugin_settings(master, tenant="deployed")
     nailgun: Nailgun = create_small_nailgun()
     with serve_with_login(nailgun) as url:
-        assert get_settings(product, "--nailgun", url)["tenant"].value == "deployed"
+        assert get_settings(cli, "--nailgun", url)["tenant"].value == "deployed"
 
 
-def test_defaults_apply_if_the_plugin_is_not_enabled(product: Product, master: Path) -> None:
-    settings = get_settings(product)
+def test_defaults_apply_if_the_plugin_is_not_enabled(cli: CommandLine, master: Path) -> None:
+    settings = get_settings(cli)
     assert settings["configdb"] == ("embedded", "default")
 
 
 def test_deployment_without_an_environment_file_uses_the_plugins_defaults(
-    product: Product, master: Path, tmp_path: Path
+    cli: CommandLine, master: Path, tmp_path: Path
 ) -> None:
-    result = product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1"), "--stage", "main")
+    result = cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1"), "--stage", "main")
     assert result.code == ExitCode.USAGE
     assert "Keystone URL is not set" in result.out

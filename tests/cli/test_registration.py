@@ -14,7 +14,7 @@ from configdb_sync.configdb.connect import connect
 from tests.lab.certificates import create_authority
 from tests.peers import fuel_master
 from tests.peers import keystone as peer
-from tests.support.product import Product, Result
+from tests.support.command_line import CommandLine, Result
 
 URL = "https://configdb.example:8082"
 USER = ("--user", "configdb", "--password-file", "-", "--project", "admin")
@@ -28,7 +28,7 @@ def private_keystone(needs_keystone: None, tmp_path_factory: pytest.TempPathFact
 
 
 @pytest.fixture
-def keystone(private_keystone: peer.Keystone, product: Product, monkeypatch: pytest.MonkeyPatch) -> peer.Keystone:
+def keystone(private_keystone: peer.Keystone, cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> peer.Keystone:
     """The private Keystone without earlier registrations, and its administrator's credentials in the environment."""
     for service in private_keystone.request("GET", "/services?type=config")["services"]:
         private_keystone.request("DELETE", f"/services/{service['id']}")
@@ -42,8 +42,8 @@ def keystone(private_keystone: peer.Keystone, product: Product, monkeypatch: pyt
     return private_keystone
 
 
-def register(product: Product, *arguments: object, url: str = URL, password: str = "CANARY-1\n") -> Result:
-    result = product("admin", "keystone", "register", "--url", url, *arguments, stdin=password)
+def register(cli: CommandLine, *arguments: object, url: str = URL, password: str = "CANARY-1\n") -> Result:
+    result = cli("admin", "keystone", "register", "--url", url, *arguments, stdin=password)
     assert "CANARY" not in result.out + result.err
     return result
 
@@ -54,8 +54,8 @@ def get_endpoint_urls(keystone: peer.Keystone) -> dict[tuple[str, str], str]:
     return {(endpoint["interface"], endpoint["region_id"]): endpoint["url"] for endpoint in endpoints}
 
 
-def test_registration_is_idempotent(product: Product, keystone: peer.Keystone) -> None:
-    result = register(product, *USER)
+def test_registration_is_idempotent(cli: CommandLine, keystone: peer.Keystone) -> None:
+    result = register(cli, *USER)
     assert result.code == ExitCode.OK, result.err
     assert result.out.splitlines() == [
         "user configdb: created",
@@ -66,7 +66,7 @@ def test_registration_is_idempotent(product: Product, keystone: peer.Keystone) -
     ]
     assert get_endpoint_urls(keystone) == {(kind, "RegionOne"): URL for kind in ("public", "internal", "admin")}
     before = list_resources(keystone)
-    result = register(product, *USER)
+    result = register(cli, *USER)
     assert result.out.count("unchanged") == 6
     assert result.out.endswith("Nothing was changed.\n")
     assert list_resources(keystone) == before
@@ -82,9 +82,9 @@ def list_resources(keystone: peer.Keystone) -> list[Any]:
     ]
 
 
-def test_new_url_updates_the_endpoints(product: Product, keystone: peer.Keystone) -> None:
-    register(product)
-    result = register(product, "--interface", "public", url="https://other.example:8082/")
+def test_new_url_updates_the_endpoints(cli: CommandLine, keystone: peer.Keystone) -> None:
+    register(cli)
+    result = register(cli, "--interface", "public", url="https://other.example:8082/")
     assert f"public endpoint https://other.example:8082 in RegionOne: changed from {URL}" in result.out
     assert result.out.endswith("Resources changed: 1\n")
     urls = get_endpoint_urls(keystone)
@@ -92,55 +92,55 @@ def test_new_url_updates_the_endpoints(product: Product, keystone: peer.Keystone
     assert urls["internal", "RegionOne"] == URL
 
 
-def test_regions_are_independent_and_must_exist(product: Product, keystone: peer.Keystone) -> None:
+def test_regions_are_independent_and_must_exist(cli: CommandLine, keystone: peer.Keystone) -> None:
     keystone.request("POST", "/regions", {"region": {"id": "Two"}})
-    register(product, "--region", "RegionOne")
-    register(product, "--region", "Two", url=f"{URL}/two")
+    register(cli, "--region", "RegionOne")
+    register(cli, "--region", "Two", url=f"{URL}/two")
     urls = get_endpoint_urls(keystone)
     assert (urls["admin", "RegionOne"], urls["admin", "Two"]) == (URL, f"{URL}/two")
-    result = register(product, "--region", "Mars")
+    result = register(cli, "--region", "Mars")
     assert result.code == ExitCode.USAGE
     assert "'Mars'" in result.err
     assert "RegionOne, Two" in result.err
-    assert register(product).code == ExitCode.USAGE
+    assert register(cli).code == ExitCode.USAGE
 
 
-def test_disabled_service_and_endpoint_are_enabled(product: Product, keystone: peer.Keystone) -> None:
-    register(product, "--interface", "public")
+def test_disabled_service_and_endpoint_are_enabled(cli: CommandLine, keystone: peer.Keystone) -> None:
+    register(cli, "--interface", "public")
     service_id = keystone.request("GET", "/services?type=config")["services"][0]["id"]
     endpoint_id = keystone.request("GET", f"/endpoints?service_id={service_id}")["endpoints"][0]["id"]
     keystone.request("PATCH", f"/services/{service_id}", {"service": {"enabled": False}})
     keystone.request("PATCH", f"/endpoints/{endpoint_id}", {"endpoint": {"enabled": False}})
-    assert register(product, "--interface", "public").out.count(": enabled") == 2
+    assert register(cli, "--interface", "public").out.count(": enabled") == 2
 
 
-def test_service_with_another_name_is_reused(product: Product, keystone: peer.Keystone) -> None:
+def test_service_with_another_name_is_reused(cli: CommandLine, keystone: peer.Keystone) -> None:
     """Clients look the service up by type, so a second one would make the endpoint ambiguous."""
     keystone.request("POST", "/services", {"service": {"type": "config", "name": "tuning-box"}})
-    assert "service tuning-box of type config: unchanged" in register(product).out
+    assert "service tuning-box of type config: unchanged" in register(cli).out
     for _ in range(2):
         keystone.request("POST", "/services", {"service": {"type": "config", "name": "more"}})
-    result = register(product, "--service-name", "more")
+    result = register(cli, "--service-name", "more")
     assert result.code == ExitCode.CONFIGDB
     assert "several services of type config" in result.err
 
 
-def test_password_change_requires_new_password_option(product: Product, keystone: peer.Keystone) -> None:
-    register(product, *USER)
+def test_password_change_requires_new_password_option(cli: CommandLine, keystone: peer.Keystone) -> None:
+    register(cli, *USER)
     before = list_resources(keystone)
-    without_option = register(product, *USER, password="CANARY-2\n", url=f"{URL}/new")
+    without_option = register(cli, *USER, password="CANARY-2\n", url=f"{URL}/new")
     assert without_option.code == ExitCode.ACCESS
     assert "--new-password" in without_option.err
     assert list_resources(keystone) == before
-    with_option = register(product, *USER, "--new-password", password="CANARY-2\n")
+    with_option = register(cli, *USER, "--new-password", password="CANARY-2\n")
     assert "user configdb: password changed" in with_option.out
-    assert register(product, *USER, "--new-password", password="CANARY-2").out.endswith("Nothing was changed.\n")
+    assert register(cli, *USER, "--new-password", password="CANARY-2").out.endswith("Nothing was changed.\n")
     assert keystone.issue_token("configdb", "CANARY-2")
     with pytest.raises(requests.HTTPError):
         keystone.issue_token("configdb", "CANARY-1")
 
 
-def test_invalid_request_changes_nothing(product: Product, keystone: peer.Keystone, tmp_path: Path) -> None:
+def test_invalid_request_changes_nothing(cli: CommandLine, keystone: peer.Keystone, tmp_path: Path) -> None:
     before = list_resources(keystone)
     world_readable_file = tmp_path / "open"
     world_readable_file.write_text("CANARY")
@@ -155,32 +155,32 @@ def test_invalid_request_changes_nothing(product: Product, keystone: peer.Keysto
         ("--url", "https://u:CANARY@h"): (ExitCode.USAGE, "credentials"),
     }
     for arguments, (code, expected) in cases.items():
-        result = register(product, *arguments)
+        result = register(cli, *arguments)
         assert result.code == code, (arguments, result.err)
         assert expected in result.err
-    assert register(product, *USER, password="a\nb").code == ExitCode.USAGE
+    assert register(cli, *USER, password="a\nb").code == ExitCode.USAGE
     assert list_resources(keystone) == before
 
 
 def test_registration_requires_an_administrator(
-    product: Product, keystone: peer.Keystone, monkeypatch: pytest.MonkeyPatch
+    cli: CommandLine, keystone: peer.Keystone, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     keystone.add_user("member-only", "CANARY-m", "member")
     monkeypatch.setenv("OS_USERNAME", "member-only")
     monkeypatch.setenv("OS_PASSWORD", "CANARY-m")
-    result = register(product)
+    result = register(cli)
     assert result.code == ExitCode.ACCESS
     assert "log in as an administrator" in result.err
     monkeypatch.setenv("OS_PASSWORD", "CANARY-wrong")
-    assert "refused the login" in register(product).err
+    assert "refused the login" in register(cli).err
 
 
 @pytest.mark.parametrize("suffix", ["", "/v2.0"])
 def test_v3_is_discovered_unless_url_names_another_version(
-    product: Product, keystone: peer.Keystone, monkeypatch: pytest.MonkeyPatch, suffix: str
+    cli: CommandLine, keystone: peer.Keystone, monkeypatch: pytest.MonkeyPatch, suffix: str
 ) -> None:
     monkeypatch.setenv("OS_AUTH_URL", keystone.url.removesuffix("/v3") + suffix)
-    result = register(product)
+    result = register(cli)
     assert (result.code == ExitCode.OK) is (suffix == ""), result.err
     if suffix:
         assert "check OS_AUTH_URL" in result.err
@@ -188,7 +188,7 @@ def test_v3_is_discovered_unless_url_names_another_version(
 
 @pytest.mark.needs("nginx")
 def test_registration_works_through_the_masters_web_server(
-    product: Product, keystone: peer.Keystone, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    cli: CommandLine, keystone: peer.Keystone, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """F6: if the query string were lost on the way, a search would return other users and services to overwrite."""
     authority = create_authority(tmp_path, "master")
@@ -196,9 +196,9 @@ def test_registration_works_through_the_masters_web_server(
     with fuel_master.run_server(tmp_path / "nginx", keystone.url, keystone.url, certificate_and_key) as master:
         monkeypatch.setenv("OS_AUTH_URL", f"{master.https_url}/keystone/v3")
         monkeypatch.setenv("OS_CACERT", str(authority.certificate))
-        result = register(product, *USER, "--new-password")
+        result = register(cli, *USER, "--new-password")
         assert result.code == ExitCode.OK, result.err
-        assert register(product, *USER).out.endswith("Nothing was changed.\n")
+        assert register(cli, *USER).out.endswith("Nothing was changed.\n")
     assert keystone.is_valid(keystone.issue_token("configdb", "CANARY-1"))
     assert keystone.is_valid(keystone.issue_token())
     assert set(get_endpoint_urls(keystone).values()) == {URL}

@@ -14,7 +14,7 @@ from configdb_sync.api import systemd
 from configdb_sync.cli.main import main
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.plugin.units import Systemd
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 
 CONFIGDB, TENANTS = "configdb-sync-configdb.service", "configdb-sync-tenants.service"
 WATCH, TIMER = "configdb-sync-watch.service", "configdb-sync-watch.timer"
@@ -46,8 +46,8 @@ esac
 class Machine:
     """A machine with a fake systemd and a settings file."""
 
-    def __init__(self, directory: Path, product: Product) -> None:
-        self.directory, self.product = directory, product
+    def __init__(self, directory: Path, cli: CommandLine) -> None:
+        self.directory, self.command_line = directory, cli
         for name in ("enabled", "active", "failed", "activating", "installed", "broken", "run/systemd/system"):
             (directory / name).mkdir(parents=True)
         for unit in (CONFIGDB, TENANTS, TIMER):
@@ -59,7 +59,7 @@ class Machine:
         self.file.touch(mode=0o600)
 
     def write_settings(self, text: str) -> None:
-        self.file.write_text(f"state: {self.product.state}\n{text}")
+        self.file.write_text(f"state: {self.command_line.state}\n{text}")
 
     def pop_calls(self) -> list[str]:
         """Return the systemctl calls that changed something since the last time this was called."""
@@ -74,8 +74,8 @@ class Machine:
 
 
 @pytest.fixture
-def machine(tmp_path: Path, product: Product, monkeypatch: pytest.MonkeyPatch) -> Machine:
-    fake_machine = Machine(tmp_path / "m", product)
+def machine(tmp_path: Path, cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> Machine:
+    fake_machine = Machine(tmp_path / "m", cli)
     monkeypatch.setenv("PATH", f"{fake_machine.directory / 'bin'}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setattr(systemd, "SYSTEMD", Systemd(fake_machine.directory))
     monkeypatch.setattr("configdb_sync.settings.loader.DEFAULT_FILE", fake_machine.file)
@@ -86,7 +86,7 @@ def machine(tmp_path: Path, product: Product, monkeypatch: pytest.MonkeyPatch) -
 
 
 def run(command: str, code: ExitCode = ExitCode.OK) -> str:
-    """Run an ``admin services`` command. ``Product`` cannot, because these commands have no ``--state``."""
+    """Run an ``admin services`` command. ``CommandLine`` cannot, because these commands have no ``--state``."""
     out = io.StringIO()
     with contextlib.redirect_stdout(out), contextlib.redirect_stderr(out), pytest.raises(SystemExit) as exit_info:
         main(["admin", "services", command])
@@ -105,7 +105,7 @@ def test_enable_change_and_disable_are_idempotent(machine: Machine) -> None:
     machine.write_settings("services: {configdb: {enabled: true}}\n")
     assert "out of date" in run("status", ExitCode.PARTIAL)
     assert "configdb: drop-in written" in run("apply")  # because the state directory is not the default
-    assert f'ReadWritePaths="{machine.product.state}"' in machine.read_drop_in(CONFIGDB)
+    assert f'ReadWritePaths="{machine.command_line.state}"' in machine.read_drop_in(CONFIGDB)
     assert machine.pop_calls() == ["daemon-reload", f"enable {CONFIGDB}", f"start {CONFIGDB}"]
     for _ in range(2):
         assert run("apply") == "configdb: up to date\ntenants: off\nwatch: off\n"
@@ -146,7 +146,7 @@ login: {{auth_url: "http://127.0.0.1:5000", username: lcm, password: CANARY-%s}}
     run("apply")
     assert machine.pop_calls() == []
     # The stored fingerprint does not reveal the settings.
-    fingerprint_file = machine.product.state / "services.json"
+    fingerprint_file = machine.command_line.state / "services.json"
     assert fingerprint_file.stat().st_mode & 0o777 == 0o600
     assert "CANARY" not in fingerprint_file.read_text() + machine.read_drop_in(TENANTS)
 
@@ -229,7 +229,7 @@ def test_watch_is_controlled_through_its_timer(machine: Machine) -> None:
     assert "watch: drop-in written, enabled, started" in run("apply")
     assert machine.pop_calls()[-2:] == [f"enable {TIMER}", f"start {TIMER}"]
     assert machine.read_drop_in(TIMER) == ""
-    assert f'ReadWritePaths="{machine.product.state}"' in machine.read_drop_in(WATCH)
+    assert f'ReadWritePaths="{machine.command_line.state}"' in machine.read_drop_in(WATCH)
     machine.write_settings(
         "services: {watch: {enabled: true, interval: 1h, text_file: /srv/metrics/configdb_sync.prom}}\n"
     )
@@ -255,9 +255,9 @@ def test_watch_reads_its_section_only_with_the_service_flag(
     machine.write_settings(
         f"services: {{watch: {{enabled: true, interval: 1h, text_file: {file}, from: {tmp_path}}}}}\n"
     )
-    assert machine.product("watch").code == ExitCode.OK
+    assert machine.command_line("watch").code == ExitCode.OK
     assert not file.exists()
-    assert machine.product("watch", "--service").code == ExitCode.OK, (
+    assert machine.command_line("watch", "--service").code == ExitCode.OK, (
         "it runs once, because the interval belongs to the timer"
     )
     assert file.exists()

@@ -12,62 +12,62 @@ import pytest
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.status.render import html, single_file
 from tests.status_page.filled_environment import fill
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
 
 
 @pytest.fixture(scope="module")
-def cli(tmp_path_factory: pytest.TempPathFactory) -> Product:
+def synced_cli(tmp_path_factory: pytest.TempPathFactory) -> CommandLine:
     """A synced environment with one rule. Tests must not change it."""
     directory = tmp_path_factory.mktemp("synced")
-    product = Product(directory / "state")
+    cli = CommandLine(directory / "state")
     shutil.copytree(CLOUD, directory / "cloud", symlinks=True)
-    assert product("sync", "--env", 1, "--from", directory / "cloud").code == 0
+    assert cli("sync", "--env", 1, "--from", directory / "cloud").code == 0
     options = ("--env", 1, "--node", "2", "--data-source", "astute")
-    assert product("override", "set", *options, "debug=true").code == 0
-    return product
+    assert cli("override", "set", *options, "debug=true").code == 0
+    return cli
 
 
-def test_page_shows_the_levels_of_the_last_sync(product: Product, tmp_path: Path) -> None:
+def test_page_shows_the_levels_of_the_last_sync(cli: CommandLine, tmp_path: Path) -> None:
     shutil.copytree(CLOUD, tmp_path / "cloud", symlinks=True)
     levels = "cluster=c%{deployment_id},nodes=n-%{uid}"
-    assert product("sync", "--env", 1, "--from", tmp_path / "cloud", "--levels", levels).code == 0
+    assert cli("sync", "--env", 1, "--from", tmp_path / "cloud", "--levels", levels).code == 0
     page = tmp_path / "status.html"
-    assert product("status", "--html", page).code == 0
+    assert cli("status", "--html", page).code == 0
     assert "cluster=c1,nodes=n-2" in page.read_text().replace("/", ",").replace("&#x3D;", "=")
 
 
-def test_status_before_any_run(product: Product, tmp_path: Path) -> None:
+def test_status_before_any_run(cli: CommandLine, tmp_path: Path) -> None:
     page = tmp_path / "status.html"
-    result = product("status", "--html", page)
+    result = cli("status", "--html", page)
     assert (result.code, result.out) == (0, "No environment has a status yet.\n")
     assert str(page) in result.err
     assert "No environment has a status" in page.read_text()
 
 
-def test_table_and_json_show_the_last_run(cli: Product) -> None:
-    result = cli("status")
+def test_table_and_json_show_the_last_run(synced_cli: CommandLine) -> None:
+    result = synced_cli("status")
     headings, row = result.out.splitlines()
     assert headings.split() == ["env", "status", "last", "run", "outcome", "nodes", "findings"]
     assert re.fullmatch(r"1 +ACTIVE +\d{4}-\d\d-\d\d \d\d:\d\d +OK +3 +0", row)
-    (environment,) = cli("status", "--format", "json", "--env", 1).json["environments"]
+    (environment,) = synced_cli("status", "--format", "json", "--env", 1).json["environments"]
     assert (environment["environment"], environment["last_run"]["outcome"]) == (1, "OK")
     assert environment["tenants"][0]["tenant"] == "admin"
 
 
-def test_unknown_environment_is_an_error(cli: Product, tmp_path: Path) -> None:
-    result = cli("status", "--env", 9, "--html", tmp_path / "status.html")
+def test_unknown_environment_is_an_error(synced_cli: CommandLine, tmp_path: Path) -> None:
+    result = synced_cli("status", "--env", 9, "--html", tmp_path / "status.html")
     assert result.code == ExitCode.USAGE
     assert "environment 9 has no status" in result.err
     assert not (tmp_path / "status.html").exists()
 
 
-def test_page_is_private_complete_and_masked(cli: Product, tmp_path: Path) -> None:
+def test_page_is_private_complete_and_masked(synced_cli: CommandLine, tmp_path: Path) -> None:
     page = tmp_path / "status.html"
     page.write_text("old")
     page.chmod(0o644)
-    assert cli("status", "--html", page).code == 0
+    assert synced_cli("status", "--html", page).code == 0
     assert stat.S_IMODE(page.stat().st_mode) == 0o600
     text = page.read_text()
     assert text.count("<details ") == 9, "a small environment is shown completely"
@@ -80,45 +80,43 @@ def test_page_is_private_complete_and_masked(cli: Product, tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("name", ["no/such/directory.html", "."])
-def test_unwritable_page_is_an_error(cli: Product, tmp_path: Path, name: str) -> None:
-    result = cli("status", "--html", tmp_path / name)
+def test_unwritable_page_is_an_error(synced_cli: CommandLine, tmp_path: Path, name: str) -> None:
+    result = synced_cli("status", "--html", tmp_path / name)
     assert result.code == ExitCode.USAGE
     assert "--html" in result.err
 
 
 def test_large_environment_is_truncated_with_a_note(
-    cli: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    synced_cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(single_file, "MAX_DOCUMENTS", 2)
     page = tmp_path / "status.html"
-    assert cli("status", "--html", page).code == 0
+    assert synced_cli("status", "--html", page).code == 0
     text = page.read_text()
     assert text.count("<details ") == 2
     assert "7 more documents are omitted" in text
 
 
-def test_page_works_without_configdb(tmp_path: Path, product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
-    fill(product.state, 7, 3)
+def test_page_works_without_configdb(tmp_path: Path, cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
+    fill(cli.state, 7, 3)
     page = tmp_path / "status.html"
     monkeypatch.setenv("CONFIGDB_SYNC_CONFIGDB", "http://127.0.0.1:1")
-    assert product("status", "--html", page).code == 0
+    assert cli("status", "--html", page).code == 0
     text = page.read_text()
     assert "Cannot read from ConfigDB" in text
     assert "node-3.cloud.example.com" in text
     assert "the file changed" in text
 
 
-def test_page_works_with_tuning_box(product: Product, tmp_path: Path) -> None:
+def test_page_works_with_tuning_box(cli: CommandLine, tmp_path: Path) -> None:
     """With tuning-box, overrides are read from the documents, and versions from the local database."""
-    product.mimics_tuning_box = True
+    cli.mimics_tuning_box = True
     shutil.copytree(CLOUD, tmp_path / "cloud", symlinks=True)
-    assert product("sync", "--env", 1, "--from", tmp_path / "cloud").code == 0
+    assert cli("sync", "--env", 1, "--from", tmp_path / "cloud").code == 0
     options = ("--env", 1, "--level", "nodes=2", "--data-source", "astute", "--key", "debug")
-    assert (
-        product("config", "override", *options, "--value", "true", "--type", "bool", "--reason", "a reason").code == 0
-    )
+    assert cli("config", "override", *options, "--value", "true", "--type", "bool", "--reason", "a reason").code == 0
     page = tmp_path / "status.html"
-    assert product("status", "--html", page).code == 0
+    assert cli("status", "--html", page).code == 0
     text = page.read_text()
     assert "Cannot read from ConfigDB" not in text
     assert text.count("<details ") == 9
@@ -126,29 +124,29 @@ def test_page_works_with_tuning_box(product: Product, tmp_path: Path) -> None:
     assert "a reason" in text
 
 
-def test_history_is_limited_by_count_or_age(product: Product) -> None:
-    fill(product.state, 7, 1, runs=30)
-    assert len(product("history", "list", "--format", "json").json["entries"]) == 20
-    assert product("history", "list", "--since", "1h", "--format", "json").json["entries"] == []
-    assert len(product("history", "list", "--since", "9999w", "--format", "json").json["entries"]) == 30
-    assert len(product("history", "list", "--since", "9999w", "--limit", 3, "--format", "json").json["entries"]) == 3
+def test_history_is_limited_by_count_or_age(cli: CommandLine) -> None:
+    fill(cli.state, 7, 1, runs=30)
+    assert len(cli("history", "list", "--format", "json").json["entries"]) == 20
+    assert cli("history", "list", "--since", "1h", "--format", "json").json["entries"] == []
+    assert len(cli("history", "list", "--since", "9999w", "--format", "json").json["entries"]) == 30
+    assert len(cli("history", "list", "--since", "9999w", "--limit", 3, "--format", "json").json["entries"]) == 3
     for options in (("--since", "soon"), ("--since", "7")):
-        result = product("history", "list", *options)
+        result = cli("history", "list", *options)
         assert result.code == ExitCode.USAGE
         assert "--since" in result.err
 
 
-def test_report_summarizes_recent_events(product: Product, tmp_path: Path) -> None:
+def test_report_summarizes_recent_events(cli: CommandLine, tmp_path: Path) -> None:
     cloud, file = shutil.copytree(CLOUD, tmp_path / "cloud", symlinks=True), tmp_path / "week.markdown"
     sync_command = ("sync", "--env", 1, "--from", cloud)
-    assert product(*sync_command).code == 0
+    assert cli(*sync_command).code == 0
     set_command = ("override", "set", "--env", 1, "--node", "2")
-    assert product(*set_command, "debug=true", "--for", "8h", "--reason", "ticket `4711`").code == 0
-    assert product("override", "set", "--env", 1, "--node", "3", "-r", "astute", "debug=true").code == 0
-    assert product(*set_command, "--from-file", "nova.db_password=-", stdin="CANARY").code == 0
-    assert product("override", "unset", "--env", 1, "--node", "2", "nova.db_password").code == 0
-    assert product("watch", "--env", 1, "--from", cloud, "--no-notify").code == ExitCode.DRIFT
-    result = product("status", "--report", file)
+    assert cli(*set_command, "debug=true", "--for", "8h", "--reason", "ticket `4711`").code == 0
+    assert cli("override", "set", "--env", 1, "--node", "3", "-r", "astute", "debug=true").code == 0
+    assert cli(*set_command, "--from-file", "nova.db_password=-", stdin="CANARY").code == 0
+    assert cli("override", "unset", "--env", 1, "--node", "2", "nova.db_password").code == 0
+    assert cli("watch", "--env", 1, "--from", cloud, "--no-notify").code == ExitCode.DRIFT
+    result = cli("status", "--report", file)
     assert result.code == ExitCode.OK
     assert str(file) in result.err
     assert stat.S_IMODE(file.stat().st_mode) == 0o600
@@ -161,8 +159,8 @@ def test_report_summarizes_recent_events(product: Product, tmp_path: Path) -> No
     assert sections["Overrides without effect"].startswith("- `debug = true` for `node 3` in `astute`, ")
     assert sections["Open findings"].count("- drift `node 2`") == 2
     assert "CANARY" not in text
-    assert product("sync", "--env", 1, "--from", cloud).code == 0
-    assert product("status", "--report", file, "--since", "1h").code == 0
+    assert cli("sync", "--env", 1, "--from", cloud).code == 0
+    assert cli("status", "--report", file, "--since", "1h").code == 0
     resolved_section = file.read_text().partition("### Resolved findings")[2]
     assert resolved_section.count("- drift `node 2`") == 2
     assert "2 runs, 0 with problems; 3 files written on nodes." in file.read_text()
@@ -171,13 +169,13 @@ def test_report_summarizes_recent_events(product: Product, tmp_path: Path) -> No
         ("--since", ("--report", file, "--since", "soon")),
         ("--report", ("--report", tmp_path / "no/file")),
     ):
-        result = product("status", *options)
+        result = cli("status", *options)
         assert result.code == ExitCode.USAGE, result.err
         assert faulty_option in result.err
 
 
-def test_env_setting_selects_the_environment(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
-    fill(product.state, 7, 1)
+def test_env_setting_selects_the_environment(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
+    fill(cli.state, 7, 1)
     monkeypatch.setenv("CONFIGDB_SYNC_ENV", "8")
-    assert "environment 8" in product("status").err
-    assert product("status", "--env", 7).code == 0
+    assert "environment 8" in cli("status").err
+    assert cli("status", "--env", 7).code == 0

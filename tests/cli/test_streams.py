@@ -10,12 +10,12 @@ import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
 from tests.support import processes
-from tests.support.product import SKIP_TYPO_CHECKS, Product
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine
 from tests.support.trees import create_node_trees
 
 
 @pytest.fixture
-def trees(tmp_path: Path) -> Path:
+def nodes_dir(tmp_path: Path) -> Path:
     return create_node_trees(tmp_path / "trees", "1", "2")
 
 
@@ -37,10 +37,10 @@ def run_in_shell(state: Path, line: str, *arguments: object, **variables: str) -
     [(("plan", "--exit-code"), ExitCode.DRIFT, ""), (("sync",), ExitCode.OK, "2>&1"), (("--help",), ExitCode.OK, "")],
 )
 def test_broken_pipe_does_not_change_the_exit_code(
-    tmp_path: Path, trees: Path, command: tuple[str, ...], code: ExitCode, redirection: str
+    tmp_path: Path, nodes_dir: Path, command: tuple[str, ...], code: ExitCode, redirection: str
 ) -> None:
     """As with ``| head -1``, but the reader exits before anything is printed."""
-    arguments = (*command, "--env", 5, "--from", trees) if command != ("--help",) else command
+    arguments = (*command, "--env", 5, "--from", nodes_dir) if command != ("--help",) else command
     line = f'{{ "$@" {redirection}; echo $? >&3; }} 3>"$CODE" | true'
     process = run_in_shell(tmp_path / "state", line, *arguments, CODE=str(tmp_path / "code"))
     assert (tmp_path / "code").read_text() == f"{int(code)}\n"
@@ -48,8 +48,8 @@ def test_broken_pipe_does_not_change_the_exit_code(
 
 
 @pytest.mark.parametrize("command", [("plan", "--env", 5, "--from", "trees"), ("--version",)])
-def test_full_disk_is_reported(tmp_path: Path, trees: Path, command: tuple[object, ...]) -> None:
-    arguments = [trees if argument == "trees" else argument for argument in command]
+def test_full_disk_is_reported(tmp_path: Path, nodes_dir: Path, command: tuple[object, ...]) -> None:
+    arguments = [nodes_dir if argument == "trees" else argument for argument in command]
     process = run_in_shell(tmp_path / "state", '"$@" >/dev/full', *arguments)
     assert process.returncode == ExitCode.USAGE
     (message,) = process.stderr.splitlines()
@@ -57,31 +57,31 @@ def test_full_disk_is_reported(tmp_path: Path, trees: Path, command: tuple[objec
 
 
 @pytest.mark.parametrize("redirection", ["2>&-", "<&- >&- 2>&-"])
-def test_sync_works_with_closed_streams(tmp_path: Path, trees: Path, redirection: str) -> None:
+def test_sync_works_with_closed_streams(tmp_path: Path, nodes_dir: Path, redirection: str) -> None:
     """A database must not be opened as the file descriptor that messages are printed to."""
-    arguments = ("sync", "--env", 5, "--from", trees, "--report", tmp_path / "report.txt")
+    arguments = ("sync", "--env", 5, "--from", nodes_dir, "--report", tmp_path / "report.txt")
     process = run_in_shell(tmp_path / "state", f'"$@" {redirection}', *arguments)
     assert process.returncode == ExitCode.OK, process.stderr
     assert "all in sync" in (tmp_path / "report.txt").read_text()
 
 
-def test_unencodable_characters_are_escaped(product: Product, trees: Path) -> None:
-    assert product("sync", "--env", 5, "--from", trees).code == ExitCode.OK
+def test_unencodable_characters_are_escaped(cli: CommandLine, nodes_dir: Path) -> None:
+    assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
     address = ("-r", "astute", "--level", "nodes=2", "--key", "ключ")
-    assert product("config", "override", *SKIP_TYPO_CHECKS, *address, "-v", "Ключ", "-t", "str").code == ExitCode.OK
-    process = processes.run(product.state, "config", "get", *address, PYTHONIOENCODING="latin-1")
+    assert cli("config", "override", *SKIP_TYPO_CHECKS, *address, "-v", "Ключ", "-t", "str").code == ExitCode.OK
+    process = processes.run(cli.state, "config", "get", *address, PYTHONIOENCODING="latin-1")
     assert (process.returncode, process.stdout) == (ExitCode.OK, "\\u041a\\u043b\\u044e\\u0447\n")
-    assert processes.run(product.state, "config", "get", *address, LC_ALL="C").stdout == "Ключ\n"
+    assert processes.run(cli.state, "config", "get", *address, LC_ALL="C").stdout == "Ключ\n"
 
 
-def test_invalid_utf8_is_accepted_in_paths_only(product: Product, trees: Path) -> None:
-    undecodable_path = trees.rename(os.fsdecode(os.fsencode(trees) + b"\xff"))
-    assert product("plan", "--env", 5, "--from", undecodable_path).code == ExitCode.OK
-    process = processes.run(product.state, "sync", "--env", 5, "--from", undecodable_path, LOGNAME="\udcff")
+def test_invalid_utf8_is_accepted_in_paths_only(cli: CommandLine, nodes_dir: Path) -> None:
+    undecodable_path = nodes_dir.rename(os.fsdecode(os.fsencode(nodes_dir) + b"\xff"))
+    assert cli("plan", "--env", 5, "--from", undecodable_path).code == ExitCode.OK
+    process = processes.run(cli.state, "sync", "--env", 5, "--from", undecodable_path, LOGNAME="\udcff")
     assert process.returncode == ExitCode.OK, process.stderr
-    assert product("history", "show", "last", "--format", "json").json["source"].endswith(r"trees\xff")
+    assert cli("history", "show", "last", "--format", "json").json["source"].endswith(r"trees\xff")
     for command in ("history show \udcff", "config get -r astute --level nodes=\udcff"):
-        result = product(*command.split())
+        result = cli(*command.split())
         assert result.code == ExitCode.USAGE
         assert result.err.splitlines()[-1].startswith("configdb-sync: ")
         assert r"\xff" in result.err

@@ -18,10 +18,10 @@ import click
 import pytest
 
 from configdb_sync import Workspace
-from configdb_sync.cli.main import cli
+from configdb_sync.cli.main import cli as root_command
 from configdb_sync.common.exit_codes import ExitCode
 from tests.cli.test_help import ALL
-from tests.support.product import Product, create_product
+from tests.support.command_line import CommandLine, create_command_line
 
 ROOT = Path(__file__).resolve().parents[2]
 SOURCE_PATTERNS = ("configdb_sync/**/*", "deployment_scripts/**/*", "services/**/*", "examples/*", "*.yaml", "*.sh")
@@ -130,7 +130,7 @@ def fill_placeholders(suggestion: str, **values: object) -> list[str]:
 
 def resolve_command(arguments: list[str]) -> tuple[click.Command, list[str]]:
     """Return the command or group that the arguments name, and the remaining arguments."""
-    command: click.Command = cli
+    command: click.Command = root_command
     while isinstance(command, click.Group) and arguments:
         _, subcommand, arguments = command.resolve_command(click.Context(command), arguments)
         assert subcommand is not None
@@ -144,26 +144,26 @@ def template(tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = tmp_path_factory.mktemp("suggestions") / "live"
     shutil.copytree(ROOT / "examples/small-cloud", directory / "cloud", symlinks=True)
     with pytest.MonkeyPatch.context() as patch:
-        product = create_product(directory / "state", patch)
+        cli = create_command_line(directory / "state", patch)
         for command in (
             f"sync --env 1 --from {directory}/cloud",
             "override set debug=true --node 2",
             "tenant create acme",
         ):
-            result = product(*command.split())
+            result = cli(*command.split())
             assert result.code == ExitCode.OK, result.err
     return shutil.copytree(directory, directory.with_name("template"), symlinks=True)
 
 
 @pytest.fixture
-def product(template: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
+def cli(template: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
     # The state refers to the cloud by its absolute path, so it is restored in the same place.
     directory = template.with_name("live")
     shutil.rmtree(directory)
     shutil.copytree(template, directory, symlinks=True)
     monkeypatch.chdir(ROOT)
     monkeypatch.setattr("configdb_sync.cli.override._is_interactive", lambda: True)
-    return create_product(directory / "state", monkeypatch)
+    return create_command_line(directory / "state", monkeypatch)
 
 
 def test_suggestions_are_found_in_every_kind_of_file() -> None:
@@ -172,10 +172,10 @@ def test_suggestions_are_found_in_every_kind_of_file() -> None:
 
 
 @pytest.mark.parametrize("suggestion", SUGGESTIONS)
-def test_suggested_command_works(product: Product, suggestion: str) -> None:
+def test_suggested_command_works(cli: CommandLine, suggestion: str) -> None:
     origin = f"`configdb-sync {suggestion}` in {SUGGESTIONS[suggestion]}"
-    directory = product.state.parent
-    run_id = product("status", "-f", "json").json["environments"][0]["last_run"]["id"] if "show" in suggestion else ""
+    directory = cli.state.parent
+    run_id = cli("status", "-f", "json").json["environments"][0]["last_run"]["id"] if "show" in suggestion else ""
     arguments = fill_placeholders(suggestion, directory=directory, run_id=run_id)
     command, command_arguments = resolve_command(arguments)
     assert not isinstance(command, click.Group), f"{origin} is incomplete"
@@ -187,8 +187,8 @@ def test_suggested_command_works(product: Product, suggestion: str) -> None:
         return
     for prefix, preparation in PREPARATIONS.items():
         if suggestion.startswith(prefix):
-            assert product(*preparation.format(directory=directory).split()).code == ExitCode.OK
-    result = product(*arguments, with_state=any("--state" in parameter.opts for parameter in command.params))
+            assert cli(*preparation.format(directory=directory).split()).code == ExitCode.OK
+    result = cli(*arguments, with_state=any("--state" in parameter.opts for parameter in command.params))
     assert result.code in {ExitCode.OK, ExitCode.DRIFT}, f"{origin}: {result.out}{result.err}"
 
 
@@ -196,13 +196,13 @@ def test_suggested_command_works(product: Product, suggestion: str) -> None:
     "command",
     ["override set debug=true --node 3", "lookup debug --node 1,2", "history undo 99", "sync --digest 123"],
 )
-def test_suggestion_works_with_several_environments(product: Product, command: str) -> None:
-    with Workspace(product.state) as workspace, workspace.session.open_client() as client:
+def test_suggestion_works_with_several_environments(cli: CommandLine, command: str) -> None:
+    with Workspace(cli.state) as workspace, workspace.session.open_client() as client:
         client.create_environment(2, [client.create_component("admin/2", ["globals"]).id], ["nodes"])
-    result = product(*command.split(), "--env", 1)
+    result = cli(*command.split(), "--env", 1)
     (suggestion,) = re.findall(r"`configdb-sync ([^`]+)`", result.out + result.err)
     assert suggestion.endswith("--env 1")
-    assert product(*shlex.split(suggestion)).code == ExitCode.OK
+    assert cli(*shlex.split(suggestion)).code == ExitCode.OK
 
 
 @pytest.mark.parametrize("path", ALL, ids=" ".join)

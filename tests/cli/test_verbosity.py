@@ -17,55 +17,53 @@ from configdb_sync.cli import output
 from configdb_sync.cli.main import main
 from configdb_sync.common.exit_codes import ExitCode
 from tests.support import processes
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 
 
 @pytest.fixture
-def source_options(product: Product, tmp_path: Path) -> tuple[object, ...]:
+def source_options(cli: CommandLine, tmp_path: Path) -> tuple[object, ...]:
     return ("--env", 5, "--from", create_node_trees(tmp_path / "trees", *map(str, range(1, 12))))
 
 
 @pytest.mark.parametrize("flag", ["-q", "--quiet"])
 def test_quiet_keeps_results_and_errors(
-    product: Product, source_options: tuple[object, ...], tmp_path: Path, flag: str
+    cli: CommandLine, source_options: tuple[object, ...], tmp_path: Path, flag: str
 ) -> None:
-    result = product("sync", *source_options)
+    result = cli("sync", *source_options)
     assert "11 of 11 nodes done" in result.err
     for words in ((flag, "plan", *source_options), ("plan", *source_options, flag), ("plan", flag, *source_options)):
-        result = product(*words)
+        result = cli(*words)
         assert result.code == ExitCode.OK
         assert result.err == ""
         assert "Digest of this plan" in result.out
     (tmp_path / "trees/node-7/etc/hiera/globals.yaml").write_text("[")
-    result = product("plan", flag, *source_options)
+    result = cli("plan", flag, *source_options)
     assert (result.code, result.err) == (ExitCode.PARTIAL, "")
     assert "globals.yaml" in result.out
-    assert "No key in environment 5" in product("find", "none", "--env", 5).err
-    assert product(flag, "find", "none", "--env", 5).err == ""
-    assert "there is no node" in product(flag, "find", "none", "--env", 5, "--node", "x").err
+    assert "No key in environment 5" in cli("find", "none", "--env", 5).err
+    assert cli(flag, "find", "none", "--env", 5).err == ""
+    assert "there is no node" in cli(flag, "find", "none", "--env", 5, "--node", "x").err
 
 
-def test_quiet_may_come_before_or_after_any_command_name(product: Product, source_options: tuple[object, ...]) -> None:
-    assert product("sync", "-q", *source_options).code == ExitCode.OK
+def test_quiet_may_come_before_or_after_any_command_name(cli: CommandLine, source_options: tuple[object, ...]) -> None:
+    assert cli("sync", "-q", *source_options).code == ExitCode.OK
     for words in (("-q", "tenant", "list"), ("tenant", "-q", "list"), ("tenant", "list", "-q")):
-        assert "admin" in product(*words).out
+        assert "admin" in cli(*words).out
     for command in ("export", "list"):
-        assert product("override", "-q", command, "--env", 5).code == ExitCode.OK
+        assert cli("override", "-q", command, "--env", 5).code == ExitCode.OK
     assert logging.getLogger().level != logging.ERROR
 
 
 def test_debug_shows_requests_and_times_and_no_secret(
-    product: Product, source_options: tuple[object, ...], caplog: pytest.LogCaptureFixture
+    cli: CommandLine, source_options: tuple[object, ...], caplog: pytest.LogCaptureFixture
 ) -> None:
     key_options = ("--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "glance.user_password")
-    assert product("sync", *source_options).code == ExitCode.OK
+    assert cli("sync", *source_options).code == ExitCode.OK
     assert not caplog.records
-    result = product(
-        "config", "override", "--debug", *key_options, "-t", "str", "--value-file", "-", stdin="CANARY-mine"
-    )
+    result = cli("config", "override", "--debug", *key_options, "-t", "str", "--value-file", "-", stdin="CANARY-mine")
     assert result.code == ExitCode.OK, result.err
-    assert product("--debug", "config", "get", *key_options).out == "CANARY-mine\n"
+    assert cli("--debug", "config", "get", *key_options).out == "CANARY-mine\n"
     lines = [record.getMessage() for record in caplog.records]
     assert any(
         re.fullmatch(r"PUT embedded:/environments/5/.*/overrides: 204, 0 bytes, \d+\.\d{3} s", line) for line in lines
@@ -93,12 +91,12 @@ def test_debug_log_lines_have_a_time_and_run_id(tmp_path: Path) -> None:
     ],
 )
 def test_environment_controls_color(
-    product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variables: dict[str, str], *, has_color: bool
+    cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variables: dict[str, str], *, has_color: bool
 ) -> None:
     monkeypatch.delenv("NO_COLOR", raising=False)
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
-    assert product("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == ExitCode.OK
+    assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == ExitCode.OK
     file = tmp_path / "overrides.yaml"
     file.write_text("{version: 2, name: site, environment: 5, overrides: [{all: true, key: more, value: 1}]}")
     reader, writer = pty.openpty()
@@ -106,7 +104,7 @@ def test_environment_controls_color(
         monkeypatch.setattr(sys, "stdout", terminal)
         monkeypatch.setattr(sys, "stderr", io.StringIO())
         with pytest.raises(SystemExit):
-            main(["override", "apply", "--new-key", "--dry-run", str(file), "--state", str(product.state)])
+            main(["override", "apply", "--new-key", "--dry-run", str(file), "--state", str(cli.state)])
         terminal.flush()
         printed = b""
         while b"Dry run" not in printed:

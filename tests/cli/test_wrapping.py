@@ -9,7 +9,7 @@ import pytest
 
 from configdb_sync.cli.output import show_message, wrap_text
 from tests.cli.support import unwrap
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 
 LONG_MESSAGE = " ".join(["word"] * 30)
@@ -51,13 +51,13 @@ def test_only_the_stream_that_is_a_terminal_is_wrapped(monkeypatch: pytest.Monke
 
 
 @pytest.mark.usefixtures("terminal")
-def test_plans_and_errors_are_wrapped_but_json_is_not(product: Product, tmp_path: Path) -> None:
+def test_plans_and_errors_are_wrapped_but_json_is_not(cli: CommandLine, tmp_path: Path) -> None:
     options = ("--env", 5, "--from", create_node_trees(tmp_path / "trees", "1"))
     for text in (
-        product("plan", *options).out,
-        product("plan", *options, "--node", LONG_MESSAGE).err,
-        product("plan", *options, "--format", LONG_MESSAGE).err,
+        cli("plan", *options).out,
+        cli("plan", *options, "--node", LONG_MESSAGE).err,
+        cli("plan", *options, "--format", LONG_MESSAGE).err,
     ):
         assert len(text) > 80
         assert max(map(len, text.splitlines())) <= 80, text
-    assert product("plan", *options, "--format", "json").json["environment"] == 5
+    assert cli("plan", *options, "--format", "json").json["environment"] == 5

@@ -26,8 +26,8 @@ from configdb_sync.configdb_server import app
 from tests.lab.certificates import Authority, create_authority
 from tests.nailgun.conftest import create_small_nailgun
 from tests.peers import keystone as peer
+from tests.support.command_line import CommandLine, Result, snapshot
 from tests.support.nailgun import serve_nailgun
-from tests.support.product import Product, Result, snapshot
 from tests.support.trees import create_node_trees
 
 LOOPBACK_SAN = "IP:127.0.0.1"
@@ -228,36 +228,36 @@ CASES = {
 }
 
 
-def sync(product: Product, trees: Path, *flags: object) -> Result:
-    return product("sync", "--env", 5, "--from", trees, "--stage", "main", *flags)
+def sync(cli: CommandLine, nodes_dir: Path, *flags: object) -> Result:
+    return cli("sync", "--env", 5, "--from", nodes_dir, "--stage", "main", *flags)
 
 
 @pytest.mark.parametrize("name", CASES)
 def test_failure_is_reported_and_nothing_is_written(
-    name: str, peers: Peers, product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    name: str, peers: Peers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     case = CASES[name]
-    trees = create_node_trees(tmp_path / "trees", "1", "2")
-    before = snapshot(trees)
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
+    before = snapshot(nodes_dir)
     for variable, value in case.environ(peers).items():
         monkeypatch.setenv(variable, value)
-    result = sync(product, trees, *case.flags(peers))
+    result = sync(cli, nodes_dir, *case.flags(peers))
     last_line = result.out.splitlines()[-1]
     assert result.code == case.code, result.out
     assert last_line.startswith("failed:"), result.out
     assert re.search(case.pattern, last_line), last_line
     assert "CANARY" not in result.out + result.err
-    assert snapshot(trees) == before
+    assert snapshot(nodes_dir) == before
     with connect_embedded(peers.database) as client:
         assert client.get_environment(5) is None
         assert client.list_components() == []
 
 
 def test_endpoint_added_later_is_found_by_the_next_run(
-    peers: Peers, product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    peers: Peers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """This also covers TLS with a private CA, to both Keystone and ConfigDB."""
-    trees = create_node_trees(tmp_path / "trees", "1")
+    nodes_dir = create_node_trees(tmp_path / "trees", "1")
     login = peers.build_environ(
         peers.tls_keystone, OS_CACERT=str(peers.authority.certificate), OS_REGION_NAME="case-later"
     )
@@ -266,16 +266,16 @@ def test_endpoint_added_later_is_found_by_the_next_run(
     database = f"sqlite:///{tmp_path}/later.sqlite"
     tls = (peers.authority.directory / "good.pem", peers.authority.directory / "good.key")
     with serve_configdb(database, lambda token: 200 if peers.keystone.is_valid(token) else 401, tls) as url:
-        assert sync(product, trees, "--configdb", "catalog").code == ExitCode.CONFIGDB
+        assert sync(cli, nodes_dir, "--configdb", "catalog").code == ExitCode.CONFIGDB
         peers.keystone.add_endpoint(url, region="case-later")
-        result = sync(product, trees, "--configdb", "catalog")
+        result = sync(cli, nodes_dir, "--configdb", "catalog")
         assert result.code == ExitCode.OK, result.out
     with connect_embedded(database) as client:
         assert client.get_environment(5) is not None
 
 
 def test_missing_endpoint_falls_back_to_nailgun(
-    peers: Peers, product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    peers: Peers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The fallback is `/api/v1/config` on Nailgun, with the same login. The error names it if it is missing (U5)."""
     nailgun = create_small_nailgun(5)
@@ -286,9 +286,9 @@ def test_missing_endpoint_falls_back_to_nailgun(
     nailgun_with_configdb = DispatcherMiddleware(nailgun, {"/api/v1/config": application})
     for variable, value in peers.build_environ(OS_REGION_NAME="case-nowhere").items():
         monkeypatch.setenv(variable, value)
-    trees = create_node_trees(tmp_path / "trees", "1")
+    nodes_dir = create_node_trees(tmp_path / "trees", "1")
     with serve_nailgun(nailgun_with_configdb) as url:
-        result = sync(product, trees, "--configdb", "catalog", "--nailgun", url)
+        result = sync(cli, nodes_dir, "--configdb", "catalog", "--nailgun", url)
         assert result.code == ExitCode.OK, result.out
     application.close()
     with connect_embedded(database) as client:
@@ -296,7 +296,7 @@ def test_missing_endpoint_falls_back_to_nailgun(
     # Both services received the token from Keystone.
     assert all(token is None or peers.keystone.is_valid(token) for _, token in nailgun.requests)
     with serve_nailgun(nailgun) as url:
-        result = sync(product, trees, "--configdb", "catalog", "--nailgun", url)
+        result = sync(cli, nodes_dir, "--configdb", "catalog", "--nailgun", url)
         expected = (
             f"no public endpoint of type config in region case-nowhere, and {url}/api/v1/config is not a ConfigDB"
         )
@@ -305,7 +305,7 @@ def test_missing_endpoint_falls_back_to_nailgun(
 
 
 def test_run_survives_expiring_tokens(
-    peers: Peers, product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    peers: Peers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each token is revoked after a few requests, as if it had expired (S06)."""
     request_counts: dict[str, int] = {}
@@ -316,12 +316,12 @@ def test_run_survives_expiring_tokens(
             peers.keystone.revoke(token)
         return 200 if peers.keystone.is_valid(token) else 401
 
-    trees = create_node_trees(tmp_path / "trees", *"123456")
+    nodes_dir = create_node_trees(tmp_path / "trees", *"123456")
     for variable, value in peers.build_environ(OS_REGION_NAME="case-short").items():
         monkeypatch.setenv(variable, value)
     with serve_configdb(f"sqlite:///{tmp_path}/short.sqlite", get_status) as url:
         peers.keystone.add_endpoint(url, region="case-short")
-        result = sync(product, trees, "--configdb", "catalog")
+        result = sync(cli, nodes_dir, "--configdb", "catalog")
     assert result.code == ExitCode.OK, result.out
     assert result.out.splitlines()[-1].startswith("ok:"), result.out
     assert "12 documents uploaded" in result.out

@@ -11,8 +11,8 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.nailgun.connect import is_master_web_server
 from tests.lab.certificates import create_authority
 from tests.nailgun.conftest import create_small_nailgun
+from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun, serve_with_login
-from tests.support.product import Product
 
 
 def mount_configdb(nailgun: Nailgun, challenge: str = "Keystone uri='http://10.20.0.2:35357/'") -> None:
@@ -26,29 +26,29 @@ def mount_configdb(nailgun: Nailgun, challenge: str = "Keystone uri='http://10.2
     nailgun.handlers |= {f"/config/{name}": respond for name in ("components", "environments", "resource_definitions")}
 
 
-def test_server_that_asks_for_a_keystone_token_gets_one(product: Product) -> None:
+def test_server_that_asks_for_a_keystone_token_gets_one(cli: CommandLine) -> None:
     nailgun = create_small_nailgun()
     mount_configdb(nailgun)
     with serve_with_login(nailgun) as url:
-        result = product("doctor", "--nailgun", url, "--configdb", f"{url}/api/v1/config")
+        result = cli("doctor", "--nailgun", url, "--configdb", f"{url}/api/v1/config")
     assert result.code == ExitCode.OK, result.out
 
 
-def test_other_servers_get_no_keystone_token(product: Product) -> None:
+def test_other_servers_get_no_keystone_token(cli: CommandLine) -> None:
     nailgun = create_small_nailgun()
     mount_configdb(nailgun, 'Bearer realm="configdb"')
     with serve_with_login(nailgun) as url:
-        result = product("doctor", "--nailgun", url, "--configdb", f"{url}/api/v1/config")
+        result = cli("doctor", "--nailgun", url, "--configdb", f"{url}/api/v1/config")
     assert result.code == ExitCode.ACCESS
     assert {token for path, token in nailgun.requests if "/config/" in path} == {None}
 
 
-def test_configdb_inside_nailgun_is_verified_like_nailgun(product: Product, tmp_path: Path) -> None:
+def test_configdb_inside_nailgun_is_verified_like_nailgun(cli: CommandLine, tmp_path: Path) -> None:
     nailgun = create_small_nailgun()
     mount_configdb(nailgun)
     authority = create_authority(tmp_path, "master")
     with serve_with_login(nailgun, authority.sign("nginx", "IP:127.0.0.1")) as url:
-        result = product("doctor", "--nailgun", url, "--nailgun-ca", authority.certificate, "--configdb", "catalog")
+        result = cli("doctor", "--nailgun", url, "--nailgun-ca", authority.certificate, "--configdb", "catalog")
     assert result.code == ExitCode.OK, result.out
 
 

@@ -16,9 +16,9 @@ import pytest
 
 from configdb_sync.common.clock import SystemClock
 from tests.support import packages, processes
+from tests.support.command_line import CommandLine, Result
 from tests.support.documents import Command, find_missing_line, parse_commands
 from tests.support.fixtures import ROOT
-from tests.support.product import Product, Result
 
 PAGES = [path for path in sorted((ROOT / "docs").rglob("*.md")) if parse_commands(path.read_text(encoding="utf-8"))]
 TIMEOUT_SECONDS = 600
@@ -38,11 +38,11 @@ def check_result(command: Command, result: Result) -> None:
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda path: str(path.relative_to(ROOT)))
-def test_page_runs_as_printed(page: Path, product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_page_runs_as_printed(page: Path, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Plain commands run in this process instead of a shell, so that a page can move the clock forward."""
     shutil.copytree(ROOT / "examples", tmp_path / "examples", symlinks=True)
     monkeypatch.chdir(tmp_path)
-    environ = processes.build_environ(product.state, PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
+    environ = processes.build_environ(cli.state, PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
     hours_ahead = 0
     for command in parse_commands(page.read_text(encoding="utf-8")):
         if not command.text.startswith("configdb-sync ") or re.search(r"[|&;<>()$`]", command.text):
@@ -52,7 +52,7 @@ def test_page_runs_as_printed(page: Path, product: Product, tmp_path: Path, monk
             if hours_ahead := command.hours or hours_ahead:
                 now = datetime.now(UTC) + timedelta(hours=hours_ahead)
                 patch.setattr(SystemClock, "now", lambda _, now=now: now)
-            check_result(command, product(*shlex.split(command.text)[1:]))
+            check_result(command, cli(*shlex.split(command.text)[1:]))
 
 
 @pytest.mark.needs("package-index")

@@ -14,8 +14,8 @@ from tests.hiera_backend.backend import ROOT, TIMEOUT_SECONDS, require_programs
 from tests.hiera_backend.fake_keystone import PASSWORD, FakeKeystone
 from tests.hiera_backend.node_ruby import build_node_environ
 from tests.hiera_backend.servers import Server
+from tests.support.command_line import snapshot_contents
 from tests.support.deployment_data import serialize_environment, serialize_plugin, write_yaml
-from tests.support.product import snapshot_contents
 from tests.support.trees import GLOBALS
 
 SCRIPT = ROOT / "deployment_scripts/hiera_backend"

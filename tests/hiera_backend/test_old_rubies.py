@@ -47,17 +47,17 @@ def test_all_sources_declare_their_encoding(sources: list[Path]) -> None:
 
 
 def test_all_sources_are_ruby_1_9(sources: list[Path]) -> None:
-    trees, errors = parse_as_ruby_1_9(*sources)
+    nodes_dir, errors = parse_as_ruby_1_9(*sources)
     assert errors == ""
-    assert len(re.findall(r"^\(", trees, re.MULTILINE)) == len(sources)
-    assert NEWER_NAMES.findall(trees) == []
+    assert len(re.findall(r"^\(", nodes_dir, re.MULTILINE)) == len(sources)
+    assert NEWER_NAMES.findall(nodes_dir) == []
 
 
 def test_ruby_1_9_check_detects_newer_methods_and_syntax(tmp_path: Path) -> None:
     (tmp_path / "library.rb").write_text("[].to_h\n")
     (tmp_path / "syntax.rb").write_text("def connect(port: 80) end\n")
-    trees, errors = parse_as_ruby_1_9(tmp_path / "library.rb", tmp_path / "syntax.rb")
-    assert NEWER_NAMES.findall(trees) == ["to_h"]
+    nodes_dir, errors = parse_as_ruby_1_9(tmp_path / "library.rb", tmp_path / "syntax.rb")
+    assert NEWER_NAMES.findall(nodes_dir) == ["to_h"]
     assert "unexpected token" in errors
 
 

@@ -15,7 +15,7 @@ from tests.hiera_backend.backend import require_programs, run_hiera3, run_hiera5
 from tests.hiera_backend.real_nodes import RealNode, iter_real_nodes
 from tests.hiera_backend.servers import serve_configdb
 from tests.support import fixtures
-from tests.support.product import create_product
+from tests.support.command_line import create_command_line
 from tests.support.service import run_configdb_server
 
 ENVIRONMENTS = (37, 13, 16, 7)
@@ -35,9 +35,9 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> list[RealNode]:
 def upload(nodes: list[RealNode], state: Path, *server_options: object) -> None:
     """Sync the nodes' environments to a server."""
     with pytest.MonkeyPatch.context() as patch:
-        product = create_product(state, patch)
+        cli = create_command_line(state, patch)
         for env_id, directory in {node.environment: node.datadir.parents[2] for node in nodes}.items():
-            result = product("sync", "--env", env_id, "--from", directory, *server_options)
+            result = cli("sync", "--env", env_id, "--from", directory, *server_options)
             # tuning-box cannot add a data source to an existing component, so the backend falls back to that file.
             assert result.code == 0 or "plugins/ldap" in result.out, result.out + result.err
 

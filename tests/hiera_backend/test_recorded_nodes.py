@@ -17,21 +17,21 @@ from tests.hiera_backend.node_ruby import build_node_environ
 from tests.hiera_backend.real_nodes import iter_real_nodes
 from tests.hiera_backend.servers import Server
 from tests.support import fixtures
+from tests.support.command_line import CommandLine, create_command_line, snapshot_contents
 from tests.support.deployment_data import read_recording
-from tests.support.product import Product, create_product, snapshot_contents
 
 NODES = ("newton/node-1", "newton/node-2", "newton/node-3", "fuel-9.2/node-5", "fuel-9.2/node-7", "fuel-9.2/node-8")
 
 
 @pytest.fixture
-def product(needs_node_ruby: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
+def cli(needs_node_ruby: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
     monkeypatch.setenv("PATH", build_node_environ()["PATH"])
     monkeypatch.setenv("LC_ALL", "C")
-    return create_product(tmp_path / "state", monkeypatch)
+    return create_command_line(tmp_path / "state", monkeypatch)
 
 
 @pytest.fixture
-def node(request: pytest.FixtureRequest, server: Server, product: Product, tmp_path: Path) -> Iterator[FuelNode]:
+def node(request: pytest.FixtureRequest, server: Server, cli: CommandLine, tmp_path: Path) -> Iterator[FuelNode]:
     """A copy of a recorded node, uploaded to ConfigDB, with the plugin's section as Nailgun generated it."""
     root = tmp_path / request.param
     release = root.parent.name.removeprefix("fuel-")
@@ -50,7 +50,7 @@ def node(request: pytest.FixtureRequest, server: Server, product: Product, tmp_p
         # The last duplicate of a key wins, so appending keeps the recorded text as it is.
         with (root / "etc/hiera" / ("cluster.yaml" if release == "newton" else "astute.yaml")).open("a") as file:
             yaml.safe_dump({"configdb-sync": section, "plugins": master["plugins"], "master_ip": "127.0.0.1"}, file)
-        result = product("sync", "--env", 1, "--from", root.parent, "--configdb", server.url)
+        result = cli("sync", "--env", 1, "--from", root.parent, "--configdb", server.url)
         assert result.code == 0, result.out + result.err
         yield FuelNode(root, server, keystone, environment=1)
 
@@ -86,13 +86,13 @@ def test_install_look_up_and_remove(node: FuelNode, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("node", ["newton/node-1", "fuel-9.2/node-7"], indirect=True)
-def test_remove_before_and_after_fuel_rewrites_hiera_yaml(node: FuelNode, product: Product) -> None:
+def test_remove_before_and_after_fuel_rewrites_hiera_yaml(node: FuelNode, cli: CommandLine) -> None:
     before, original_hiera_yaml = snapshot_contents(node.root), node.hiera_yaml
     for fuel_rewrites_the_file in (False, True):
         assert node.run_and_get_status("on").startswith("ok:")
         assert "etc/configdb-sync/hiera.yaml" in find_secret_files(node.root)
         if fuel_rewrites_the_file:
             (node.root / "etc/hiera.yaml").write_text(original_hiera_yaml)
-        result = product("admin", "hiera-backend", "remove", "--env", 1, "--from", node.root.parent)
+        result = cli("admin", "hiera-backend", "remove", "--env", 1, "--from", node.root.parent)
         assert result.code == 0, result.out + result.err
         assert find_changed_paths(node.root, before) == []

@@ -16,7 +16,7 @@ from tests.hiera_backend.backend import ROOT, TIMEOUT_SECONDS, require_programs,
 from tests.hiera_backend.fake_keystone import PASSWORD
 from tests.hiera_backend.fuel_node import FUEL_HIERA_YAML, SCRIPT, FuelNode
 from tests.plugin import jail as jails
-from tests.support.product import snapshot_contents
+from tests.support.command_line import snapshot_contents
 
 TASKS = {task["id"]: task for task in yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text())}
 

@@ -12,13 +12,13 @@ from configdb_sync.common.jsonvalues import Document
 from configdb_sync.common.names import RECORDS_DATA_SOURCE
 from configdb_sync.overrides.storage import OverrideStorage
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 
 
 @pytest.fixture
-def cloud(product: Product, tmp_path: Path) -> Iterator[Cloud]:
+def cloud(cli: CommandLine, tmp_path: Path) -> Iterator[Cloud]:
     settings = {"levels": "role=%{role},nodes=%{fqdn}", "configdb_database": f"sqlite:///{tmp_path}/configdb.sqlite"}
-    with closing(Cloud(tmp_path / "nodes", product, {**DEFAULT_SETTINGS, **settings})) as cloud:
+    with closing(Cloud(tmp_path / "nodes", cli, {**DEFAULT_SETTINGS, **settings})) as cloud:
         cloud.add_node(10, "cinder")
         cloud.add_node(2)
         cloud.sync()
@@ -28,12 +28,12 @@ def cloud(product: Product, tmp_path: Path) -> Iterator[Cloud]:
 def test_another_master_lists_nodes_without_reading_their_values(cloud: Cloud) -> None:
     master = cloud.add_master()
     del master.settings["levels"]
-    cloud.product.requests.clear()
+    cloud.command_line.requests.clear()
     assert [(node.name, dict(node.levels)["role"]) for node in master.env.nodes.list()] == [
         ("Server 2", "compute"),
         ("Server 10", "cinder"),
     ]
-    assert not any("example.com" in request.path for request in cloud.product.requests)
+    assert not any("example.com" in request.path for request in cloud.command_line.requests)
 
 
 @pytest.mark.parametrize("index", [{}, {"inventory": "damaged"}, {"inventory": {"nodes": [{"id": "2"}]}}])

@@ -12,8 +12,8 @@ from configdb_sync.errors import EnvironmentMismatchError, NailgunError
 from configdb_sync.nailgun.model import PluginLink
 from configdb_sync.plugin.dashboard_link import TITLE, build_page_url, update_link
 from tests.nailgun.conftest import ClientFactory, create_small_nailgun
+from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun, serve_with_login
-from tests.support.product import Product
 
 OTHER_LINK = {"id": 7, "title": "Zabbix", "url": "https://10.20.0.2/zabbix", "description": None, "hidden": False}
 PAGE_URL = "https://10.20.0.2:8083"
@@ -80,18 +80,18 @@ def test_link_with_invalid_texts_is_tolerated_but_one_without_an_id_is_not(
 
 
 def test_dashboard_link_command(tmp_path: Path) -> None:
-    small_nailgun, product = create_small_nailgun(), Product(tmp_path / "state")
+    small_nailgun, cli = create_small_nailgun(), CommandLine(tmp_path / "state")
     with serve_with_login(small_nailgun) as url:
         command = ("admin", "dashboard-link", "--env", 5, "--nailgun", url)
-        result = product(*command, "--page-url", PAGE_URL)
+        result = cli(*command, "--page-url", PAGE_URL)
         assert result.code == 0
         assert result.out.split()[-1] == build_page_url(PAGE_URL, 5)
-        assert product(*command, "--remove").out == "Removed the dashboard link.\n"
-        assert product(*command, "--remove").out == "There is no dashboard link to remove.\n"
-        result_without_url = product(*command)
+        assert cli(*command, "--remove").out == "Removed the dashboard link.\n"
+        assert cli(*command, "--remove").out == "There is no dashboard link to remove.\n"
+        result_without_url = cli(*command)
         assert result_without_url.code == 2
         assert "--page-url" in result_without_url.err
-    result_without_nailgun = product("admin", "dashboard-link", "--env", 5, "--remove")
+    result_without_nailgun = cli("admin", "dashboard-link", "--env", 5, "--remove")
     assert result_without_nailgun.code == 2
     assert small_nailgun.links == []
 
@@ -100,7 +100,7 @@ def test_dashboard_link_command(tmp_path: Path) -> None:
     "address", ["ftp://x", "https://", "https://a b", "https://u:p@x", "http://x/?q", "http://x{1}"]
 )
 def test_invalid_page_url_is_rejected(tmp_path: Path, address: str) -> None:
-    result = Product(tmp_path / "state")("admin", "dashboard-link", "--env", 5, "--page-url", address)
+    result = CommandLine(tmp_path / "state")("admin", "dashboard-link", "--env", 5, "--page-url", address)
     assert result.code == 2
     assert "use a URL like" in result.err
 
@@ -113,7 +113,7 @@ def run_deployment(tmp_path: Path, url: str, *extra_options: str, stage: str = "
     cloud = tmp_path / "cloud"
     if not cloud.exists():
         shutil.copytree(CLOUD, cloud, symlinks=True)
-    result = Product(tmp_path / "state")(
+    result = CommandLine(tmp_path / "state")(
         "sync", "--env", 1, "--from", cloud, "--nailgun", url, "--stage", stage, *extra_options
     )
     assert result.code == 0, result.out + result.err

@@ -20,8 +20,8 @@ from configdb_sync.plugin.fuel_settings import Master as FuelFiles
 from tests.lab.certificates import create_authority, create_master_certificate
 from tests.peers import fuel_master, proxies
 from tests.peers import keystone as peer
+from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun, load_nailgun, serve_nailgun
-from tests.support.product import Product
 
 PAGE_URL = "https://10.20.0.2:8083"
 RELEASES = ("9.0.1", "newton")
@@ -71,8 +71,8 @@ def master(
     assert all(token is None or keystone.is_valid(token) for _, token in nailgun.requests)
 
 
-def test_doctor_reports_nailgun_and_keystone(product: Product, master: Master) -> None:
-    result = product("doctor", *master.build_options("--format", "json"))
+def test_doctor_reports_nailgun_and_keystone(cli: CommandLine, master: Master) -> None:
+    result = cli("doctor", *master.build_options("--format", "json"))
     assert result.code == ExitCode.OK, result.out
     details = {row["name"]: row["message"] for row in result.json["checks"]}
     assert f"Fuel {master.nailgun.version['release']} at {master.http_url}" in details["Nailgun"]
@@ -82,7 +82,7 @@ def test_doctor_reports_nailgun_and_keystone(product: Product, master: Master) -
 
 
 def test_deployment_stages_check_nodes_and_create_the_link(
-    product: Product, master: Master, environment: Callable[[int], Path]
+    cli: CommandLine, master: Master, environment: Callable[[int], Path]
 ) -> None:
     """U4."""
     nailgun = master.nailgun
@@ -93,7 +93,7 @@ def test_deployment_stages_check_nodes_and_create_the_link(
         *master.build_options("--from", environment(nailgun.env), "--page-url", PAGE_URL, "--failure-policy", "none"),
     )
     for stage in ("pre", "main", "post"):
-        result = product(*arguments, "--stage", stage)
+        result = cli(*arguments, "--stage", stage)
         assert result.code == ExitCode.OK, result.out
         assert (
             f"node {unknown_node['id']}: environment {nailgun.env} of Nailgun {master.http_url} has no node"
@@ -101,21 +101,21 @@ def test_deployment_stages_check_nodes_and_create_the_link(
         )
         assert result.out.count("has no node") == 1
     assert [link["url"] for link in nailgun.links] == [build_page_url(PAGE_URL, nailgun.env)]
-    removal = product("admin", "dashboard-link", *master.build_options("--remove"))
+    removal = cli("admin", "dashboard-link", *master.build_options("--remove"))
     assert (removal.code, removal.out, nailgun.links) == (ExitCode.OK, "Removed the dashboard link.\n", [])
 
 
-def test_sync_from_nailgun(product: Product, master: Master) -> None:
+def test_sync_from_nailgun(cli: CommandLine, master: Master) -> None:
     """U21: with the deployment data of real environments."""
     arguments = (*master.build_options("--from", "nailgun"), "--format", "json")
-    plan = product("plan", *arguments)
+    plan = cli("plan", *arguments)
     assert plan.code == ExitCode.OK, plan.out
-    sync = product("sync", *arguments)
+    sync = cli("sync", *arguments)
     assert sync.code == ExitCode.OK, sync.out
     assert sync.json["uploads"] == plan.json["uploads"] > 0
     node_id = str(master.nailgun.nodes[0]["id"])
     source = "astute" if master.nailgun.version["release"] == "9.0" else "node"
-    values: Any = product(
+    values: Any = cli(
         "config",
         "get",
         "--env",
@@ -128,17 +128,17 @@ def test_sync_from_nailgun(product: Product, master: Master) -> None:
         "json",
     ).json
     assert values["fqdn"] == master.nailgun.get_deployment_data(node_id)["fqdn"]
-    assert product("sync", *arguments).json["uploads"] == 0
+    assert cli("sync", *arguments).json["uploads"] == 0
 
 
-def test_current_ui_settings_are_fetched_from_nailgun(product: Product, master: Master, tmp_path: Path) -> None:
+def test_current_ui_settings_are_fetched_from_nailgun(cli: CommandLine, master: Master, tmp_path: Path) -> None:
     """U3."""
     file = tmp_path / f"master/etc/fuel/cluster/{master.nailgun.env}/astute.yaml"
     file.parent.mkdir(parents=True)
     file.write_text("configdb-sync: {configdb: embedded, tenant: deployed, metadata: {enabled: true}}\n")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(session, "MASTER", FuelFiles(tmp_path / "master"))
-        result = product("doctor", *master.build_options("--format", "json"))
+        result = cli("doctor", *master.build_options("--format", "json"))
     origins = {row["name"]: row["origin"] for row in result.json["settings"]}
     assert origins["OS_USERNAME"] == "environment"
     assert origins["tenant"] == f"{file} (configdb-sync)"
@@ -146,23 +146,23 @@ def test_current_ui_settings_are_fetched_from_nailgun(product: Product, master: 
 
 
 def test_node_forget_uses_nailguns_node_list(
-    product: Product, master: Master, environment: Callable[[int], Path]
+    cli: CommandLine, master: Master, environment: Callable[[int], Path]
 ) -> None:
     arguments = ("--env", master.nailgun.env, "--from", environment(master.nailgun.env))
-    assert product("sync", *arguments).code == ExitCode.OK
+    assert cli("sync", *arguments).code == ExitCode.OK
     removed_id = str(master.nailgun.nodes.pop()["id"])
-    result = product("node", "forget", *master.build_options("--format", "json"))
+    result = cli("node", "forget", *master.build_options("--format", "json"))
     assert result.code == ExitCode.OK, result.out
     assert [row["node"] for row in result.json["nodes"]] == [removed_id]
 
 
-def test_keystones_advertised_url_is_ignored(product: Product, master: Master, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_keystones_advertised_url_is_ignored(cli: CommandLine, master: Master, monkeypatch: pytest.MonkeyPatch) -> None:
     """U12: the Keystone behind nginx advertises http://10.20.0.2:5000, which must not be contacted."""
     for path in ("/keystone", "/keystone/v3"):
         monkeypatch.setenv("OS_AUTH_URL", master.https_url + path)
-        assert product("admin", "dashboard-link", *master.build_options("--page-url", PAGE_URL)).code == ExitCode.OK
+        assert cli("admin", "dashboard-link", *master.build_options("--page-url", PAGE_URL)).code == ExitCode.OK
     monkeypatch.delenv("OS_AUTH_URL")
-    removal = product("admin", "dashboard-link", *master.build_options("--remove"))
+    removal = cli("admin", "dashboard-link", *master.build_options("--remove"))
     assert removal.out == "Removed the dashboard link.\n"
 
 

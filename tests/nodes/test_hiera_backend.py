@@ -10,14 +10,14 @@ import pytest
 from tests.hiera_backend.fuel_node import FUEL_HIERA_YAML, create_fuel_nodes, find_changed_paths, find_secret_files
 from tests.hiera_backend.servers import Server, serve_configdb
 from tests.lab.laboratory import Laboratory
-from tests.support.product import Product, create_product, snapshot_contents
+from tests.support.command_line import CommandLine, create_command_line, snapshot_contents
 
 REMOVE = ("admin", "hiera-backend", "remove", "--env", 5)
 
 
 @pytest.fixture
-def product(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Product:
-    return create_product(tmp_path / "state", monkeypatch)
+def cli(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
+    return create_command_line(tmp_path / "state", monkeypatch)
 
 
 @pytest.fixture
@@ -28,7 +28,7 @@ def server(tmp_path: Path) -> Iterator[Server]:
 
 
 @pytest.mark.needs("node-ruby")
-def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Server, product: Product) -> None:
+def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Server, cli: CommandLine) -> None:
     """Nodes 1 and 2 have a complete and a partial installation, 3 is in another environment, and 4 has none."""
     # The daemons are shared, and have logged the files that earlier tests uploaded.
     earlier_lines = {line for node in laboratory.nodes.values() for line in node.log.splitlines()}
@@ -43,11 +43,11 @@ def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Ser
         foreign_contents = snapshot_contents(foreign_node.root)
         assert all(find_secret_files(node.root) for node in (complete_node, partial_node, foreign_node))
         bus_options = ("--mco-config", laboratory.config)
-        dry_run = product(*REMOVE, *bus_options, "--dry-run", "--format", "json")
+        dry_run = cli(*REMOVE, *bus_options, "--dry-run", "--format", "json")
         results = [entry["result"] for entry in dry_run.json["nodes"]]
         assert (dry_run.code, results) == (0, ["installed", "installed", "skipped", "not-installed"])
         assert find_secret_files(complete_node.root)
-        removal = product(*REMOVE, *bus_options, "--format", "json")
+        removal = cli(*REMOVE, *bus_options, "--format", "json")
         results = [entry["result"] for entry in removal.json["nodes"]]
         assert (removal.code, results) == (0, ["removed", "removed", "skipped", "not-installed"])
         assert "CANARY" not in removal.out + removal.err
@@ -55,7 +55,7 @@ def test_removal_leaves_nothing_on_the_nodes(laboratory: Laboratory, server: Ser
             assert find_changed_paths(node.root, original_contents) == []
             assert find_secret_files(node.root) == []
         assert snapshot_contents(foreign_node.root) == foreign_contents
-        second_removal = product(*REMOVE, *bus_options, "--node", "1,2,9", "--mco-timeout", 2)
+        second_removal = cli(*REMOVE, *bus_options, "--node", "1,2,9", "--mco-timeout", 2)
         assert second_removal.code == 3
         assert {"node 1: not installed", "node 2: not installed"} <= set(second_removal.out.splitlines())
         assert "node 9: failed: the node did not respond" in second_removal.out

@@ -23,7 +23,7 @@ from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
 from tests.nodes.trees import get_permissions, is_directory
 from tests.support import fixtures
-from tests.support.product import SKIP_TYPO_CHECKS, Product, snapshot, snapshot_contents
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, snapshot, snapshot_contents
 
 ENVIRONMENT = 37
 NODE_IDS = ("121", "124", "125", "127")
@@ -41,7 +41,7 @@ def lab(needs_mcollective: None) -> Iterator[Laboratory]:
 
 
 @pytest.fixture
-def trees(lab: Laboratory, tmp_path: Path) -> Path:
+def nodes_dir(lab: Laboratory, tmp_path: Path) -> Path:
     """Install each node's recorded files with Fuel 9's symlinks and modes, and return the nodes' parent directory."""
     source = fixtures.copy_environment(ENVIRONMENT, tmp_path / "trees")
     for node_id, node in lab.nodes.items():
@@ -62,27 +62,27 @@ def trees(lab: Laboratory, tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def nodes(lab: Laboratory, trees: Path) -> Iterator[MCollectiveNodes]:
+def nodes(lab: Laboratory, nodes_dir: Path) -> Iterator[MCollectiveNodes]:
     with BusRpc(lab.build_settings()) as bus:
         yield MCollectiveNodes(bus, env=ENVIRONMENT, timeout=20, expected_ids=NODE_IDS)
 
 
 @pytest.fixture
-def run(lab: Laboratory, trees: Path, product: Product) -> Callable[..., Any]:
+def run(lab: Laboratory, nodes_dir: Path, cli: CommandLine) -> Callable[..., Any]:
     def call(command: str, *extra_options: object) -> Any:
         # Naming the nodes ends discovery as soon as they have all replied.
         node_options = () if "--node" in extra_options else ("--node", ",".join(NODE_IDS))
         bus_options = ("--from", "mcollective", "--mco-config", lab.config, "--mco-timeout", 20, *node_options)
-        return product(command, "--env", ENVIRONMENT, *bus_options, *extra_options)
+        return cli(command, "--env", ENVIRONMENT, *bus_options, *extra_options)
 
     return call
 
 
-def snapshot_all_nodes(trees: Path) -> dict[str, tuple[object, ...]]:
+def snapshot_all_nodes(nodes_dir: Path) -> dict[str, tuple[object, ...]]:
     return {
         f"{node}/{path}": attributes
         for node in NODE_IDS
-        for path, attributes in snapshot(trees / node / "root").items()
+        for path, attributes in snapshot(nodes_dir / node / "root").items()
     }
 
 
@@ -93,17 +93,17 @@ def read_file(nodes: MCollectiveNodes, path: str, node_id: str = "121") -> NodeF
 
 
 def test_sync_writes_overrides_and_is_idempotent(
-    lab: Laboratory, trees: Path, run: Callable[..., Any], product: Product
+    lab: Laboratory, nodes_dir: Path, run: Callable[..., Any], cli: CommandLine
 ) -> None:
-    before = snapshot_all_nodes(trees)
+    before = snapshot_all_nodes(nodes_dir)
     first_run = run("sync", "--format", "json")
     assert (first_run.code, first_run.err) == (0, "")
     assert [node["node"] for node in first_run.json["nodes"]] == list(NODE_IDS)
-    assert snapshot_all_nodes(trees) == before
+    assert snapshot_all_nodes(nodes_dir) == before
 
     override = ("config", "override", *SKIP_TYPO_CHECKS, "--env", ENVIRONMENT, "-r", "globals", "--level", "nodes=124")
-    assert product(*override, "--key", "debug", "--value", "true", "--type", "json").code == 0
-    assert product(*override, "--key", "use_syslog", "--value", "false", "--type", "json").code == 0
+    assert cli(*override, "--key", "debug", "--value", "true", "--type", "json").code == 0
+    assert cli(*override, "--key", "use_syslog", "--value", "false", "--type", "json").code == 0
     astute_override = (
         "config",
         "override",
@@ -116,17 +116,16 @@ def test_sync_writes_overrides_and_is_idempotent(
         "nodes=121",
     )
     assert (
-        product(*astute_override, "--key", "canary_password", "--value-file", "-", "--type", "str", stdin=CANARY).code
-        == 0
+        cli(*astute_override, "--key", "canary_password", "--value-file", "-", "--type", "str", stdin=CANARY).code == 0
     )
     plan = run("plan")
     assert plan.code == 0
     assert CANARY not in plan.out
     second_run = run("sync", "--format", "json")
     assert (second_run.code, second_run.json["writes"]) == (0, 2)
-    assert "use_syslog: false" in (trees / "124/root/etc/hiera/globals.yaml").read_text()
-    assert CANARY in (trees / f"121/root/etc/fuel/cluster/{ENVIRONMENT}/astute.yaml").read_text()
-    after = snapshot_all_nodes(trees)
+    assert "use_syslog: false" in (nodes_dir / "124/root/etc/hiera/globals.yaml").read_text()
+    assert CANARY in (nodes_dir / f"121/root/etc/fuel/cluster/{ENVIRONMENT}/astute.yaml").read_text()
+    after = snapshot_all_nodes(nodes_dir)
     changed_paths = {path for path in before | after if before.get(path) != after.get(path)}
     written_paths = {"121/etc/fuel/cluster/37/astute.yaml", "124/etc/hiera/globals.yaml"}
     assert {path for path in changed_paths if not is_directory(after[path])} == written_paths
@@ -135,31 +134,31 @@ def test_sync_writes_overrides_and_is_idempotent(
 
     third_run = run("sync", "--format", "json")
     assert (third_run.code, third_run.json["uploads"], third_run.json["writes"]) == (0, 0, 0)
-    assert snapshot_all_nodes(trees) == after
+    assert snapshot_all_nodes(nodes_dir) == after
 
 
-def test_override_file_is_created_and_removed(trees: Path, run: Callable[..., Any], product: Product) -> None:
-    before = {node: snapshot_contents(trees / node / "root") for node in NODE_IDS}
+def test_override_file_is_created_and_removed(nodes_dir: Path, run: Callable[..., Any], cli: CommandLine) -> None:
+    before = {node: snapshot_contents(nodes_dir / node / "root") for node in NODE_IDS}
     assert run("sync").code == 0
     target = ("--env", ENVIRONMENT, "-r", "override/plugins", "--level", "nodes=125")
-    result = product("config", "override", *SKIP_TYPO_CHECKS, *target, "--key", "lma", "--value", "1", "--type", "json")
+    result = cli("config", "override", *SKIP_TYPO_CHECKS, *target, "--key", "lma", "--value", "1", "--type", "json")
     assert result.code == 0, result.err
     assert run("sync").code == 0
-    path = trees / "125/root/etc/hiera/override/plugins.yaml"
+    path = nodes_dir / "125/root/etc/hiera/override/plugins.yaml"
     assert "lma: 1" in path.read_text()
-    assert product("config", "rm-override", *target, "--key", "lma").code == 0
+    assert cli("config", "rm-override", *target, "--key", "lma").code == 0
     assert run("sync").code == 0
-    assert {node: snapshot_contents(trees / node / "root") for node in NODE_IDS} == before
+    assert {node: snapshot_contents(nodes_dir / node / "root") for node in NODE_IDS} == before
 
 
 def test_secrets_stay_out_of_process_lists_and_output(
-    lab: Laboratory, trees: Path, run: Callable[..., Any], product: Product, tmp_path: Path
+    lab: Laboratory, nodes_dir: Path, run: Callable[..., Any], cli: CommandLine, tmp_path: Path
 ) -> None:
     """Y20. The daemon's log on the node is outside our control, which is documented."""
     assert run("sync").code == 0
     target = ("--env", ENVIRONMENT, "-r", "globals", "--level", "nodes=121")
     secret = ("--key", "canary_password", "--value-file", "-", "--type", "str")
-    assert product("config", "override", *SKIP_TYPO_CHECKS, *target, *secret, stdin=CANARY).code == 0
+    assert cli("config", "override", *SKIP_TYPO_CHECKS, *target, *secret, stdin=CANARY).code == 0
     leaking_commands: list[str] = []
     stop = threading.Event()
 
@@ -182,7 +181,7 @@ def test_secrets_stay_out_of_process_lists_and_output(
         stop.set()
         watcher.join()
     assert result.code == 0
-    assert CANARY in (trees / "121/root/etc/hiera/globals.yaml").read_text()
+    assert CANARY in (nodes_dir / "121/root/etc/hiera/globals.yaml").read_text()
     assert not leaking_commands
     for text in (result.out, result.err, (tmp_path / "report.json").read_text()):
         assert CANARY not in text
@@ -190,7 +189,7 @@ def test_secrets_stay_out_of_process_lists_and_output(
         assert lab.broker.password not in text
 
 
-def test_read_returns_content_and_attributes(trees: Path, nodes: MCollectiveNodes) -> None:
+def test_read_returns_content_and_attributes(nodes_dir: Path, nodes: MCollectiveNodes) -> None:
     assert list(nodes.list_ids()) == list(NODE_IDS)
     assert nodes.location == "nodes"
     snapshots = {outcome.node_id: outcome for outcome in nodes.read(NODE_IDS) if isinstance(outcome, NodeSnapshot)}
@@ -198,7 +197,7 @@ def test_read_returns_content_and_attributes(trees: Path, nodes: MCollectiveNode
     for node_id, node_snapshot in snapshots.items():
         assert node_snapshot.errors == {}
         for file in node_snapshot.files.values():
-            path = trees / node_id / "root" / file.target.lstrip("/")
+            path = nodes_dir / node_id / "root" / file.target.lstrip("/")
             file_stat = path.stat()
             assert file.content == path.read_bytes()
             assert (file.mode, file.owner, file.group) == (
@@ -209,19 +208,19 @@ def test_read_returns_content_and_attributes(trees: Path, nodes: MCollectiveNode
         assert node_snapshot.files["astute.yaml"].target == f"/etc/fuel/cluster/{ENVIRONMENT}/astute.yaml"
 
 
-def test_large_binary_content_round_trips(trees: Path, nodes: MCollectiveNodes) -> None:
+def test_large_binary_content_round_trips(nodes_dir: Path, nodes: MCollectiveNodes) -> None:
     content = bytes(range(256)) * 8000 + hashlib.sha512(b"x").digest() * 40_000
     large_file = nodes.write("121", "override/large.yaml", content, None)
     assert read_file(nodes, "override/large.yaml") == large_file
     small_file = nodes.write("121", "override/large.yaml", b"\n", large_file)
     assert read_file(nodes, "override/large.yaml").content == b"\n"
     nodes.remove("121", small_file)
-    assert not (trees / "121/root/etc/hiera/override").exists()
+    assert not (nodes_dir / "121/root/etc/hiera/override").exists()
 
 
-def test_file_changed_after_reading_is_not_overwritten(trees: Path, nodes: MCollectiveNodes) -> None:
+def test_file_changed_after_reading_is_not_overwritten(nodes_dir: Path, nodes: MCollectiveNodes) -> None:
     file = read_file(nodes, "globals.yaml")
-    path = trees / "121/root/etc/hiera/globals.yaml"
+    path = nodes_dir / "121/root/etc/hiera/globals.yaml"
     path.write_bytes(b"theirs: 1\n")
     with pytest.raises(FileChangedError, match=r"node 121, file globals\.yaml"):
         nodes.write("121", "globals.yaml", b"ours: 1\n", file)
@@ -229,11 +228,11 @@ def test_file_changed_after_reading_is_not_overwritten(trees: Path, nodes: MColl
 
 
 @pytest.mark.long
-def test_concurrent_reader_sees_only_complete_files(trees: Path, nodes: MCollectiveNodes) -> None:
+def test_concurrent_reader_sees_only_complete_files(nodes_dir: Path, nodes: MCollectiveNodes) -> None:
     """W01, over the bus and through the symlink."""
     file = read_file(nodes, "astute.yaml")
     valid_digests = {file.sha256}
-    path = trees / f"121/root/etc/fuel/cluster/{ENVIRONMENT}/astute.yaml"
+    path = nodes_dir / f"121/root/etc/fuel/cluster/{ENVIRONMENT}/astute.yaml"
     stop = threading.Event()
     invalid_digests: list[str] = []
 
@@ -257,7 +256,7 @@ def test_concurrent_reader_sees_only_complete_files(trees: Path, nodes: MCollect
 
 
 def test_daemon_killed_before_the_rename_leaves_the_old_file(
-    lab: Laboratory, trees: Path, nodes: MCollectiveNodes, monkeypatch: pytest.MonkeyPatch
+    lab: Laboratory, nodes_dir: Path, nodes: MCollectiveNodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """W01: the next write removes the temporary directory."""
     node = lab.nodes["121"]
@@ -276,7 +275,7 @@ def test_daemon_killed_before_the_rename_leaves_the_old_file(
     ):
         short_timeout_nodes.write("121", "globals.yaml", b"ours: 1\n", file)
     monkeypatch.undo()
-    path = trees / "121/root/etc/hiera/globals.yaml"
+    path = nodes_dir / "121/root/etc/hiera/globals.yaml"
     assert path.read_bytes() == file.content
     assert len(list(path.parent.glob(".configdb-sync.*"))) == 1
     node.process.start()
@@ -287,7 +286,7 @@ def test_daemon_killed_before_the_rename_leaves_the_old_file(
 
 
 def test_unresponsive_node_is_reported_and_the_others_continue(
-    lab: Laboratory, trees: Path, nodes: MCollectiveNodes, run: Callable[..., Any]
+    lab: Laboratory, nodes_dir: Path, nodes: MCollectiveNodes, run: Callable[..., Any]
 ) -> None:
     """U14, B18."""
     lab.nodes["125"].process.pause()
@@ -306,7 +305,7 @@ def test_unresponsive_node_is_reported_and_the_others_continue(
 
 @pytest.mark.long
 def test_broker_outage_fails_pending_work_and_a_retry_succeeds(
-    lab: Laboratory, trees: Path, nodes: MCollectiveNodes
+    lab: Laboratory, nodes_dir: Path, nodes: MCollectiveNodes
 ) -> None:
     """The outage interrupts a read and a write. The daemons reconnect by themselves."""
     file = read_file(nodes, "globals.yaml")
@@ -322,14 +321,14 @@ def test_broker_outage_fails_pending_work_and_a_retry_succeeds(
     lab.broker.start()
     lab.wait_for_nodes()
     nodes.write("121", "globals.yaml", b"ours: 1\n", file)
-    assert (trees / "121/root/etc/hiera/globals.yaml").read_bytes() == b"ours: 1\n"
+    assert (nodes_dir / "121/root/etc/hiera/globals.yaml").read_bytes() == b"ours: 1\n"
 
 
-def test_wrong_psk_finds_no_nodes(lab: Laboratory, trees: Path, product: Product, tmp_path: Path) -> None:
+def test_wrong_psk_finds_no_nodes(lab: Laboratory, nodes_dir: Path, cli: CommandLine, tmp_path: Path) -> None:
     """U14."""
     config = tmp_path / "client.cfg"
     config.write_text(lab.config.read_text().replace(lab.psk, "another-key"))
-    result = product("plan", "--env", ENVIRONMENT, "--from", "mcollective", "--mco-config", config)
+    result = cli("plan", "--env", ENVIRONMENT, "--from", "mcollective", "--mco-config", config)
     assert result.code == 8
     assert "no node responded on the bus within 5 s" in result.err
     assert "another-key" not in result.err

@@ -67,11 +67,11 @@ def test_one_command_reads_all_files_and_their_attributes(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("env", [7, 13, 16, 37])
 def test_real_trees_read_the_same_as_from_a_directory(tmp_path: Path, env: int) -> None:
-    trees = fixtures.copy_environment(env, tmp_path / "trees")
-    directory = DirectoryNodes(trees, env=env)
+    nodes_dir = fixtures.copy_environment(env, tmp_path / "trees")
+    directory = DirectoryNodes(nodes_dir, env=env)
     for expected in directory.read(directory.list_ids()):
         assert isinstance(expected, NodeSnapshot)
-        snapshot = read(trees / f"node-{expected.node_id}")
+        snapshot = read(nodes_dir / f"node-{expected.node_id}")
         assert (snapshot.files, snapshot.errors) == (expected.files, expected.errors)
 
 

@@ -15,7 +15,7 @@ import pytest
 
 from tests.peers import tuning_box
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 
 
 @pytest.fixture(params=["sqlite", "postgresql", "tuning-box"])
@@ -52,9 +52,9 @@ def server_settings(server: str, request: pytest.FixtureRequest, tmp_path: Path)
 
 
 @pytest.fixture
-def empty_cloud(server_settings: dict[str, str], product: Product, tmp_path: Path) -> Iterator[Cloud]:
+def empty_cloud(server_settings: dict[str, str], cli: CommandLine, tmp_path: Path) -> Iterator[Cloud]:
     """A cloud that has no nodes and was never synced."""
-    with closing(Cloud(tmp_path / "nodes", product, {**DEFAULT_SETTINGS, **server_settings})) as cloud:
+    with closing(Cloud(tmp_path / "nodes", cli, {**DEFAULT_SETTINGS, **server_settings})) as cloud:
         yield cloud
 
 

@@ -19,7 +19,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.overrides.file_edit import TakeoverError
 from configdb_sync.overrides.rules import DamagedRulesError, Rule, RuleSet
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 WORKERS = "key: workers, value: 4, all: true"
@@ -137,7 +137,9 @@ def test_an_export_recreates_every_kind_of_rule(
     assert overrides.apply(path, prune=True).value_changes == ()
     assert overrides.apply(path, prune=True).change is None
 
-    with closing(Cloud(cloud.root, Product(tmp_path / "fresh"), dict(DEFAULT_SETTINGS), cloud.clock)) as fresh_cloud:
+    with closing(
+        Cloud(cloud.root, CommandLine(tmp_path / "fresh"), dict(DEFAULT_SETTINGS), cloud.clock)
+    ) as fresh_cloud:
         fresh_cloud.sync()
         fresh_cloud.env.overrides.apply(path)
         assert [replace(rule, manager=None) for rule in read_rules(fresh_cloud)] == [
@@ -165,11 +167,11 @@ def test_export_writes_a_private_file_and_reports_omissions(cloud: Cloud, tmp_pa
 @sqlite_only
 def test_apply_records_one_change_and_a_dry_run_writes_nothing(cloud: Cloud) -> None:
     path = write_file(cloud, WORKERS, PORT)
-    cloud.product.pop_writes()
+    cloud.command_line.pop_writes()
     result = cloud.cli("override", "apply", path, "--dry-run", "--exit-code", "--format", "json")
     assert (result.code, [rule["value"] for rule in result.json["added"]]) == (ExitCode.DRIFT, [4, 9])
     assert cloud.cli("override", "apply", path, "--env", 6).code == ExitCode.USAGE
-    assert cloud.product.pop_writes() == []
+    assert cloud.command_line.pop_writes() == []
     for _ in range(2):
         assert cloud.cli("override", "apply", "-", "--reason", "commit", stdin=path.read_text()).code == ExitCode.OK
     (change,) = RuleSet.from_document(cloud.read_overrides(None, "records")).history

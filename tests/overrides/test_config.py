@@ -92,7 +92,7 @@ def test_nested_value_starts_from_the_inherited_block(cloud: Cloud) -> None:
 
 @sqlite_only
 def test_dry_run_and_rejected_changes_write_nothing(cloud: Cloud) -> None:
-    cloud.product.pop_writes()
+    cloud.command_line.pop_writes()
     (change,) = cloud.env.config.override({"workers": 4}, role="compute", dry_run=True).value_changes
     assert (change.before, change.after, change.node_ids) == (2, 4, ["2"])
     with pytest.raises(TypeMismatchError):
@@ -108,7 +108,7 @@ def test_dry_run_and_rejected_changes_write_nothing(cloud: Cloud) -> None:
         result = cloud.cli(*command.split(), "-r", "records")
         assert result.code == ExitCode.USAGE
         assert "reserved" in result.err
-    assert cloud.product.pop_writes() == []
+    assert cloud.command_line.pop_writes() == []
 
 
 @sqlite_only

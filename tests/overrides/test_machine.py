@@ -30,7 +30,7 @@ from configdb_sync.overrides.states import State
 from tests.overrides.interruptions import run_until_killed
 from tests.overrides.model import HIERARCHY, REMOVED, Model, Rule
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 
 MAX_NODES = 3
 VALUES: dict[str, list[Any]] = {
@@ -87,7 +87,7 @@ class OverridesMachine(RuleBasedStateMachine):
         self.resources.callback(server.close)
         patch = self.resources.enter_context(pytest.MonkeyPatch.context())
         patch.setattr(embedded, "_create_transport", lambda *_: InProcessTransport(server))
-        self.cloud = Cloud(self.directory / "nodes", Product(self.directory / "state"), dict(DEFAULT_SETTINGS))
+        self.cloud = Cloud(self.directory / "nodes", CommandLine(self.directory / "state"), dict(DEFAULT_SETTINGS))
         self.model = Model()
         self.previous_rules: list[Rule] = []
         self.synced_nodes: list[int] = []
@@ -269,7 +269,7 @@ class OverridesMachine(RuleBasedStateMachine):
     @rule(sync=st.booleans())
     def lose_state(self, sync: bool) -> None:
         self.cloud.close()
-        shutil.rmtree(self.cloud.product.state, ignore_errors=True)
+        shutil.rmtree(self.cloud.command_line.state, ignore_errors=True)
         self.was_state_ever_lost = self.are_records_in_doubt = True
         self.finish_step(sync)
 

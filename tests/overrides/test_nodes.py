@@ -223,16 +223,16 @@ class Crash(BaseException):
 def test_interrupted_forget_is_completed_by_the_next(cloud: Cloud, writes: int) -> None:
     cloud.env.overrides.set("workers", 4, all_nodes=True)
     cloud.remove_node(2)
-    cloud.product.requests.clear()
+    cloud.command_line.requests.clear()
 
     def crash(_: HttpRequest) -> None:
-        if sum(request.method == "PUT" for request in cloud.product.requests) > writes:
+        if sum(request.method == "PUT" for request in cloud.command_line.requests) > writes:
             raise Crash
 
-    cloud.product.interceptor = crash
+    cloud.command_line.interceptor = crash
     with pytest.raises(Crash):
         cloud.env.nodes.forget(remove=True)
-    cloud.product.interceptor = None
+    cloud.command_line.interceptor = None
     assert cloud.cli("node", "forget", "--remove", "-f", "json").json["forgotten"] == ["2"]
     assert list_ids(cloud) == ["1"]
     assert cloud.env.nodes.forget().nodes == ()
@@ -261,12 +261,12 @@ def test_every_name_selects_the_same_node_everywhere(empty_cloud: Cloud) -> None
 @sqlite_only
 def test_bad_selection_changes_nothing(cloud: Cloud) -> None:
     cloud.add_node(3, user_node_name="Server 2")
-    cloud.product.pop_writes()
+    cloud.command_line.pop_writes()
     with pytest.raises(AmbiguousNodeError):
         cloud.env.sync(node="Server 2")
     for options in (("--node", "3,9"), ("--node", "3,nobody"), ("--role", "comptue"), ("--role", "")):
         assert cloud.cli("sync", *options).code == ExitCode.USAGE
-    assert cloud.product.pop_writes() == []
+    assert cloud.command_line.pop_writes() == []
 
 
 @sqlite_only

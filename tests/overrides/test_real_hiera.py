@@ -14,7 +14,7 @@ from tests.hiera_backend.backend import require_programs, run_hiera3
 from tests.hiera_backend.real_nodes import RealNode, iter_real_nodes
 from tests.support import fixtures
 from tests.support.cloud import Cloud
-from tests.support.product import snapshot_contents
+from tests.support.command_line import snapshot_contents
 
 AUTOMATIC_PLACEMENT = {
     "debug": "changed",  # a scalar in `globals` and in a base file

@@ -86,9 +86,9 @@ def test_rules_add_no_requests_to_an_idle_sync(cloud: Cloud) -> None:
         """Return the number of requests of a sync that has nothing left to do."""
         cloud.sync()
         cloud.sync()
-        cloud.product.requests.clear()
+        cloud.command_line.requests.clear()
         cloud.sync()
-        return len(cloud.product.requests)
+        return len(cloud.command_line.requests)
 
     baseline = count_requests()
     cloud.env.overrides.set_many({"workers": 4, "nova.port": 2}, all_nodes=True)
@@ -99,9 +99,9 @@ def test_rules_add_no_requests_to_an_idle_sync(cloud: Cloud) -> None:
 def test_repeating_a_rule_writes_nothing(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 1, all_nodes=True)
     cloud.clock.advance(60)
-    cloud.product.pop_writes()
+    cloud.command_line.pop_writes()
     assert cloud.env.overrides.set("workers", "1", all_nodes=True).change is None
-    assert cloud.product.pop_writes() == []
+    assert cloud.command_line.pop_writes() == []
     assert cloud.env.overrides.set("workers", True, all_nodes=True, change_type=True).change is not None
 
 

@@ -27,7 +27,10 @@ VIEWS = (*API_VIEWS, *(f"/status{url.replace('/v1.0', '/tenants')}" for url in A
 @pytest.fixture
 def api(cloud: Cloud, server_settings: dict[str, str]) -> Iterator[Api]:
     options = [f"--{name.replace('_', '-')}={value}" for name, value in server_settings.items()]
-    with run_tenant_service(cloud.product.state, "--drivers", "none", *options, CONFIGDB_SYNC_WAIT="0") as (admin, _):
+    with run_tenant_service(cloud.command_line.state, "--drivers", "none", *options, CONFIGDB_SYNC_WAIT="0") as (
+        admin,
+        _,
+    ):
         yield admin
 
 

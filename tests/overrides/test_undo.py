@@ -79,11 +79,11 @@ def test_change_shows_its_reason_once(cloud: Cloud) -> None:
 def test_undo_names_the_later_change_of_a_rule(cloud: Cloud) -> None:
     for key, value in (("workers", 4), ("workers", 5), ("nova.port", 2)):
         cloud.env.overrides.set(key, value, all_nodes=True)
-    cloud.product.pop_writes()
+    cloud.command_line.pop_writes()
     with pytest.raises(UndoConflictError, match="by change 2"):
         cloud.env.history.undo(1)
     assert cloud.env.history.undo(2, dry_run=True).value_changes[0].after == 4
-    assert cloud.product.pop_writes() == []
+    assert cloud.command_line.pop_writes() == []
     cloud.env.history.undo(2)
     cloud.env.history.undo(1)
     assert [status.key for status in cloud.env.overrides.list()] == [("nova", "port")]
@@ -93,12 +93,12 @@ def test_undo_names_the_later_change_of_a_rule(cloud: Cloud) -> None:
 def test_undo_keeps_what_another_tool_wrote_since(cloud: Cloud) -> None:
     cloud.env.config.override({"workers": 4}, node=[1, 2])
     cloud.put_overrides(2, "astute", {"workers": 5})
-    cloud.product.pop_writes()
+    cloud.command_line.pop_writes()
     with pytest.raises(UndoConflictError, match="another tool"):
         cloud.env.history.undo()
     with pytest.raises(UndoConflictError, match="by version 2"):
         cloud.env.history.document("astute", level="nodes=2").undo(1)
-    assert cloud.product.pop_writes() == []
+    assert cloud.command_line.pop_writes() == []
 
 
 @pytest.mark.parametrize("server", ["tuning-box"])
@@ -138,8 +138,8 @@ def test_log_has_one_entry_per_command(cloud: Cloud) -> None:
 @sqlite_only
 def test_runs_need_neither_configdb_nor_an_environment(cloud: Cloud) -> None:
     options = ("--configdb", "http://127.0.0.1:9", "-f", "json")
-    listing = cloud.product("history", "list", *options)
+    listing = cloud.command_line("history", "list", *options)
     (run,) = listing.json["entries"]
     assert listing.err.count("changes are missing") == 1
     for entry_id in (run["id"][:12], "last"):
-        assert cloud.product("history", "show", entry_id, *options).json["id"] == run["id"]
+        assert cloud.command_line("history", "show", entry_id, *options).json["id"] == run["id"]

@@ -32,7 +32,7 @@ from configdb_sync.configdb import changes
 from configdb_sync.store.schema import OVERRIDE_NOTES
 from tests.overrides.test_adoption import crash_at, list_raw, list_rules
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
-from tests.support.product import Product, snapshot_contents
+from tests.support.command_line import CommandLine, snapshot_contents
 
 OLD_STATE = Path(__file__).with_name("old_state")
 RULES = {
@@ -44,15 +44,15 @@ RULES = {
 
 
 @pytest.fixture
-def old_cloud(product: Product, tmp_path: Path) -> Iterator[Cloud]:
+def old_cloud(cli: CommandLine, tmp_path: Path) -> Iterator[Cloud]:
     nodes = shutil.copytree(OLD_STATE / "nodes", tmp_path / "nodes")
-    product.state.mkdir(0o700, exist_ok=True)
+    cli.state.mkdir(0o700, exist_ok=True)
     for dump in OLD_STATE.glob("*.sql"):
-        database = product.state / f"{dump.stem}.sqlite"
+        database = cli.state / f"{dump.stem}.sqlite"
         database.touch(0o600)
         with closing(sqlite3.connect(database)) as connection:
             connection.executescript(dump.read_text().replace("@NODES@", str(nodes)))
-    with closing(Cloud(nodes, product, dict(DEFAULT_SETTINGS))) as cloud:
+    with closing(Cloud(nodes, cli, dict(DEFAULT_SETTINGS))) as cloud:
         yield cloud
 
 

@@ -89,12 +89,12 @@ def test_bad_input_changes_nothing(cloud: Cloud) -> None:
         ("nova.port", 2, {"until": "2025-01-01"}, SettingsError, "past"),
         ("nova.port", 2, {"until": "2027-01-01", "duration": timedelta(1)}, SettingsError, "both"),
     ]
-    cloud.product.pop_writes()
+    cloud.command_line.pop_writes()
     for key, value, options, error_type, word in cases:
         with pytest.raises(error_type, match=word) as excinfo:
             cloud.env.overrides.set_many([("workers", 4), (key, value)], **({"node": 1} | options))
         assert "CANARY" not in str(excinfo.value)
-    assert cloud.product.pop_writes() == []
+    assert cloud.command_line.pop_writes() == []
 
 
 @pytest.mark.parametrize("server", ["sqlite"])

@@ -43,7 +43,7 @@ def test_a_value_that_globals_copied_is_reported_until_it_runs_again(cloud: Clou
     # If globals had the key before, its original value is known and is restored automatically.
     also_stale = {"workers"} if is_first_deployment else set()
     assert {warning.key[0] for warning in result.warnings} == {"quantum_settings"} | also_stale
-    shutil.rmtree(cloud.product.state)
+    shutil.rmtree(cloud.command_line.state)
     for _ in range(3):
         assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == {"neutron_config.mtu"} | also_stale
     run_globals(cloud)

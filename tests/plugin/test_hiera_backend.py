@@ -11,7 +11,7 @@ import pytest
 from tests.hiera_backend.fuel_node import create_fuel_nodes, find_changed_paths, find_secret_files
 from tests.hiera_backend.servers import serve_configdb
 from tests.plugin.jail import Jail
-from tests.support.product import snapshot_contents
+from tests.support.command_line import snapshot_contents
 
 REMOVE = "configdb-sync admin hiera-backend remove --env 5 --from /trees"
 

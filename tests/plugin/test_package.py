@@ -21,8 +21,8 @@ from tests.plugin import jail as jails
 from tests.plugin.conftest import ROOT, VERSION
 from tests.plugin.jail import Jail
 from tests.plugin.tasks import enable_plugin, run_stage
+from tests.support.command_line import snapshot_contents
 from tests.support.fixtures import require_data
-from tests.support.product import snapshot_contents
 from tests.support.trees import create_node_trees
 
 DIRECTORY = "var/www/nailgun/plugins/configdb-sync-0.1"
@@ -155,16 +155,16 @@ def test_running_does_not_modify_the_package(master: Jail) -> None:
 
 def test_override_is_written_by_the_next_deployment(master: Jail) -> None:
     """The password in the plugin's settings must not appear in any output."""
-    trees = create_node_trees(master.root / "trees", "1", "2")
+    nodes_dir = create_node_trees(master.root / "trees", "1", "2")
     enable_plugin(master, "etc/fuel/cluster/5/astute.yaml", 5, configdb="embedded", password="CANARY", parallel="2")
-    original_contents = snapshot_contents(trees)
+    original_contents = snapshot_contents(nodes_dir)
     output = ""
     for stage in ("pre", "main", "post"):
         process = run_stage(master, stage, 5, "--from", "/trees")
         assert process.returncode == 0, process.stdout + process.stderr
         assert process.stdout.splitlines()[-1].startswith("ok:"), process.stdout
         output += process.stdout + process.stderr
-    assert snapshot_contents(trees) == original_contents
+    assert snapshot_contents(nodes_dir) == original_contents
     state = master.root / "var/lib/configdb-sync"
     assert state.stat().st_mode & 0o777 == 0o700
     assert (state / "configdb.sqlite").exists()
@@ -175,7 +175,7 @@ def test_override_is_written_by_the_next_deployment(master: Jail) -> None:
     assert process.returncode == 0, process.stdout
     assert "1 file written" in process.stdout
     output += process.stdout + process.stderr
-    file = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
+    file = nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml"
     assert yaml.safe_load(file.read_text())["debug"] is True
     assert "CANARY" not in output
     assert max(map(len, output.splitlines())) < 400
@@ -216,10 +216,10 @@ def test_failure_is_reported_in_the_last_line_and_the_exit_code(master: Jail) ->
 
 
 def test_unsafe_change_can_be_approved_on_the_master(master: Jail) -> None:
-    trees = create_node_trees(master.root / "trees", "1")
+    nodes_dir = create_node_trees(master.root / "trees", "1")
     enable_plugin(master, "etc/fuel/cluster/5/astute.yaml", 5, configdb="embedded")
     assert run_stage(master, "main", 5, "--from", "/trees").returncode == 0
-    (trees / "node-1/etc/hiera/globals.yaml").write_text("{}\n")
+    (nodes_dir / "node-1/etc/hiera/globals.yaml").write_text("{}\n")
     process = run_stage(master, "main", 5, "--from", "/trees")
     assert process.returncode == 5
     match = re.search(r"configdb-sync approve (\S+)`", process.stdout.splitlines()[-1])

@@ -13,7 +13,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.hiera.hierarchy import Hierarchy, from_json, to_json
 from tests.configdb.legacy import legacy_url
 from tests.hiera_backend.backend import require_programs, run_hiera3
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 
 __all__ = ["legacy_url"]
 
@@ -23,7 +23,7 @@ REVERSED = {":backends": ["yaml"], ":hierarchy": ["astute", "globals"], ":yaml":
 
 
 @pytest.fixture
-def trees(tmp_path: Path) -> Path:
+def nodes_dir(tmp_path: Path) -> Path:
     """Two nodes of environment 5. The hierarchy of the second has astute first."""
     root = tmp_path / "trees"
     for node in ("1", "2"):
@@ -36,21 +36,21 @@ def trees(tmp_path: Path) -> Path:
     return root
 
 
-def write_hiera_yaml(trees: Path, config: object, node: str = "2") -> Path:
+def write_hiera_yaml(nodes_dir: Path, config: object, node: str = "2") -> Path:
     """Write a node's hiera.yaml and return its path."""
-    path = trees / f"node-{node}/etc/hiera.yaml"
+    path = nodes_dir / f"node-{node}/etc/hiera.yaml"
     path.write_text(yaml.safe_dump(config))
     return path
 
 
-def sync(product: Product, trees: Path, *options: object) -> Any:
-    result = product("sync", "--env", 5, "--from", trees, "--format", "json", *options)
+def sync(cli: CommandLine, nodes_dir: Path, *options: object) -> Any:
+    result = cli("sync", "--env", 5, "--from", nodes_dir, "--format", "json", *options)
     assert result.code == ExitCode.OK, result.err
     return result.json
 
 
-def look_up_debug(product: Product, node: int, *options: object) -> str:
-    result = product("lookup", "debug", "--env", 5, "--node", node, *options)
+def look_up_debug(cli: CommandLine, node: int, *options: object) -> str:
+    result = cli("lookup", "debug", "--env", 5, "--node", node, *options)
     assert result.code == ExitCode.OK, result.err
     return result.out.strip()
 
@@ -60,116 +60,116 @@ def get_notes(report: Any, node: str) -> str:
     return " ".join(node_report["notes"])
 
 
-def test_each_node_uses_its_hierarchy(product: Product, trees: Path, tmp_path: Path) -> None:
-    sync(product, trees)
-    assert (look_up_debug(product, 1), look_up_debug(product, 2)) == ("false", "true")
-    assert (look_up_debug(product, 1, "--from", trees), look_up_debug(product, 2, "--from", trees)) == ("false", "true")
+def test_each_node_uses_its_hierarchy(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
+    sync(cli, nodes_dir)
+    assert (look_up_debug(cli, 1), look_up_debug(cli, 2)) == ("false", "true")
+    assert (look_up_debug(cli, 1, "--from", nodes_dir), look_up_debug(cli, 2, "--from", nodes_dir)) == ("false", "true")
     path = tmp_path / "given.yaml"
     path.write_text(yaml.safe_dump({**REVERSED, ":hierarchy": ["globals", "astute"]}))
-    for options in ((), ("--from", trees)):
-        assert look_up_debug(product, 2, "--hiera-yaml", path, *options) == "false"
-    explanation = product("lookup", "debug", "--env", 5, "--node", 2, "--explain", "--format", "json").json
+    for options in ((), ("--from", nodes_dir)):
+        assert look_up_debug(cli, 2, "--hiera-yaml", path, *options) == "false"
+    explanation = cli("lookup", "debug", "--env", 5, "--node", 2, "--explain", "--format", "json").json
     assert [(layer["data_source"], layer["outcome"]) for layer in explanation["layers"]] == [
         ("astute", "wins"),
         ("globals", "hidden"),
     ]
 
 
-def test_find_and_diff_include_data_sources_outside_the_hierarchy(product: Product, trees: Path) -> None:
-    write_hiera_yaml(trees, {**REVERSED, ":hierarchy": ["astute"]})
-    sync(product, trees)
-    assert product("lookup", "more", "--env", 5, "--node", 2).code == ExitCode.USAGE
-    assert product("lookup", "more", "--env", 5, "--node", 1).out == "g\n"
-    (row,) = product("find", "more", "--env", 5, "--format", "json").json["keys"]
+def test_find_and_diff_include_data_sources_outside_the_hierarchy(cli: CommandLine, nodes_dir: Path) -> None:
+    write_hiera_yaml(nodes_dir, {**REVERSED, ":hierarchy": ["astute"]})
+    sync(cli, nodes_dir)
+    assert cli("lookup", "more", "--env", 5, "--node", 2).code == ExitCode.USAGE
+    assert cli("lookup", "more", "--env", 5, "--node", 1).out == "g\n"
+    (row,) = cli("find", "more", "--env", 5, "--format", "json").json["keys"]
     assert (row["data_source"], row["nodes"]) == ("globals", ["1", "2"])
-    assert product("diff", "--env", 5, "--key", "more", "--exit-code").code == ExitCode.OK
-    differences = product("diff", "--env", 5, "--node", "1,2", "--format", "json").json["differences"]
+    assert cli("diff", "--env", 5, "--key", "more", "--exit-code").code == ExitCode.OK
+    differences = cli("diff", "--env", 5, "--node", "1,2", "--format", "json").json["differences"]
     keys = {tuple(difference["key"]) for difference in differences}
     assert keys == {("uid",), ("fqdn",)}
 
 
-def test_lookups_match_ruby_hiera(product: Product, trees: Path) -> None:
+def test_lookups_match_ruby_hiera(cli: CommandLine, nodes_dir: Path) -> None:
     require_programs("ruby", "hiera")
-    sync(product, trees)
-    node = trees / "node-2/etc"
-    config = trees / "for-ruby.yaml"
+    sync(cli, nodes_dir)
+    node = nodes_dir / "node-2/etc"
+    config = nodes_dir / "for-ruby.yaml"
     config.write_text((node / "hiera.yaml").read_text().replace("/etc/hiera", str(node / "hiera")))
     keys = ["debug", "list", "only", "more"]
     (lookups,) = run_hiera3([{"config": str(config), "scope": {}, "keys": keys}])
     merges = {"priority": "first", "array": "unique"}
     assert len(lookups) > len(keys)
     for key, kind, expected_value in lookups:
-        for options in ((), ("--from", trees)):
+        for options in ((), ("--from", nodes_dir)):
             lookup_options = ("--env", 5, "--node", 2, "--merge", merges[kind], "--format", "json")
-            assert product("lookup", key, *lookup_options, *options).json == expected_value, (key, kind)
+            assert cli("lookup", key, *lookup_options, *options).json == expected_value, (key, kind)
 
 
-def test_raw_override_uses_the_data_source_that_the_node_reads(product: Product, trees: Path) -> None:
-    sync(product, trees)
+def test_raw_override_uses_the_data_source_that_the_node_reads(cli: CommandLine, nodes_dir: Path) -> None:
+    sync(cli, nodes_dir)
     for node, data_source in ((1, "globals"), (2, "astute")):
         address = ("--env", 5, "--level", f"nodes={node}", "--key", "debug", "--type", "bool", "--value", "false")
-        result = product("config", "override", *address)
+        result = cli("config", "override", *address)
         assert result.code == ExitCode.OK, result.err
-        result = product(
+        result = cli(
             "config", "get", "--env", 5, "--level", f"nodes={node}", "-r", data_source, "--overrides", "-f", "json"
         )
         assert result.json == {"debug": False}, result.err
 
 
 @pytest.mark.parametrize("is_tuning_box", [False, True])
-def test_hierarchy_is_stored_only_when_it_changes(product: Product, trees: Path, *, is_tuning_box: bool) -> None:
-    product.mimics_tuning_box = is_tuning_box
-    sync(product, trees)
-    assert any(request.method == "PUT" for request in product.pop_writes())
+def test_hierarchy_is_stored_only_when_it_changes(cli: CommandLine, nodes_dir: Path, *, is_tuning_box: bool) -> None:
+    cli.mimics_tuning_box = is_tuning_box
+    sync(cli, nodes_dir)
+    assert any(request.method == "PUT" for request in cli.pop_writes())
     for _ in range(2):
-        assert sync(product, trees)["uploads"] == 0
-        assert product.pop_writes() == []
-    write_hiera_yaml(trees, {**REVERSED, ":hierarchy": ["globals", "astute"]})
-    assert product("plan", "--env", 5, "--from", trees).code == ExitCode.OK
-    assert product.pop_writes() == []
-    sync(product, trees)
-    assert [request.method for request in product.pop_writes()] == ["PUT"]
-    assert look_up_debug(product, 2) == "false"
+        assert sync(cli, nodes_dir)["uploads"] == 0
+        assert cli.pop_writes() == []
+    write_hiera_yaml(nodes_dir, {**REVERSED, ":hierarchy": ["globals", "astute"]})
+    assert cli("plan", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
+    assert cli.pop_writes() == []
+    sync(cli, nodes_dir)
+    assert [request.method for request in cli.pop_writes()] == ["PUT"]
+    assert look_up_debug(cli, 2) == "false"
     for _ in range(2):
-        product.requests.clear()
-        sync(product, trees)
-        assert product.pop_writes() == []
+        cli.requests.clear()
+        sync(cli, nodes_dir)
+        assert cli.pop_writes() == []
 
 
-def test_hierarchy_is_added_by_a_later_sync_and_kept(product: Product, trees: Path) -> None:
+def test_hierarchy_is_added_by_a_later_sync_and_kept(cli: CommandLine, nodes_dir: Path) -> None:
     """A sync that finds no hiera.yaml keeps the stored hierarchy. ``debug`` is true only if astute comes first."""
-    path = trees / "node-2/etc/hiera.yaml"
+    path = nodes_dir / "node-2/etc/hiera.yaml"
     text = path.read_text()
     path.unlink()
-    sync(product, trees)
-    assert look_up_debug(product, 2) == "false"
+    sync(cli, nodes_dir)
+    assert look_up_debug(cli, 2) == "false"
     path.write_text(text)
-    sync(product, trees)
-    assert look_up_debug(product, 2) == "true"
+    sync(cli, nodes_dir)
+    assert look_up_debug(cli, 2) == "true"
     path.unlink()
-    sync(product, trees)
-    assert look_up_debug(product, 2) == "true"
+    sync(cli, nodes_dir)
+    assert look_up_debug(cli, 2) == "true"
 
 
-def test_storing_the_hierarchy_keeps_the_records_and_vice_versa(product: Product, trees: Path) -> None:
-    sync(product, trees)
-    file = trees / "node-2/etc/hiera/astute.yaml"
+def test_storing_the_hierarchy_keeps_the_records_and_vice_versa(cli: CommandLine, nodes_dir: Path) -> None:
+    sync(cli, nodes_dir)
+    file = nodes_dir / "node-2/etc/hiera/astute.yaml"
     astute = yaml.safe_load(file.read_bytes())
     address = ("--env", 5, "--level", "nodes=2", "-r", "astute", "--key", "debug")
-    assert product("config", "override", *address, "--type", "bool", "--value", "false").code == ExitCode.OK
-    sync(product, trees)
-    assert look_up_debug(product, 2) == "false"
+    assert cli("config", "override", *address, "--type", "bool", "--value", "false").code == ExitCode.OK
+    sync(cli, nodes_dir)
+    assert look_up_debug(cli, 2) == "false"
     assert yaml.safe_load(file.read_bytes())["debug"] is False
-    write_hiera_yaml(trees, {**REVERSED, ":hierarchy": ["globals", "astute"]})
-    sync(product, trees)
-    write_hiera_yaml(trees, REVERSED)
+    write_hiera_yaml(nodes_dir, {**REVERSED, ":hierarchy": ["globals", "astute"]})
+    sync(cli, nodes_dir)
+    write_hiera_yaml(nodes_dir, REVERSED)
     # Simulate another master, which has only the records in ConfigDB.
-    (product.state / "configdb-sync.sqlite").unlink()
-    sync(product, trees)
-    assert product("config", "rm-override", *address).code == ExitCode.OK
-    sync(product, trees)
+    (cli.state / "configdb-sync.sqlite").unlink()
+    sync(cli, nodes_dir)
+    assert cli("config", "rm-override", *address).code == ExitCode.OK
+    sync(cli, nodes_dir)
     assert yaml.safe_load(file.read_bytes()) == astute
-    assert look_up_debug(product, 2) == "true"
+    assert look_up_debug(cli, 2) == "true"
 
 
 @pytest.mark.parametrize(
@@ -185,39 +185,41 @@ def test_storing_the_hierarchy_keeps_the_records_and_vice_versa(product: Product
     ],
     ids=["list", "syntax", "datadir", "version", "deep", "anchors", "binary"],
 )
-def test_invalid_hiera_yaml_is_ignored_with_a_note(product: Product, trees: Path, content: str, reason: str) -> None:
-    (trees / "node-2/etc/hiera.yaml").write_text(content)
-    report = sync(product, trees)
+def test_invalid_hiera_yaml_is_ignored_with_a_note(
+    cli: CommandLine, nodes_dir: Path, content: str, reason: str
+) -> None:
+    (nodes_dir / "node-2/etc/hiera.yaml").write_text(content)
+    report = sync(cli, nodes_dir)
     assert "lookups ignore the node's hiera.yaml" in get_notes(report, "2")
     assert reason in get_notes(report, "2")
     assert get_notes(report, "1") == ""
-    assert (look_up_debug(product, 1), look_up_debug(product, 2)) == ("false", "false")
-    result = product("lookup", "debug", "--env", 5, "--node", 2, "--from", trees)
+    assert (look_up_debug(cli, 1), look_up_debug(cli, 2)) == ("false", "false")
+    result = cli("lookup", "debug", "--env", 5, "--node", 2, "--from", nodes_dir)
     assert (result.code, result.out) == (ExitCode.OK, "false\n")
     assert "hiera.yaml of node 2" in result.err
-    product.requests.clear()
-    assert "lookups" in get_notes(sync(product, trees), "2")
-    assert product.pop_writes() == []
+    cli.requests.clear()
+    assert "lookups" in get_notes(sync(cli, nodes_dir), "2")
+    assert cli.pop_writes() == []
 
 
 @pytest.mark.parametrize("kind", ["huge", "fifo", "link"])
-def test_unsafe_hiera_yaml_is_ignored(product: Product, trees: Path, kind: str) -> None:
-    path = trees / "node-2/etc/hiera.yaml"
+def test_unsafe_hiera_yaml_is_ignored(cli: CommandLine, nodes_dir: Path, kind: str) -> None:
+    path = nodes_dir / "node-2/etc/hiera.yaml"
     if kind == "huge":
         path.write_text(path.read_text() + "#" * 65_536)
     else:
-        outside_path = trees.parent / "outside.yaml"
+        outside_path = nodes_dir.parent / "outside.yaml"
         path.rename(outside_path)
         os.mkfifo(path) if kind == "fifo" else path.symlink_to(outside_path)
-    assert get_notes(sync(product, trees), "2") == ""
-    assert look_up_debug(product, 2) == look_up_debug(product, 2, "--from", trees) == "false"
+    assert get_notes(sync(cli, nodes_dir), "2") == ""
+    assert look_up_debug(cli, 2) == look_up_debug(cli, 2, "--from", nodes_dir) == "false"
 
 
-def test_ignored_backend_is_reported(product: Product, trees: Path) -> None:
-    write_hiera_yaml(trees, {**REVERSED, ":backends": ["eyaml", "yaml"]})
-    sync(product, trees)
-    for options in ((), ("--from", trees)):
-        result = product("lookup", "debug", "--env", 5, "--node", 2, *options)
+def test_ignored_backend_is_reported(cli: CommandLine, nodes_dir: Path) -> None:
+    write_hiera_yaml(nodes_dir, {**REVERSED, ":backends": ["eyaml", "yaml"]})
+    sync(cli, nodes_dir)
+    for options in ((), ("--from", nodes_dir)):
+        result = cli("lookup", "debug", "--env", 5, "--node", 2, *options)
         assert result.out == "true\n"
         assert "hiera.yaml of node 2: the backend eyaml is ignored" in result.err
 
@@ -234,14 +236,14 @@ def test_stored_hierarchy_round_trips() -> None:
         assert from_json(to_json(hierarchy)) == hierarchy
 
 
-def test_sync_works_on_a_server_without_records(product: Product, trees: Path, legacy_url: str) -> None:
-    trees = trees.rename(trees.with_name("legacy"))
+def test_sync_works_on_a_server_without_records(cli: CommandLine, nodes_dir: Path, legacy_url: str) -> None:
+    nodes_dir = nodes_dir.rename(nodes_dir.with_name("legacy"))
     for node in ("1", "2"):
-        file = trees / f"node-{node}/etc/hiera/astute.yaml"
+        file = nodes_dir / f"node-{node}/etc/hiera/astute.yaml"
         file.write_text(file.read_text().replace("deployment_id: 5", "deployment_id: 7501"))
     server_options = ("--env", 7501, "--configdb", legacy_url)
     for _ in range(2):
-        result = product("sync", *server_options, "--from", trees)
+        result = cli("sync", *server_options, "--from", nodes_dir)
         assert result.code == ExitCode.OK, result.err
-    assert get_notes(product("sync", *server_options, "--from", trees, "--format", "json").json, "2") == ""
-    assert product("lookup", "debug", "--env", 7501, "--node", 2, "--from", trees).out == "true\n"
+    assert get_notes(cli("sync", *server_options, "--from", nodes_dir, "--format", "json").json, "2") == ""
+    assert cli("lookup", "debug", "--env", 7501, "--node", 2, "--from", nodes_dir).out == "true\n"

@@ -26,8 +26,8 @@ from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
 from tests.nailgun.conftest import create_small_nailgun
 from tests.nodes.trees import ASTUTE, create_node
+from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
-from tests.support.product import Product
 from tests.support.simulator.bus import Simulator
 from tests.support.simulator.faults import Fault, FaultKind, parse_fault, parse_faults
 from tests.support.simulator.nodes import SimulatedNodes
@@ -174,27 +174,25 @@ def test_slow_caller_does_not_cause_timeouts(lab: Laboratory) -> None:
     assert len(outcomes) == 30
 
 
-def test_sync_writes_an_override_to_a_simulated_node(lab: Laboratory, product: Product) -> None:
+def test_sync_writes_an_override_to_a_simulated_node(lab: Laboratory, cli: CommandLine) -> None:
     node_ids = ",".join(str(number) for number in range(1, 21))
     bus_options = ("--from", "mcollective", "--mco-config", lab.config, "--env", ENVIRONMENT, "--node", node_ids)
     with simulate_nodes(lab, 20) as simulation:
-        assert product("sync", *bus_options).code == 0
+        assert cli("sync", *bus_options).code == 0
         target = ("--env", ENVIRONMENT, "-r", "globals", "--level", "nodes=7")
         assert (
-            product(
-                "config", "override", *target, "--key", "debug", "--new-key", "--value", "true", "--type", "json"
-            ).code
+            cli("config", "override", *target, "--key", "debug", "--new-key", "--value", "true", "--type", "json").code
             == 0
         )
-        second_run = product("sync", *bus_options, "--format", "json")
+        second_run = cli("sync", *bus_options, "--format", "json")
         assert (second_run.code, second_run.json["writes"]) == (0, 1)
         modified_ids = {node_id for node_id, tree in simulation.trees.items() if tree.is_modified}
         assert modified_ids == {"7"}
-        third_run = product("sync", *bus_options, "--format", "json")
+        third_run = cli("sync", *bus_options, "--format", "json")
         assert (third_run.code, third_run.json["uploads"], third_run.json["writes"]) == (0, 0, 0)
 
 
-def test_watch_reports_and_resolves_findings_over_the_bus(lab: Laboratory, product: Product) -> None:
+def test_watch_reports_and_resolves_findings_over_the_bus(lab: Laboratory, cli: CommandLine) -> None:
     """U29: a manual edit and an unresponsive node are reported, and resolved by the next sync."""
     nailgun, path = create_small_nailgun(ENVIRONMENT), "/etc/hiera/globals.yaml"
     for node in nailgun.nodes:
@@ -203,11 +201,11 @@ def test_watch_reports_and_resolves_findings_over_the_bus(lab: Laboratory, produ
         bus_options = ("--from", "mcollective", "--mco-config", lab.config, "--env", ENVIRONMENT, "--nailgun", url)
 
         def list_findings(exit_code: int, *extra_options: object) -> list[str]:
-            result = product("watch", *bus_options, *extra_options, "--format", "json")
+            result = cli("watch", *bus_options, *extra_options, "--format", "json")
             assert result.code == exit_code, result.out + result.err
             return [f"{entry['kind']} {entry['node']}" for entry in result.json["environments"][0]["findings"]]
 
-        assert product("sync", *bus_options).code == ExitCode.OK
+        assert cli("sync", *bus_options).code == ExitCode.OK
         file = simulation.trees["3"].get_entry(path)
         assert isinstance(file, File)
         simulation.trees["3"].put(path, dataclasses.replace(file, content=file.content + b"by_hand: 1\n"))
@@ -216,7 +214,7 @@ def test_watch_reports_and_resolves_findings_over_the_bus(lab: Laboratory, produ
         assert list_findings(ExitCode.PARTIAL, "--mco-timeout", 1) == ["drift 3", "node-failed 3"]
         simulation.faults = {}
         assert [entry["status"] for entry in nailgun.notifications] == ["unread", "unread"]
-        assert product("sync", *bus_options).code == ExitCode.OK
+        assert cli("sync", *bus_options).code == ExitCode.OK
         assert list_findings(ExitCode.OK) == []
         assert [entry["status"] for entry in nailgun.notifications] == ["read", "read"]
 

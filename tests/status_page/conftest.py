@@ -12,7 +12,7 @@ import pytest
 
 from configdb_sync.api import Workspace
 from configdb_sync.common.exit_codes import ExitCode
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 from tests.tenants.support import Api, read_public_port, run_tenant_service
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
@@ -43,16 +43,16 @@ class StatusSite:
     state: Path
 
     @property
-    def product(self) -> Product:
-        return Product(self.state)
+    def command_line(self) -> CommandLine:
+        return CommandLine(self.state)
 
     def get_tenant_token(self, tenant: str) -> str:
-        return self.product("tenant", "token", tenant).out.strip()
+        return self.command_line("tenant", "token", tenant).out.strip()
 
 
 def populate_state(state: Path, cloud: Path) -> None:
     """Sync twice with an override in between, then add a hostile override and let the watch find it."""
-    product = Product(state)
+    cli = CommandLine(state)
     shutil.copytree(CLOUD, cloud, symlinks=True)
     (cloud / "node-1/etc/hiera/plugins").mkdir(exist_ok=True, parents=True)
     (cloud / "node-1/etc/hiera" / f"{SOURCE}.yaml").write_text("a: 1\n")
@@ -60,13 +60,13 @@ def populate_state(state: Path, cloud: Path) -> None:
     target = ("--env", 1, "--node", "2", "--data-source", "globals")
     debug_override = ("debug=true", "--reason", SCRIPT, "--for", "8h")
     for arguments in (sync_command, ("override", "set", *target, *debug_override), sync_command):
-        result = product(*arguments)
+        result = cli(*arguments)
         assert result.code == 0, result.err
     with Workspace(state) as workspace:
         workspace.environment(1).overrides.set("hostile", HOSTILE_VALUES, node=2, data_source="globals", new_key=True)
-    assert product("watch", "--env", 1, "--from", cloud, "--no-notify").code == ExitCode.DRIFT
-    product("tenant", "create", TENANT)
-    assert product("tenant", "move", "admin", TENANT, "--env", 1, "--data-source", SOURCE).code == 0
+    assert cli("watch", "--env", 1, "--from", cloud, "--no-notify").code == ExitCode.DRIFT
+    cli("tenant", "create", TENANT)
+    assert cli("tenant", "move", "admin", TENANT, "--env", 1, "--data-source", SOURCE).code == 0
 
 
 @pytest.fixture(scope="package")

@@ -294,7 +294,7 @@ def test_matrix_is_one_tab_stop_with_arrow_key_navigation(signed_in: Chrome, bas
 
 def test_standalone_file_works_without_the_service(driver: Chrome, site: StatusSite, axe: str, tmp_path: Path) -> None:
     file = tmp_path / "status.html"
-    assert site.product("status", "--html", file, "--env", 1).code == 0
+    assert site.command_line("status", "--html", file, "--env", 1).code == 0
     driver.get(file.as_uri())
     assert read_console(driver) == []
     assert "owned" not in driver.title

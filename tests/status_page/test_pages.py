@@ -302,8 +302,8 @@ def test_operator_sees_all_tenants_and_the_audit_trail(site: StatusSite) -> None
     assert f'href="{TENANT_PAGE}"' in tenants_page
     assert '<a href="/status/tenants/admin">' in tenants_page
     assert "No recoverable tenants" in site.admin.get("/status/tenants?recoverable=true").body.decode()
-    assert site.product("tenant", "create", "gone").code == 0
-    assert site.product("tenant", "delete", "gone").code == 0
+    assert site.command_line("tenant", "create", "gone").code == 0
+    assert site.command_line("tenant", "delete", "gone").code == 0
     recoverable_page = site.admin.get("/status/tenants?recoverable=true").body.decode()
     assert "<bdi>gone</bdi>" in recoverable_page
     assert "Recoverable until" in recoverable_page

@@ -16,7 +16,7 @@ from configdb_sync.store.schema import RECORDS, RUN_NODES, RUNS
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from tests.status_page.filled_environment import fill
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 from tests.tenants.support import Api, read_public_port, run_tenant_service
 
 BASE_URL = "/v1.0/b/environments/1"
@@ -53,7 +53,7 @@ def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
     with closing(open_store(url)) as database:
         database.write(insert_rows)
     with run_tenant_service(state, "--public", "127.0.0.1:0", "--public-page", "--drivers", "none") as (_, process):
-        token = Product(state)("tenant", "token", "b").out.strip()
+        token = CommandLine(state)("tenant", "token", "b").out.strip()
         yield Api(read_public_port(process), token)
 
 

@@ -30,7 +30,7 @@ from configdb_sync.tenants.registry import open_registry
 from tests.peers import postgresql, standby
 from tests.support import processes
 from tests.support.clocks import ManualClock
-from tests.support.product import snapshot_contents
+from tests.support.command_line import snapshot_contents
 from tests.support.service import create_sample_environment, run_configdb_server
 from tests.support.trees import create_node_trees
 
@@ -140,11 +140,11 @@ def fail_over(pair: standby.ReplicatedPair, directory: Path, point: str) -> None
     The load comes from a ConfigDB service, from writers to each kind of database, and from a sync that is suspended at
     the failpoint ``point``.
     """
-    trees = create_node_trees(directory / "trees", *map(str, range(1, 5)))
-    before = snapshot_contents(trees)
+    nodes_dir = create_node_trees(directory / "trees", *map(str, range(1, 5)))
+    before = snapshot_contents(nodes_dir)
     state = directory / "state"
     database_flags = ("--configdb-database", pair.create("configdb"), "--database", pair.create("own"))
-    arguments = ("--env", 5, "--from", trees, *database_flags)
+    arguments = ("--env", 5, "--from", nodes_dir, *database_flags)
     if point == "after-write":
         assert processes.run(state, "sync", *arguments).returncode == 0
         override = ("-r", "astute", "--level", "nodes=2", "--key", "nova.debug", "--type", "bool", "--value", "true")
@@ -169,7 +169,7 @@ def fail_over(pair: standby.ReplicatedPair, directory: Path, point: str) -> None
         assert run.returncode == 0, out + err
         plan_process = processes.run(state, "plan", "--exit-code", *arguments)
         assert plan_process.returncode == 0, plan_process.stdout + plan_process.stderr
-        files_changed = snapshot_contents(trees) != before
+        files_changed = snapshot_contents(nodes_dir) != before
         assert files_changed == (point == "after-write")  # only that case sets an override
 
 

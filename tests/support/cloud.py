@@ -20,7 +20,7 @@ from configdb_sync.hiera.layouts import Layout
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.sync.report import Report
 from tests.support.clocks import ManualClock
-from tests.support.product import Product, Result
+from tests.support.command_line import CommandLine, Result
 
 ENVIRONMENT_ID = 5
 DATA_SOURCES = ("override/node", "globals", "astute")
@@ -42,13 +42,13 @@ class Cloud:
 
     Attributes:
         root: The directory of node trees.
-        product: Holds the state directory, and records the requests to an embedded ConfigDB.
+        command_line: Holds the state directory, and records the requests to an embedded ConfigDB.
         settings: The settings of both ``env`` and ``cli``. A test may change them at any time.
         clock: The clock of ``env`` and ``cli``. It starts on 2026-01-01 UTC.
     """
 
     root: Path
-    product: Product
+    command_line: CommandLine
     settings: dict[str, Any]
     clock: ManualClock = field(default_factory=ManualClock)
     environment_id: int = ENVIRONMENT_ID
@@ -66,18 +66,18 @@ class Cloud:
     @property
     def env(self) -> Environment:
         """The environment in a new workspace, whose author is ``alice``."""
-        workspace = Workspace(self.product.state, author="alice", clock=self.clock, **self.settings)
+        workspace = Workspace(self.command_line.state, author="alice", clock=self.clock, **self.settings)
         return self._workspaces.enter_context(workspace).environment(self.environment_id, self.root)
 
     def cli(self, *arguments: object, stdin: str = "") -> Result:
         """Run a command against this cloud. ``--env`` is implied, and so is ``--from`` after the first sync."""
-        settings_file = self.product.state.with_suffix(".yaml")
+        settings_file = self.command_line.state.with_suffix(".yaml")
         settings_file.touch(0o600)
         settings_file.write_text(yaml.safe_dump({"env": self.environment_id, **self.settings}))
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("CONFIGDB_SYNC_SETTINGS", str(settings_file))
             patch.setattr(session, "SystemClock", lambda: self.clock)
-            return self.product(*arguments, stdin=stdin)
+            return self.command_line(*arguments, stdin=stdin)
 
     def sync(self, **options: Any) -> Report:
         """Run a sync, which must succeed."""
@@ -87,7 +87,9 @@ class Cloud:
 
     def add_master(self, name: str = "second-master") -> Cloud:
         """Return this cloud as seen by a master that shares only ConfigDB and the nodes."""
-        return replace(self, product=Product(self.product.state.with_name(name)), settings=dict(self.settings))
+        return replace(
+            self, command_line=CommandLine(self.command_line.state.with_name(name)), settings=dict(self.settings)
+        )
 
     def add_node(self, node_id: int, *roles: str, **values: Any) -> None:
         """Create a node, by default a compute. ``values`` are added to its ``astute``."""

@@ -34,12 +34,12 @@ def read_documents(hiera: Path) -> dict[str, dict[str, Json]]:
     return documents
 
 
-def upload_trees(client: ConfigDBClient, env: int, trees: Path, parent_levels: LevelPath = ()) -> None:
+def upload_trees(client: ConfigDBClient, env: int, nodes_dir: Path, parent_levels: LevelPath = ()) -> None:
     """Create the environment and upload its nodes. ``parent_levels`` are the hierarchy levels above the node level."""
     component = client.create_component(COMPONENT, DATA_SOURCES)
     client.create_environment(env, [component.id], [*(name for name, _ in parent_levels), "nodes"])
     ids = {definition.name: definition.id for definition in component.definitions}
-    for node in sorted(trees.iterdir()):
+    for node in sorted(nodes_dir.iterdir()):
         node_id = node.name.removeprefix("node-")
         for name, document in read_documents(node / "etc/hiera").items():
             if name in ids:

@@ -16,7 +16,7 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import connect
 from configdb_sync.configdb.model import ChangeAuthor
 from tests.support import lcm
-from tests.support.product import Product, snapshot_contents
+from tests.support.command_line import CommandLine, snapshot_contents
 from tests.support.trees import create_node_tree
 
 FQDN = "node-1.example.com"
@@ -63,8 +63,8 @@ DIRECTORIES = ("plugins", "override", "override/node", "override/configuration",
 class LcmCloud:
     """Nodes, and a ConfigDB that an older plugin filled from them."""
 
-    product: Product
-    trees: Path
+    command_line: CommandLine
+    nodes_dir: Path
     env: int
     url: str | None = None
 
@@ -74,25 +74,25 @@ class LcmCloud:
 
     @contextmanager
     def open_client(self, author: str | None = None, comment: str | None = None) -> Iterator[ConfigDBClient]:
-        self.product.state.mkdir(mode=0o700, exist_ok=True)
-        database = f"sqlite:///{self.product.state}/configdb.sqlite"
+        self.command_line.state.mkdir(mode=0o700, exist_ok=True)
+        database = f"sqlite:///{self.command_line.state}/configdb.sqlite"
         writer = ChangeAuthor(None, author, comment)
         with connect(self.url, author=writer) if self.url else connect_embedded(database, author=writer) as client:
             yield client
 
     def upload(self) -> LcmCloud:
         with self.open_client() as client:
-            lcm.upload_trees(client, self.env, self.trees)
+            lcm.upload_trees(client, self.env, self.nodes_dir)
         return self
 
     def sync(self, *options: object) -> Any:
-        return self.product("sync", "--env", self.env, "--from", self.trees, *self.server_options, *options)
+        return self.command_line("sync", "--env", self.env, "--from", self.nodes_dir, *self.server_options, *options)
 
     def sync_json(self, *options: object) -> Any:
         return self.sync("--format", "json", *options).json
 
     def plan(self, *options: object) -> Any:
-        return self.product("plan", "--env", self.env, "--from", self.trees, *self.server_options, *options)
+        return self.command_line("plan", "--env", self.env, "--from", self.nodes_dir, *self.server_options, *options)
 
     def put_overrides(
         self, data_source: str, document: dict[str, Any], node: str | None = "1", **author_fields: str
@@ -114,32 +114,32 @@ class LcmCloud:
         return client.get_definitions(environment)[data_source].id
 
     def read_file(self, path: str, node: str = "1") -> Any:
-        file = self.trees / f"node-{node}/etc/hiera/{path}.yaml"
+        file = self.nodes_dir / f"node-{node}/etc/hiera/{path}.yaml"
         return yaml.safe_load(file.read_text()) if file.exists() else None
 
     def list_paths(self) -> set[str]:
-        return {str(path.relative_to(self.trees)) for path in self.trees.rglob("*.yaml")}
+        return {str(path.relative_to(self.nodes_dir)) for path in self.nodes_dir.rglob("*.yaml")}
 
     def assert_idle(self) -> None:
         """Assert that another sync changes nothing and reports nothing."""
-        before = snapshot_contents(self.trees)
-        self.product.pop_writes()
+        before = snapshot_contents(self.nodes_dir)
+        self.command_line.pop_writes()
         report = self.sync_json()
         assert (report["exit_code"], report["uploads"], report["writes"]) == (0, 0, 0), report
         assert not any(node["moves"] or node["problems"] for node in report["nodes"])
-        assert self.product.pop_writes() == []
-        assert snapshot_contents(self.trees) == before
+        assert self.command_line.pop_writes() == []
+        assert snapshot_contents(self.nodes_dir) == before
 
 
 def build_levels(node: str | None) -> LevelPath:
     return () if node is None else (("nodes", node),)
 
 
-def create_lcm_cloud(product: Product, directory: Path, env: int = 5, url: str | None = None, *nodes: str) -> LcmCloud:
+def create_lcm_cloud(cli: CommandLine, directory: Path, env: int = 5, url: str | None = None, *nodes: str) -> LcmCloud:
     for node in nodes or ("1",):
         files = {
             name.replace(FQDN, f"node-{node}.example.com").replace("/", "__"): yaml.safe_dump(values)
             for name, values in FILES.items()
         }
         create_node_tree(directory / "trees", node, env, **files)
-    return LcmCloud(product, directory / "trees", env, url)
+    return LcmCloud(cli, directory / "trees", env, url)

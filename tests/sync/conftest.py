@@ -25,6 +25,6 @@ def nailgun() -> Iterator[Nailgun]:
 
 
 @pytest.fixture
-def trees(tmp_path: Path) -> Path:
+def nodes_dir(tmp_path: Path) -> Path:
     """A directory with the nodes 1, 2 and 3 of environment 5."""
     return create_node_trees(tmp_path / "trees", "1", "2", "3")

@@ -14,7 +14,7 @@ import pytest
 from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.http.transport import HttpRequest, HttpResponse
-from tests.support.product import SKIP_TYPO_CHECKS, Interceptor, Product, snapshot_contents
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Interceptor, snapshot_contents
 from tests.support.trees import GLOBALS, create_node_tree
 from tests.sync.helpers import (
     delete_local_records,
@@ -33,14 +33,14 @@ class SyncResult(NamedTuple):
     text: str
 
 
-def sync(product: Product, trees: Path, *options: object) -> SyncResult:
-    result = product("sync", "--env", 5, "--from", trees, *options)
+def sync(cli: CommandLine, nodes_dir: Path, *options: object) -> SyncResult:
+    result = cli("sync", "--env", 5, "--from", nodes_dir, *options)
     assert "CANARY" not in result.out + result.err
     return SyncResult(result.code, result.out + result.err)
 
 
-def test_missing_directory_is_named(product: Product, tmp_path: Path) -> None:
-    code, text = sync(product, tmp_path / "nowhere")
+def test_missing_directory_is_named(cli: CommandLine, tmp_path: Path) -> None:
+    code, text = sync(cli, tmp_path / "nowhere")
     assert code == ExitCode.USAGE
     assert "nowhere" in text
     assert "node-<id>/etc/hiera" in text
@@ -54,104 +54,106 @@ def test_missing_directory_is_named(product: Product, tmp_path: Path) -> None:
         ("--levels", "cluster=all,nodes=%{uid", "placeholder"),
     ],
 )
-def test_invalid_setting_is_reported_once(product: Product, trees: Path, flag: str, value: str, message: str) -> None:
+def test_invalid_setting_is_reported_once(
+    cli: CommandLine, nodes_dir: Path, flag: str, value: str, message: str
+) -> None:
     for command in ("plan", "sync"):
-        result = product(command, "--env", 5, "--from", trees, flag, value)
+        result = cli(command, "--env", 5, "--from", nodes_dir, flag, value)
         assert (result.code, result.out) == (ExitCode.USAGE, "")
         assert result.err.count(message) == 1
-    assert product.requests == []
+    assert cli.requests == []
 
 
-def test_data_source_entry_is_checked_per_layout(product: Product, trees: Path) -> None:
+def test_data_source_entry_is_checked_per_layout(cli: CommandLine, nodes_dir: Path) -> None:
     """``cluster.yaml`` is a default data source in Fuel 10 but not in Fuel 9, and one setting serves both."""
-    assert product("plan", "--env", 5, "--from", trees, "--data-sources", "mine=cluster").code == ExitCode.OK
+    assert cli("plan", "--env", 5, "--from", nodes_dir, "--data-sources", "mine=cluster").code == ExitCode.OK
 
 
 @pytest.mark.parametrize("names", [("",), (",,", " ")])
-def test_empty_node_list_does_not_select_all_nodes(product: Product, trees: Path, names: tuple[str, ...]) -> None:
+def test_empty_node_list_does_not_select_all_nodes(cli: CommandLine, nodes_dir: Path, names: tuple[str, ...]) -> None:
     """U22: an unset shell variable in ``--node "$NODES"`` must not sync every node."""
     node_options = [word for name in names for word in ("--node", name)]
     for command in ("plan", "sync"):
-        result = product(command, "--env", 5, "--from", trees, *node_options)
+        result = cli(command, "--env", 5, "--from", nodes_dir, *node_options)
         assert result.code == ExitCode.USAGE
         assert "--node" in result.err
-    assert product.requests == []
+    assert cli.requests == []
 
 
-def test_very_long_node_name_is_a_usage_error(product: Product, trees: Path) -> None:
-    result = product("sync", "--env", 5, "--from", trees, "--node", "9" * 5000, "--node", "2")
+def test_very_long_node_name_is_a_usage_error(cli: CommandLine, nodes_dir: Path) -> None:
+    result = cli("sync", "--env", 5, "--from", nodes_dir, "--node", "9" * 5000, "--node", "2")
     assert result.code == ExitCode.USAGE
     assert "there is no node" in result.err
 
 
-def test_report_path_that_is_a_directory_is_rejected_early(product: Product, trees: Path, tmp_path: Path) -> None:
+def test_report_path_that_is_a_directory_is_rejected_early(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     (tmp_path / "report.json").mkdir()
-    result = product("sync", "--env", 5, "--from", trees, "--report", tmp_path / "report.json")
+    result = cli("sync", "--env", 5, "--from", nodes_dir, "--report", tmp_path / "report.json")
     assert result.code == ExitCode.USAGE
     assert "it is a directory" in result.err
-    assert product.requests == []
+    assert cli.requests == []
 
 
-def test_records_cannot_be_edited(product: Product, trees: Path) -> None:
+def test_records_cannot_be_edited(cli: CommandLine, nodes_dir: Path) -> None:
     """U18: the records hold the digests that distinguish written overrides from a node's own values."""
-    assert sync(product, trees).code == ExitCode.OK
+    assert sync(cli, nodes_dir).code == ExitCode.OK
     assignment = ("--env", 5, "-r", "records", "--level", "nodes=2", "--key", "astute", "--value", "1", "--type", "int")
-    product.pop_writes()
+    cli.pop_writes()
     for command in ("set", "override"):
-        result = product("config", command, *assignment)
+        result = cli("config", command, *assignment)
         assert result.code == ExitCode.USAGE
         assert "records" in result.err
-    assert product.pop_writes() == []
+    assert cli.pop_writes() == []
 
 
-def test_wrong_environment_id_uploads_nothing(product: Product, trees: Path) -> None:
-    result = product("sync", "--env", 6, "--from", trees)
+def test_wrong_environment_id_uploads_nothing(cli: CommandLine, nodes_dir: Path) -> None:
+    result = cli("sync", "--env", 6, "--from", nodes_dir)
     assert result.code == ExitCode.ENVIRONMENT
     assert "--env 5" in result.out
-    assert product.pop_writes() == []
+    assert cli.pop_writes() == []
     assert "created" not in result.out
-    assert product("config", "get", "--env", 6, "-r", "astute").code == ExitCode.USAGE
+    assert cli("config", "get", "--env", 6, "-r", "astute").code == ExitCode.USAGE
 
 
-def test_failed_creation_is_not_reported_as_created(product: Product, trees: Path) -> None:
-    product.interceptor = lambda request: HttpResponse(400, {}, b"") if request.method == "POST" else None
-    digest = product("plan", "--env", 5, "--from", trees, "--format", "json").json["digest"]
-    result = product("sync", "--env", 5, "--from", trees, "--format", "json")
+def test_failed_creation_is_not_reported_as_created(cli: CommandLine, nodes_dir: Path) -> None:
+    cli.interceptor = lambda request: HttpResponse(400, {}, b"") if request.method == "POST" else None
+    digest = cli("plan", "--env", 5, "--from", nodes_dir, "--format", "json").json["digest"]
+    result = cli("sync", "--env", 5, "--from", nodes_dir, "--format", "json")
     change = result.json["environment_change"]
     assert (change["creates_environment"], change["data_sources"]) == (False, [])
     assert result.json["digest"] == digest
-    assert "created" not in product("sync", "--env", 5, "--from", trees).out
+    assert "created" not in cli("sync", "--env", 5, "--from", nodes_dir).out
 
 
 @pytest.mark.parametrize("number", [2**31, 10**30])
-def test_out_of_range_environment_id_is_rejected(product: Product, trees: Path, number: int) -> None:
+def test_out_of_range_environment_id_is_rejected(cli: CommandLine, nodes_dir: Path, number: int) -> None:
     for command in (
-        ("plan", "--from", trees),
-        ("sync", "--from", trees),
+        ("plan", "--from", nodes_dir),
+        ("sync", "--from", nodes_dir),
         ("config", "get", "-r", "astute"),
         ("history", "list"),
     ):
-        result = product(*command, "--env", number)
+        result = cli(*command, "--env", number)
         assert result.code == ExitCode.USAGE
         assert "--env" in result.err
 
 
-def test_one_node_of_another_environment_fails_alone(product: Product, trees: Path) -> None:
-    create_node_tree(trees, "4", env=6)
-    code, text = sync(product, trees)
+def test_one_node_of_another_environment_fails_alone(cli: CommandLine, nodes_dir: Path) -> None:
+    create_node_tree(nodes_dir, "4", env=6)
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.PARTIAL
     assert "node 4" in text
     assert "belongs to environment 6" in text
-    assert get_effective(product, "astute", "3")["debug"] is False
+    assert get_effective(cli, "astute", "3")["debug"] is False
 
 
-def test_node_with_another_nodes_uid_fails_alone(product: Product, trees: Path) -> None:
-    (trees / "node-3").rename(trees / "node-30")
-    code, text = sync(product, trees)
+def test_node_with_another_nodes_uid_fails_alone(cli: CommandLine, nodes_dir: Path) -> None:
+    (nodes_dir / "node-3").rename(nodes_dir / "node-30")
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.PARTIAL
     assert "node 30" in text
     assert "uid 3" in text
-    assert not any("/nodes/30/" in request.path for request in product.pop_writes())
+    assert not any("/nodes/30/" in request.path for request in cli.pop_writes())
 
 
 @pytest.mark.parametrize(
@@ -164,10 +166,10 @@ def test_node_with_another_nodes_uid_fails_alone(product: Product, trees: Path) 
         (b"a: .nan\n", "nan"),
     ],
 )
-def test_broken_file_fails_alone(product: Product, trees: Path, content: bytes, reason: str) -> None:
-    path = trees / "node-2/etc/hiera/globals.yaml"
+def test_broken_file_fails_alone(cli: CommandLine, nodes_dir: Path, content: bytes, reason: str) -> None:
+    path = nodes_dir / "node-2/etc/hiera/globals.yaml"
     path.write_bytes(content)
-    code, text = sync(product, trees)
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.PARTIAL
     assert "node 2, file globals.yaml" in text
     assert reason.lower() in text.lower()
@@ -175,53 +177,53 @@ def test_broken_file_fails_alone(product: Product, trees: Path, content: bytes, 
     assert "5 documents uploaded" in text
 
 
-def test_broken_base_file_fails_only_its_node(product: Product, trees: Path) -> None:
-    (trees / "node-2/etc/fuel/cluster/5/astute.yaml").write_text("a: [\n")
-    code, text = sync(product, trees)
+def test_broken_base_file_fails_only_its_node(cli: CommandLine, nodes_dir: Path) -> None:
+    (nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml").write_text("a: [\n")
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.PARTIAL
     assert "node 2, file astute.yaml" in text
-    assert not any("/nodes/2/" in request.path for request in product.pop_writes())
+    assert not any("/nodes/2/" in request.path for request in cli.pop_writes())
 
 
-def test_selection_with_unknown_node_or_missing_base_file(product: Product, trees: Path) -> None:
+def test_selection_with_unknown_node_or_missing_base_file(cli: CommandLine, nodes_dir: Path) -> None:
     """U22: nodes can be selected by ID or FQDN."""
-    (trees / "node-2/etc/hiera/astute.yaml").unlink()
-    code, text = sync(product, trees, "--node", "2,node-1.example.com,9")
+    (nodes_dir / "node-2/etc/hiera/astute.yaml").unlink()
+    code, text = sync(cli, nodes_dir, "--node", "2,node-1.example.com,9")
     assert code == ExitCode.USAGE
     assert "there is no node '9'" in text
-    assert product.pop_writes() == []
-    code, text = sync(product, trees, "--node", "2,node-1.example.com")
+    assert cli.pop_writes() == []
+    code, text = sync(cli, nodes_dir, "--node", "2,node-1.example.com")
     assert code == ExitCode.PARTIAL
     assert "node 2" in text
     assert "no base file" in text
-    node_paths = [request.path for request in product.pop_writes() if "/nodes/" in request.path]
+    node_paths = [request.path for request in cli.pop_writes() if "/nodes/" in request.path]
     assert node_paths
     assert all("/nodes/1/" in path for path in node_paths)
 
 
-def test_unwritable_file_does_not_block_the_others(product: Product, trees: Path) -> None:
-    assert sync(product, trees).code == ExitCode.OK
-    link_target = trees / "node-2/etc/elsewhere.yaml"
-    (trees / "node-2/etc/hiera/globals.yaml").rename(link_target)
-    (trees / "node-2/etc/hiera/globals.yaml").symlink_to("../elsewhere.yaml")
+def test_unwritable_file_does_not_block_the_others(cli: CommandLine, nodes_dir: Path) -> None:
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    link_target = nodes_dir / "node-2/etc/elsewhere.yaml"
+    (nodes_dir / "node-2/etc/hiera/globals.yaml").rename(link_target)
+    (nodes_dir / "node-2/etc/hiera/globals.yaml").symlink_to("../elsewhere.yaml")
     for node in "12":
-        set_override(product, "globals", node, "use_syslog", False)
-    code, text = sync(product, trees)
+        set_override(cli, "globals", node, "use_syslog", False)
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.PARTIAL
     assert "node 2, file globals.yaml" in text
     assert link_target.read_text() == GLOBALS
-    assert "use_syslog: false" in (trees / "node-1/etc/hiera/globals.yaml").read_text()
-    link_target.replace(trees / "node-2/etc/hiera/globals.yaml")
-    assert sync(product, trees).code == ExitCode.OK
-    assert "use_syslog: false" in (trees / "node-2/etc/hiera/globals.yaml").read_text()
+    assert "use_syslog: false" in (nodes_dir / "node-1/etc/hiera/globals.yaml").read_text()
+    link_target.replace(nodes_dir / "node-2/etc/hiera/globals.yaml")
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert "use_syslog: false" in (nodes_dir / "node-2/etc/hiera/globals.yaml").read_text()
 
 
-def test_unreachable_configdb_changes_nothing(product: Product, trees: Path) -> None:
-    before = snapshot_contents(trees)
-    code, text = sync(product, trees, "--configdb", "http://127.0.0.1:9")
+def test_unreachable_configdb_changes_nothing(cli: CommandLine, nodes_dir: Path) -> None:
+    before = snapshot_contents(nodes_dir)
+    code, text = sync(cli, nodes_dir, "--configdb", "http://127.0.0.1:9")
     assert code == ExitCode.CONFIGDB
     assert "127.0.0.1:9" in text
-    assert snapshot_contents(trees) == before
+    assert snapshot_contents(nodes_dir) == before
 
 
 def fail_uploads(path_part: str, status: int, body: bytes, content_type: str = "text/html") -> Interceptor:
@@ -235,16 +237,16 @@ def fail_uploads(path_part: str, status: int, body: bytes, content_type: str = "
     return intercept
 
 
-def test_rejected_credentials_stop_the_run(product: Product, trees: Path) -> None:
-    product.interceptor = fail_uploads("/nodes/", 401, b"{}")
-    before = snapshot_contents(trees)
-    code, text = sync(product, trees, "--parallel", 1)
+def test_rejected_credentials_stop_the_run(cli: CommandLine, nodes_dir: Path) -> None:
+    cli.interceptor = fail_uploads("/nodes/", 401, b"{}")
+    before = snapshot_contents(nodes_dir)
+    code, text = sync(cli, nodes_dir, "--parallel", 1)
     assert code == ExitCode.ACCESS
     assert "stopped early" in text
     assert "Not processed" in text
-    assert snapshot_contents(trees) == before
-    product.interceptor = None
-    assert sync(product, trees).code == ExitCode.OK
+    assert snapshot_contents(nodes_dir) == before
+    cli.interceptor = None
+    assert sync(cli, nodes_dir).code == ExitCode.OK
 
 
 @pytest.mark.parametrize(
@@ -256,118 +258,118 @@ def test_rejected_credentials_stop_the_run(product: Product, trees: Path) -> Non
     ],
 )
 def test_invalid_response_fails_only_its_document(
-    product: Product, trees: Path, status: int, body: bytes, content_type: str
+    cli: CommandLine, nodes_dir: Path, status: int, body: bytes, content_type: str
 ) -> None:
-    product.interceptor = fail_uploads("/environments/5/nodes/2/resources/", status, body, content_type)
-    before = snapshot_contents(trees)
-    code, text = sync(product, trees)
+    cli.interceptor = fail_uploads("/environments/5/nodes/2/resources/", status, body, content_type)
+    before = snapshot_contents(nodes_dir)
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.CONFIGDB
     assert "node 2" in text
-    assert snapshot_contents(trees) == before
-    product.interceptor = None
-    assert get_effective(product, "globals", "3")["use_syslog"] is True
-    assert sync(product, trees).code == ExitCode.OK
+    assert snapshot_contents(nodes_dir) == before
+    cli.interceptor = None
+    assert get_effective(cli, "globals", "3")["use_syslog"] is True
+    assert sync(cli, nodes_dir).code == ExitCode.OK
 
 
-def test_unexpected_effective_data_is_never_written(product: Product, trees: Path) -> None:
+def test_unexpected_effective_data_is_never_written(cli: CommandLine, nodes_dir: Path) -> None:
     """S01, U20: an empty but successful response must not empty the file."""
-    assert sync(product, trees).code == ExitCode.OK
-    set_override(product, "globals", "2", "use_syslog", False)
-    before = snapshot_contents(trees)
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    set_override(cli, "globals", "2", "use_syslog", False)
+    before = snapshot_contents(nodes_dir)
 
     def return_empty_data(request: HttpRequest) -> HttpResponse | None:
         if request.path.endswith("values?effective"):
             return HttpResponse(200, {"content-type": "application/json"}, b"{}")
         return None
 
-    product.interceptor, product.mimics_tuning_box = return_empty_data, True
-    code, text = sync(product, trees)
+    cli.interceptor, cli.mimics_tuning_box = return_empty_data, True
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.CONFIGDB
     assert "effective data" in text
-    assert snapshot_contents(trees) == before
+    assert snapshot_contents(nodes_dir) == before
 
 
-def test_emptied_file_is_withheld_until_approved(product: Product, trees: Path) -> None:
-    assert sync(product, trees).code == ExitCode.OK
-    path = trees / "node-2/etc/hiera/globals.yaml"
+def test_emptied_file_is_withheld_until_approved(cli: CommandLine, nodes_dir: Path) -> None:
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    path = nodes_dir / "node-2/etc/hiera/globals.yaml"
     path.write_text("# nothing\n")
-    code, text = sync(product, trees)
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.UNSAFE
     assert "would remove 2 of 2 keys" in text
-    assert get_values(product, "globals", "2")["use_syslog"] is True
+    assert get_values(cli, "globals", "2")["use_syslog"] is True
     digest = text.split("configdb-sync approve ")[1].split("`")[0]
-    assert product("approve", "0123456789ab").code == ExitCode.OK
-    assert sync(product, trees).code == ExitCode.UNSAFE
-    assert product("approve", digest).code == ExitCode.OK
-    assert sync(product, trees).code == ExitCode.OK
-    assert get_effective(product, "globals", "2") == {}
+    assert cli("approve", "0123456789ab").code == ExitCode.OK
+    assert sync(cli, nodes_dir).code == ExitCode.UNSAFE
+    assert cli("approve", digest).code == ExitCode.OK
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert get_effective(cli, "globals", "2") == {}
     assert path.read_text() == "# nothing\n"
 
 
-def test_deleted_file_is_not_recreated(product: Product, tmp_path: Path) -> None:
-    trees = tmp_path / "trees"
-    hiera = create_node_tree(trees, "1", override__configuration__default_route="gateway: 10.0.0.1\n")
-    assert sync(product, trees).code == ExitCode.OK
+def test_deleted_file_is_not_recreated(cli: CommandLine, tmp_path: Path) -> None:
+    nodes_dir = tmp_path / "trees"
+    hiera = create_node_tree(nodes_dir, "1", override__configuration__default_route="gateway: 10.0.0.1\n")
+    assert sync(cli, nodes_dir).code == ExitCode.OK
     path = hiera / "override/configuration/default_route.yaml"
     path.unlink()
-    code, text = sync(product, trees)
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.OK
     assert "- gateway" in text
     assert not path.exists()
-    assert get_values(product, "override/configuration/default_route", "1") == {}
-    product.pop_writes()
-    assert sync(product, trees).code == ExitCode.OK
-    assert product.pop_writes() == []
+    assert get_values(cli, "override/configuration/default_route", "1") == {}
+    cli.pop_writes()
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert cli.pop_writes() == []
 
 
-def test_file_is_created_for_an_override_and_removed_with_it(product: Product, trees: Path) -> None:
-    assert sync(product, trees).code == ExitCode.OK
-    before = snapshot_contents(trees)
-    path = trees / "node-2/etc/hiera/override/common.yaml"
-    set_override(product, "override/common", "2", "puppet.pool", "p1")
-    assert sync(product, trees).code == ExitCode.OK
+def test_file_is_created_for_an_override_and_removed_with_it(cli: CommandLine, nodes_dir: Path) -> None:
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    before = snapshot_contents(nodes_dir)
+    path = nodes_dir / "node-2/etc/hiera/override/common.yaml"
+    set_override(cli, "override/common", "2", "puppet.pool", "p1")
+    assert sync(cli, nodes_dir).code == ExitCode.OK
     assert path.stat().st_mode & 0o777 == 0o640
     assert "p1" in path.read_text()
-    product.pop_writes()
-    assert sync(product, trees).code == ExitCode.OK
-    assert product.pop_writes() == []
-    remove_override(product, "override/common", "2", "puppet.pool")
-    assert sync(product, trees).code == ExitCode.OK
-    assert snapshot_contents(trees) == before
+    cli.pop_writes()
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert cli.pop_writes() == []
+    remove_override(cli, "override/common", "2", "puppet.pool")
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert snapshot_contents(nodes_dir) == before
 
 
-def test_undeclared_file_is_reported(product: Product, tmp_path: Path) -> None:
+def test_undeclared_file_is_reported(cli: CommandLine, tmp_path: Path) -> None:
     """S13: a file that belongs to no data source is ignored with a note, until it is declared (U7)."""
-    trees = tmp_path / "trees"
-    create_node_tree(trees, "1", extra="a: 1\n")
-    code, text = sync(product, trees)
+    nodes_dir = tmp_path / "trees"
+    create_node_tree(nodes_dir, "1", extra="a: 1\n")
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.OK
     assert "not a data source, ignored: extra.yaml" in text
-    assert sync(product, trees, "--data-sources", "extra").code == ExitCode.OK
-    assert get_effective(product, "extra", "1") == {"a": 1}
+    assert sync(cli, nodes_dir, "--data-sources", "extra").code == ExitCode.OK
+    assert get_effective(cli, "extra", "1") == {"a": 1}
 
 
-def test_missing_data_source_is_created_and_removed_key_leaves_the_file(product: Product, trees: Path) -> None:
+def test_missing_data_source_is_created_and_removed_key_leaves_the_file(cli: CommandLine, nodes_dir: Path) -> None:
     """W06."""
-    assert sync(product, trees).code == ExitCode.OK
-    set_override(product, "globals", "2", "added", 1)
-    create_node_tree(trees, "4", plugins__ldap="ldap: {enabled: true}\n")
-    assert sync(product, trees).code == ExitCode.OK
-    assert "added: 1" in (trees / "node-2/etc/hiera/globals.yaml").read_text()
-    assert get_effective(product, "plugins/ldap", "4") == {"ldap": {"enabled": True}}
-    remove_override(product, "globals", "2", "added")
-    assert sync(product, trees).code == ExitCode.OK
-    assert (trees / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    set_override(cli, "globals", "2", "added", 1)
+    create_node_tree(nodes_dir, "4", plugins__ldap="ldap: {enabled: true}\n")
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert "added: 1" in (nodes_dir / "node-2/etc/hiera/globals.yaml").read_text()
+    assert get_effective(cli, "plugins/ldap", "4") == {"ldap": {"enabled": True}}
+    remove_override(cli, "globals", "2", "added")
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert (nodes_dir / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
 
-def test_data_source_that_cannot_be_added_fails_alone(product: Product, trees: Path) -> None:
+def test_data_source_that_cannot_be_added_fails_alone(cli: CommandLine, nodes_dir: Path) -> None:
     """U6: tuning-box 0.1.0 cannot add definitions."""
-    assert sync(product, trees).code == ExitCode.OK
-    plugins = trees / "node-2/etc/hiera/plugins"
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    plugins = nodes_dir / "node-2/etc/hiera/plugins"
     plugins.mkdir()
     (plugins / "new.yaml").write_text("new: 1\n")
     for node in "123":
-        path = trees / f"node-{node}/etc/hiera/globals.yaml"
+        path = nodes_dir / f"node-{node}/etc/hiera/globals.yaml"
         path.write_text(path.read_text() + "more: 1\n")
 
     def reject_new_definitions(request: HttpRequest) -> HttpResponse | None:
@@ -375,119 +377,121 @@ def test_data_source_that_cannot_be_added_fails_alone(product: Product, trees: P
             return HttpResponse(404, {"content-type": "application/json"}, b"{}")
         return None
 
-    product.interceptor, product.mimics_tuning_box = reject_new_definitions, True
-    code, text = sync(product, trees)
+    cli.interceptor, cli.mimics_tuning_box = reject_new_definitions, True
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.CONFIGDB
     assert "node 2, data source plugins/new" in text
     assert "3 documents uploaded" in text
-    product.interceptor, product.mimics_tuning_box = None, False
-    assert sync(product, trees).code == ExitCode.OK
-    assert get_effective(product, "plugins/new", "2") == {"new": 1}
+    cli.interceptor, cli.mimics_tuning_box = None, False
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert get_effective(cli, "plugins/new", "2") == {"new": 1}
 
 
-def test_different_levels_abort_the_run(product: Product, trees: Path) -> None:
+def test_different_levels_abort_the_run(cli: CommandLine, nodes_dir: Path) -> None:
     """U6."""
-    code, _ = sync(product, trees, "--levels", "cluster=%{deployment_id},nodes=%{uid}")
+    code, _ = sync(cli, nodes_dir, "--levels", "cluster=%{deployment_id},nodes=%{uid}")
     assert code == ExitCode.OK
-    product.pop_writes()
-    code, text = sync(product, trees)
+    cli.pop_writes()
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.ENVIRONMENT
     assert "cluster, nodes" in text
     assert "--levels" in text
-    assert product.pop_writes() == []
+    assert cli.pop_writes() == []
 
 
-def test_missing_levels_are_added(product: Product, trees: Path) -> None:
+def test_missing_levels_are_added(cli: CommandLine, nodes_dir: Path) -> None:
     """U6."""
-    product.state.mkdir(mode=0o700)
-    with connect_embedded(f"sqlite:///{product.state}/configdb.sqlite") as client:
+    cli.state.mkdir(mode=0o700)
+    with connect_embedded(f"sqlite:///{cli.state}/configdb.sqlite") as client:
         client.create_environment(5, [], ["cluster"])
-        assert sync(product, trees, "--levels", "cluster=%{deployment_id},nodes=%{uid}").code == ExitCode.OK
+        assert sync(cli, nodes_dir, "--levels", "cluster=%{deployment_id},nodes=%{uid}").code == ExitCode.OK
         environment = client.get_environment(5)
     assert environment is not None
     assert environment.levels == ("cluster", "nodes")
 
 
-def test_two_nodes_cannot_share_a_level_value(product: Product, trees: Path) -> None:
+def test_two_nodes_cannot_share_a_level_value(cli: CommandLine, nodes_dir: Path) -> None:
     """Two nodes with the same innermost level would overwrite each other's documents."""
-    code, text = sync(product, trees, "--levels", "nodes=%{uid},role=%{role}")
+    code, text = sync(cli, nodes_dir, "--levels", "nodes=%{uid},role=%{role}")
     assert code == ExitCode.PARTIAL
     assert text.count("would share data") == 2
     assert "nodes=%{uid}" in text
 
 
-def delete_digest_records(product: Product, *nodes: str) -> None:
+def delete_digest_records(cli: CommandLine, *nodes: str) -> None:
     """Empty the nodes' records in ConfigDB, as on a server that cannot store them."""
     for node in nodes:
-        run_config(product, "del", "records", node, "--all-keys", env=5)
+        run_config(cli, "del", "records", node, "--all-keys", env=5)
 
 
 @pytest.mark.parametrize("keeps_digests", [True, False])
-def test_override_stays_removable_after_records_are_lost(product: Product, trees: Path, keeps_digests: bool) -> None:
+def test_override_stays_removable_after_records_are_lost(
+    cli: CommandLine, nodes_dir: Path, keeps_digests: bool
+) -> None:
     """U18 on a new master, with and without ConfigDB's digests."""
-    assert sync(product, trees).code == ExitCode.OK
-    set_override(product, "astute", "2", "nova.debug", True)
-    assert sync(product, trees).code == ExitCode.OK
-    delete_local_records(product)
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    set_override(cli, "astute", "2", "nova.debug", True)
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    delete_local_records(cli)
     if not keeps_digests:
-        delete_digest_records(product, "1", "2", "3")
-    product.pop_writes()
-    assert sync(product, trees).code == ExitCode.OK
-    assert not keeps_digests or not any("/values" in request.path for request in product.pop_writes())
-    assert get_values(product, "astute", "2")["nova"]["debug"] is False
-    remove_override(product, "astute", "2", "nova.debug")
-    assert sync(product, trees).code == ExitCode.OK
-    assert "debug: true" not in (trees / "node-2/etc/astute.yaml").read_text()
+        delete_digest_records(cli, "1", "2", "3")
+    cli.pop_writes()
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert not keeps_digests or not any("/values" in request.path for request in cli.pop_writes())
+    assert get_values(cli, "astute", "2")["nova"]["debug"] is False
+    remove_override(cli, "astute", "2", "nova.debug")
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert "debug: true" not in (nodes_dir / "node-2/etc/astute.yaml").read_text()
 
 
-def test_new_master_separates_a_nodes_change_from_a_removed_override(product: Product, trees: Path) -> None:
+def test_new_master_separates_a_nodes_change_from_a_removed_override(cli: CommandLine, nodes_dir: Path) -> None:
     """U18: the override is removed after the records are lost, so only ConfigDB's digests can identify it."""
-    assert sync(product, trees).code == ExitCode.OK
-    set_override(product, "globals", "2", "use_syslog", False)
-    assert sync(product, trees).code == ExitCode.OK
-    delete_local_records(product)
-    remove_override(product, "globals", "2", "use_syslog")
-    path = trees / "node-2/etc/hiera/globals.yaml"
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    set_override(cli, "globals", "2", "use_syslog", False)
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    delete_local_records(cli)
+    remove_override(cli, "globals", "2", "use_syslog")
+    path = nodes_dir / "node-2/etc/hiera/globals.yaml"
     path.write_text(path.read_text().replace("- 2", "- 3"))
-    assert sync(product, trees).code == ExitCode.OK
+    assert sync(cli, nodes_dir).code == ExitCode.OK
     assert path.read_text() == GLOBALS.replace("- 2", "- 3")
-    assert get_values(product, "globals", "2")["glance"]["rates"] == [1, 3]
+    assert get_values(cli, "globals", "2")["glance"]["rates"] == [1, 3]
 
 
-def test_override_stays_removable_after_restoring_old_records(product: Product, trees: Path) -> None:
-    assert sync(product, trees).code == ExitCode.OK
-    backup = (product.state / "configdb-sync.sqlite").read_bytes()
-    set_override(product, "globals", "2", "use_syslog", False)
-    assert sync(product, trees).code == ExitCode.OK
-    delete_local_records(product)
-    (product.state / "configdb-sync.sqlite").write_bytes(backup)
-    assert sync(product, trees).code == ExitCode.OK
-    assert get_values(product, "globals", "2")["use_syslog"] is True
-    remove_override(product, "globals", "2", "use_syslog")
-    assert sync(product, trees).code == ExitCode.OK
-    assert (trees / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
+def test_override_stays_removable_after_restoring_old_records(cli: CommandLine, nodes_dir: Path) -> None:
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    backup = (cli.state / "configdb-sync.sqlite").read_bytes()
+    set_override(cli, "globals", "2", "use_syslog", False)
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    delete_local_records(cli)
+    (cli.state / "configdb-sync.sqlite").write_bytes(backup)
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert get_values(cli, "globals", "2")["use_syslog"] is True
+    remove_override(cli, "globals", "2", "use_syslog")
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert (nodes_dir / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
 
 @pytest.mark.parametrize(("table", "expected_code"), [("records", ExitCode.PARTIAL), ("nodes", ExitCode.USAGE)])
 def test_local_database_failure_stops_the_run(
-    product: Product, trees: Path, table: str, expected_code: ExitCode, caplog: pytest.LogCaptureFixture
+    cli: CommandLine, nodes_dir: Path, table: str, expected_code: ExitCode, caplog: pytest.LogCaptureFixture
 ) -> None:
     """U14: the error shows no SQL or values, and no file is written without a record."""
-    assert sync(product, trees).code == ExitCode.OK
-    set_override(product, "globals", "2", "use_syslog", False)
-    path = trees / "node-2/etc/hiera/globals.yaml"
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    set_override(cli, "globals", "2", "use_syslog", False)
+    path = nodes_dir / "node-2/etc/hiera/globals.yaml"
     path.write_text(path.read_text().replace("- 2", "- 3"))
     original_text = path.read_text()
 
     def drop_table(request: HttpRequest) -> HttpResponse | None:
         if request.method == "PUT":
-            product.interceptor = None
-            with closing(sqlite3.connect(product.state / "configdb-sync.sqlite")) as database:
+            cli.interceptor = None
+            with closing(sqlite3.connect(cli.state / "configdb-sync.sqlite")) as database:
                 database.execute(f"DROP TABLE {table}")
         return None
 
-    product.interceptor = drop_table
-    code, output = sync(product, trees, "--parallel", 1)
+    cli.interceptor = drop_table
+    code, output = sync(cli, nodes_dir, "--parallel", 1)
     assert code == expected_code
     assert "the state database" in output
     assert "SQL" not in output.replace("sqlite", "") + caplog.text
@@ -495,36 +499,36 @@ def test_local_database_failure_stops_the_run(
 
 
 def test_configdb_database_failure_reveals_no_value(
-    product: Product, trees: Path, caplog: pytest.LogCaptureFixture
+    cli: CommandLine, nodes_dir: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    assert sync(product, trees).code == ExitCode.OK
-    with closing(sqlite3.connect(product.state / "configdb.sqlite")) as database:
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    with closing(sqlite3.connect(cli.state / "configdb.sqlite")) as database:
         database.execute("DROP TABLE contents")
     assignment = ("-k", "a", "--type", "str", "--value-file", "-")
-    result = product("config", "override", *SKIP_TYPO_CHECKS, "--env", 5, "-r", "globals", *assignment, stdin="CANARY")
+    result = cli("config", "override", *SKIP_TYPO_CHECKS, "--env", 5, "-r", "globals", *assignment, stdin="CANARY")
     assert result.code == ExitCode.CONFIGDB
     assert "no such table" in caplog.text
     assert "CANARY" not in caplog.text + result.err
     assert "Traceback" not in caplog.text + result.err
 
 
-def test_override_cannot_change_a_nodes_layout(product: Product, tmp_path: Path) -> None:
+def test_override_cannot_change_a_nodes_layout(cli: CommandLine, tmp_path: Path) -> None:
     """U7: Fuel 10 has no astute.yaml, but a plugin may still list it as a data source."""
     hiera = tmp_path / "trees/node-1/etc/hiera"
     hiera.mkdir(parents=True)
     facts = "uid: '1'\nfqdn: node-1.example.com\ndeployment_id: 5\n"
     (hiera / "node.yaml").write_text(facts)
     (hiera / "cluster.yaml").write_text(f"{facts}debug: false\n")
-    arguments = (product, tmp_path / "trees", "--data-sources", "astute")
+    arguments = (cli, tmp_path / "trees", "--data-sources", "astute")
     assert sync(*arguments).code == ExitCode.OK
     for name in ("astute", "cluster"):
-        set_override(product, name, "1", "debug", True)
+        set_override(cli, name, "1", "debug", True)
     code, text = sync(*arguments)
     assert code == ExitCode.PARTIAL
     assert "node 1, file astute.yaml" in text
     assert not (hiera / "astute.yaml").exists()
     assert "debug: true" in (hiera / "cluster.yaml").read_text()
-    remove_override(product, "astute", "1", "debug")
+    remove_override(cli, "astute", "1", "debug")
     assert sync(*arguments).code == ExitCode.OK
 
 
@@ -539,110 +543,112 @@ def test_override_cannot_change_a_nodes_layout(product: Product, tmp_path: Path)
         ("configdb-sync", {"metadata": {"data_sources": 7}}),
     ],
 )
-def test_override_cannot_change_a_nodes_identity(product: Product, trees: Path, key: str, value: object) -> None:
+def test_override_cannot_change_a_nodes_identity(cli: CommandLine, nodes_dir: Path, key: str, value: object) -> None:
     """U18: the next run would reject a node with a changed identity, so it could never remove the override."""
     levels = ("--levels", "role=%{role},nodes=%{uid}")
-    assert sync(product, trees, *levels).code == ExitCode.OK
-    before = snapshot_contents(trees)
+    assert sync(cli, nodes_dir, *levels).code == ExitCode.OK
+    before = snapshot_contents(nodes_dir)
     address = ("--env", 5, "-r", "astute", "--level", "role=compute", "--level", "nodes=2")
     text = json.dumps({key: value, "debug": True})
-    assert product("config", "override", *SKIP_TYPO_CHECKS, *address, "--type", "json", "--value", text).code == 0
+    assert cli("config", "override", *SKIP_TYPO_CHECKS, *address, "--type", "json", "--value", text).code == 0
     for _ in range(2):
-        code, output = sync(product, trees, *levels, "--node", 2)
+        code, output = sync(cli, nodes_dir, *levels, "--node", 2)
         assert code == ExitCode.PARTIAL
         assert "node 2, file astute.yaml" in output
-        assert snapshot_contents(trees) == before
-    assert product("config", "rm-override", *address, "--key", key).code == 0
-    assert sync(product, trees, *levels).code == ExitCode.OK
-    assert "debug: true" in (trees / "node-2/etc/astute.yaml").read_text()
+        assert snapshot_contents(nodes_dir) == before
+    assert cli("config", "rm-override", *address, "--key", key).code == 0
+    assert sync(cli, nodes_dir, *levels).code == ExitCode.OK
+    assert "debug: true" in (nodes_dir / "node-2/etc/astute.yaml").read_text()
 
 
-def test_removing_an_override_takes_one_run(product: Product, tmp_path: Path) -> None:
+def test_removing_an_override_takes_one_run(cli: CommandLine, tmp_path: Path) -> None:
     """U13: the following run sends nothing, not even records."""
-    trees = tmp_path / "trees"
-    path = create_node_tree(trees, "1", globals="since: 2016-03-01\nkeep: 1\n") / "globals.yaml"
-    assert sync(product, trees).code == ExitCode.OK
+    nodes_dir = tmp_path / "trees"
+    path = create_node_tree(nodes_dir, "1", globals="since: 2016-03-01\nkeep: 1\n") / "globals.yaml"
+    assert sync(cli, nodes_dir).code == ExitCode.OK
     for key in ("since", "keep"):
-        set_override(product, "globals", "1", key, 7)
-    assert sync(product, trees).code == ExitCode.OK
-    remove_override(product, "globals", "1", "since")
-    assert sync(product, trees).code == ExitCode.OK
+        set_override(cli, "globals", "1", key, 7)
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    remove_override(cli, "globals", "1", "since")
+    assert sync(cli, nodes_dir).code == ExitCode.OK
     assert path.read_text() == "since: 2016-03-01\nkeep: 7\n"
-    product.pop_writes()
-    assert sync(product, trees).code == ExitCode.OK
-    assert product.pop_writes() == []
+    cli.pop_writes()
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert cli.pop_writes() == []
 
 
-def test_override_stays_removable_with_two_copies_of_the_files(product: Product, trees: Path, tmp_path: Path) -> None:
+def test_override_stays_removable_with_two_copies_of_the_files(
+    cli: CommandLine, nodes_dir: Path, tmp_path: Path
+) -> None:
     """U18: the last run removed the override from the other copy, but this one still has it."""
-    other_trees = shutil.copytree(trees, tmp_path / "other", symlinks=True)
-    assert sync(product, trees).code == ExitCode.OK
-    set_override(product, "globals", "2", "use_syslog", False)
-    for directory in (trees, other_trees):
-        assert sync(product, directory).code == ExitCode.OK
-    remove_override(product, "globals", "2", "use_syslog")
-    assert sync(product, other_trees).code == ExitCode.OK
-    code, text = sync(product, trees)
+    other_nodes_dir = shutil.copytree(nodes_dir, tmp_path / "other", symlinks=True)
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    set_override(cli, "globals", "2", "use_syslog", False)
+    for directory in (nodes_dir, other_nodes_dir):
+        assert sync(cli, directory).code == ExitCode.OK
+    remove_override(cli, "globals", "2", "use_syslog")
+    assert sync(cli, other_nodes_dir).code == ExitCode.OK
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.PARTIAL
     assert "'use_syslog'" in text
-    assert get_values(product, "globals", "2")["use_syslog"] is True
-    assert sync(product, trees, "--accept-configdb").code == ExitCode.OK
-    for directory in (trees, other_trees):
-        assert sync(product, directory).code == ExitCode.OK
+    assert get_values(cli, "globals", "2")["use_syslog"] is True
+    assert sync(cli, nodes_dir, "--accept-configdb").code == ExitCode.OK
+    for directory in (nodes_dir, other_nodes_dir):
+        assert sync(cli, directory).code == ExitCode.OK
         assert (directory / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
 
 @pytest.mark.parametrize("keeps_digests", [True, False])
 def test_ambiguous_key_is_unchanged_until_a_side_is_accepted(
-    product: Product, trees: Path, keeps_digests: bool
+    cli: CommandLine, nodes_dir: Path, keeps_digests: bool
 ) -> None:
-    assert sync(product, trees).code == ExitCode.OK
-    set_override(product, "globals", "2", "use_syslog", False)
-    assert sync(product, trees).code == ExitCode.OK
-    delete_local_records(product)
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    set_override(cli, "globals", "2", "use_syslog", False)
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    delete_local_records(cli)
     if not keeps_digests:
-        delete_digest_records(product, "2")
-    path = trees / "node-2/etc/hiera/globals.yaml"
+        delete_digest_records(cli, "2")
+    path = nodes_dir / "node-2/etc/hiera/globals.yaml"
     path.write_text(path.read_text().replace("use_syslog: false", "use_syslog: 7"))
     for _ in range(2):
-        code, text = sync(product, trees)
+        code, text = sync(cli, nodes_dir)
         assert code == ExitCode.PARTIAL
         assert "'use_syslog'" in text
         assert "use_syslog: 7" in path.read_text()
-        assert get_values(product, "globals", "2")["use_syslog"] is True
+        assert get_values(cli, "globals", "2")["use_syslog"] is True
     suggested_command = next(span for span in text.split("`") if "--accept-node" in span)
-    assert product(*suggested_command.split()[1:]).code == ExitCode.OK
-    assert get_values(product, "globals", "2")["use_syslog"] == 7
-    remove_override(product, "globals", "2", "use_syslog")
-    assert sync(product, trees).code == ExitCode.OK
+    assert cli(*suggested_command.split()[1:]).code == ExitCode.OK
+    assert get_values(cli, "globals", "2")["use_syslog"] == 7
+    remove_override(cli, "globals", "2", "use_syslog")
+    assert sync(cli, nodes_dir).code == ExitCode.OK
     assert "use_syslog: 7" in path.read_text()
 
 
-def test_level_accepts_an_fqdn(product: Product, trees: Path) -> None:
-    assert sync(product, trees).code == ExitCode.OK
+def test_level_accepts_an_fqdn(cli: CommandLine, nodes_dir: Path) -> None:
+    assert sync(cli, nodes_dir).code == ExitCode.OK
     options = ("--env", 5, "-r", "globals", "--key", "use_syslog", "--level")
-    assert product("config", "get", *options, "nodes=node-2.example.com").out == "true\n"
-    result = product("config", "get", *options, "nodes=node-9.example.com")
+    assert cli("config", "get", *options, "nodes=node-2.example.com").out == "true\n"
+    result = cli("config", "get", *options, "nodes=node-9.example.com")
     assert result.code == ExitCode.USAGE
     assert "no node 'node-9.example.com'" in result.err
 
 
-def test_external_change_to_values_is_reported_and_replaced(product: Product, trees: Path) -> None:
-    assert sync(product, trees).code == ExitCode.OK
+def test_external_change_to_values_is_reported_and_replaced(cli: CommandLine, nodes_dir: Path) -> None:
+    assert sync(cli, nodes_dir).code == ExitCode.OK
     address = ("--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog")
-    assert product("config", "set", *address, "--type", "bool", "--value", "false").code == 0
-    code, text = sync(product, trees)
+    assert cli("config", "set", *address, "--type", "bool", "--value", "false").code == 0
+    code, text = sync(cli, nodes_dir)
     assert code == ExitCode.OK
     assert "someone else changed its values" in text
-    assert product("config", "get", *address).out == "true\n"
+    assert cli("config", "get", *address).out == "true\n"
 
 
-def test_report_file_is_private_and_masked(product: Product, trees: Path, tmp_path: Path) -> None:
+def test_report_file_is_private_and_masked(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     report = tmp_path / "report.json"
-    assert sync(product, trees, "--report", report).code == ExitCode.OK
-    path = trees / "node-2/etc/astute.yaml"
+    assert sync(cli, nodes_dir, "--report", report).code == ExitCode.OK
+    path = nodes_dir / "node-2/etc/astute.yaml"
     path.write_text(path.read_text().replace("CANARY-old", "CANARY-new"))
-    code, text = sync(product, trees, "--report", report)
+    code, text = sync(cli, nodes_dir, "--report", report)
     assert code == ExitCode.OK
     assert "nova.db_password: " in text
     assert report.stat().st_mode & 0o777 == 0o600
@@ -650,7 +656,7 @@ def test_report_file_is_private_and_masked(product: Product, trees: Path, tmp_pa
     assert "db_password" in report.read_text()
 
 
-def test_sync_leaves_no_temporary_files(product: Product, trees: Path) -> None:
-    names = {path.name for path in trees.rglob("*")}
-    assert sync(product, trees).code == ExitCode.OK
-    assert {path.name for path in trees.rglob("*")} == names
+def test_sync_leaves_no_temporary_files(cli: CommandLine, nodes_dir: Path) -> None:
+    names = {path.name for path in nodes_dir.rglob("*")}
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert {path.name for path in nodes_dir.rglob("*")} == names

@@ -15,7 +15,7 @@ from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.rules import Scope
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
 from configdb_sync.sync.fingerprint import NodeFingerprint, decode_fingerprint, encode_fingerprint
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_tree, create_node_trees
 from tests.sync.helpers import (
     run_config,
@@ -38,7 +38,7 @@ def test_fingerprint_round_trips(fingerprint: Any) -> None:
 
 
 @pytest.fixture
-def trees(tmp_path: Path) -> Path:
+def nodes_dir(tmp_path: Path) -> Path:
     return create_node_trees(tmp_path / "trees", "1", "2")
 
 
@@ -56,24 +56,24 @@ def parsed_files(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     return sizes
 
 
-def sync(product: Product, trees: Path, *options: object) -> Any:
-    result = product("sync", "--env", 5, "--from", trees, "--format", "json", *options)
+def sync(cli: CommandLine, nodes_dir: Path, *options: object) -> Any:
+    result = cli("sync", "--env", 5, "--from", nodes_dir, "--format", "json", *options)
     assert result.code == 0, result.err
     return result.json
 
 
 def test_second_run_parses_nothing_and_has_the_same_notes(
-    product: Product, trees: Path, parsed_files: list[int]
+    cli: CommandLine, nodes_dir: Path, parsed_files: list[int]
 ) -> None:
-    create_node_tree(trees, "3", extra="a: 1\n", globals="a: 1\na: 2\n")
-    sync(product, trees)
+    create_node_tree(nodes_dir, "3", extra="a: 1\n", globals="a: 1\na: 2\n")
+    sync(cli, nodes_dir)
     parsed_files.clear()
-    report = sync(product, trees)
+    report = sync(cli, nodes_dir)
     assert parsed_files == []
     assert [node["undeclared_files"] for node in report["nodes"]] == [[], [], ["extra.yaml"]]
     assert "duplicate key" in str(report["nodes"][2]["notes"])
     assert [node["fqdn"] for node in report["nodes"]] == [f"node-{node}.example.com" for node in "123"]
-    plan = product("plan", "--env", 5, "--from", trees, "--format", "json")
+    plan = cli("plan", "--env", 5, "--from", nodes_dir, "--format", "json")
     assert parsed_files == []
     assert plan.json["uploads"] == plan.json["writes"] == 0
 
@@ -82,10 +82,10 @@ def test_second_run_parses_nothing_and_has_the_same_notes(
     "change", ["file", "new file", "deleted file", "override", "values", "root", "setting", "rule"]
 )
 def test_any_change_invalidates_the_fingerprint(
-    product: Product, trees: Path, parsed_files: list[int], change: str
+    cli: CommandLine, nodes_dir: Path, parsed_files: list[int], change: str
 ) -> None:
-    sync(product, trees)
-    hiera = trees / "node-2/etc/hiera"
+    sync(cli, nodes_dir)
+    hiera = nodes_dir / "node-2/etc/hiera"
     options: tuple[object, ...] = ()
     if change == "file":
         (hiera / "globals.yaml").write_text("use_syslog: 7\n")
@@ -94,67 +94,69 @@ def test_any_change_invalidates_the_fingerprint(
     elif change == "deleted file":
         (hiera / "globals.yaml").unlink()
     elif change == "override":
-        set_override(product, "globals", "2", "use_syslog", False)
+        set_override(cli, "globals", "2", "use_syslog", False)
     elif change == "values":
-        run_config(product, "set", "globals", "2", "--key", "use_syslog", "--type", "bool", "--value", "false", env=5)
+        run_config(cli, "set", "globals", "2", "--key", "use_syslog", "--type", "bool", "--value", "false", env=5)
     elif change == "root":
-        set_override(product, "globals", None, "added", 1)
+        set_override(cli, "globals", None, "added", 1)
     elif change == "setting":
         options = ("--data-sources", "-nodes")
     else:
-        assert product("override", "set", "use_syslog=false", "--env", 5, "--all").code == 0
+        assert cli("override", "set", "use_syslog=false", "--env", 5, "--all").code == 0
     parsed_files.clear()
-    report = sync(product, trees, *options)
+    report = sync(cli, nodes_dir, *options)
     assert parsed_files != []
     changed_ids = {node["node"] for node in report["nodes"] if node["documents"]}
     expected = {"root": {"1", "2"}, "rule": {"1", "2"}, "setting": set()}.get(change, {"2"})
     assert changed_ids == expected
-    sync(product, trees, *options)
+    sync(cli, nodes_dir, *options)
     parsed_files.clear()
-    assert sync(product, trees, *options)["uploads"] == 0
+    assert sync(cli, nodes_dir, *options)["uploads"] == 0
     assert parsed_files == []
 
 
-def test_changing_a_rules_reason_keeps_the_fingerprint(product: Product, trees: Path, parsed_files: list[int]) -> None:
-    sync(product, trees)
+def test_changing_a_rules_reason_keeps_the_fingerprint(
+    cli: CommandLine, nodes_dir: Path, parsed_files: list[int]
+) -> None:
+    sync(cli, nodes_dir)
     override = ("override", "set", "use_syslog=false", "--env", 5, "--node", 2)
     for reason in ("first", "second"):
-        assert product(*override, "--reason", reason).code == 0
-        sync(product, trees)
-        sync(product, trees)
+        assert cli(*override, "--reason", reason).code == 0
+        sync(cli, nodes_dir)
+        sync(cli, nodes_dir)
     parsed_files.clear()
-    assert product(*override, "--reason", "third").code == 0
-    sync(product, trees)
+    assert cli(*override, "--reason", "third").code == 0
+    sync(cli, nodes_dir)
     assert parsed_files == []
 
 
-def test_hiera_yaml_is_part_of_the_fingerprint(product: Product, trees: Path, parsed_files: list[int]) -> None:
+def test_hiera_yaml_is_part_of_the_fingerprint(cli: CommandLine, nodes_dir: Path, parsed_files: list[int]) -> None:
     text = ":hierarchy: [astute, globals]\n"
     for node in (1, 2):
-        (trees / f"node-{node}/etc/hiera.yaml").write_text(text)
-    sync(product, trees)
+        (nodes_dir / f"node-{node}/etc/hiera.yaml").write_text(text)
+    sync(cli, nodes_dir)
     parsed_files.clear()
-    sync(product, trees)
+    sync(cli, nodes_dir)
     assert parsed_files == []
-    (trees / "node-2/etc/hiera.yaml").write_text(":hierarchy: [globals, astute]\n")
-    sync(product, trees)
+    (nodes_dir / "node-2/etc/hiera.yaml").write_text(":hierarchy: [globals, astute]\n")
+    sync(cli, nodes_dir)
     assert parsed_files != []
-    sync(product, trees)
+    sync(cli, nodes_dir)
     parsed_files.clear()
-    sync(product, trees)
+    sync(cli, nodes_dir)
     assert parsed_files == []
 
 
-def test_node_with_problems_gets_no_fingerprint(product: Product, trees: Path, parsed_files: list[int]) -> None:
-    sync(product, trees)
-    (trees / "node-2/etc/hiera/globals.yaml").write_text("a: [\n")
+def test_node_with_problems_gets_no_fingerprint(cli: CommandLine, nodes_dir: Path, parsed_files: list[int]) -> None:
+    sync(cli, nodes_dir)
+    (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("a: [\n")
     for _ in range(2):
         parsed_files.clear()
-        assert product("sync", "--env", 5, "--from", trees).code == ExitCode.PARTIAL
+        assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.PARTIAL
         assert parsed_files != []
 
 
-def test_unchanged_node_can_be_selected_by_fqdn(product: Product, trees: Path) -> None:
-    sync(product, trees)
-    report = sync(product, trees, "--node", "node-2.example.com")
+def test_unchanged_node_can_be_selected_by_fqdn(cli: CommandLine, nodes_dir: Path) -> None:
+    sync(cli, nodes_dir)
+    report = sync(cli, nodes_dir, "--node", "node-2.example.com")
     assert [node["node"] for node in report["nodes"]] == ["2"]

@@ -14,8 +14,8 @@ from configdb_sync.common.jsonvalues import dumps
 from configdb_sync.errors import SettingsError
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.sync.forget import NodeCollector
+from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun
-from tests.support.product import Product
 from tests.support.trees import create_node_tree, create_node_trees
 from tests.sync.helpers import (
     remove_override,
@@ -23,42 +23,42 @@ from tests.sync.helpers import (
 )
 
 
-def forget(product: Product, *options: object, code: ExitCode = ExitCode.OK) -> Any:
-    result = product("node", "forget", "--env", 5, *options, "--format", "json")
+def forget(cli: CommandLine, *options: object, code: ExitCode = ExitCode.OK) -> Any:
+    result = cli("node", "forget", "--env", 5, *options, "--format", "json")
     assert result.code == code, result.out + result.err
     assert "CANARY" not in result.out
     return result.json
 
 
-def sync(product: Product, trees: Path) -> None:
-    result = product("sync", "--env", 5, "--from", trees)
+def sync(cli: CommandLine, nodes_dir: Path) -> None:
+    result = cli("sync", "--env", 5, "--from", nodes_dir)
     assert result.code == ExitCode.OK, result.out + result.err
 
 
-def override(product: Product, node: str) -> None:
-    set_override(product, "globals", node, "use_syslog", False, "--reason", "because")
+def override(cli: CommandLine, node: str) -> None:
+    set_override(cli, "globals", node, "use_syslog", False, "--reason", "because")
 
 
-def get_stored_json(product: Product, node: str, data_source: str, kind: str = "values") -> str:
-    with Workspace(product.state) as workspace, workspace.session.open_client() as client:
+def get_stored_json(cli: CommandLine, node: str, data_source: str, kind: str = "values") -> str:
+    with Workspace(cli.state) as workspace, workspace.session.open_client() as client:
         definition = OverrideStorage.open(client, 5).definitions[data_source]
         document, _etag = client.get_with_etag(5, (("nodes", node),), definition, kind)
         return dumps(document)
 
 
-def test_nothing_to_forget_while_all_nodes_exist(product: Product, trees: Path, nailgun: Nailgun) -> None:
-    sync(product, trees)
-    assert forget(product, "--from", trees)["nodes"] == []
-    assert forget(product, "--nailgun", nailgun.url)["nodes"] == []
-    assert "no node to forget" in product("node", "forget", "--env", 5, "--from", trees).out
+def test_nothing_to_forget_while_all_nodes_exist(cli: CommandLine, nodes_dir: Path, nailgun: Nailgun) -> None:
+    sync(cli, nodes_dir)
+    assert forget(cli, "--from", nodes_dir)["nodes"] == []
+    assert forget(cli, "--nailgun", nailgun.url)["nodes"] == []
+    assert "no node to forget" in cli("node", "forget", "--env", 5, "--from", nodes_dir).out
 
 
-def test_preview_changes_nothing(product: Product, trees: Path) -> None:
-    sync(product, trees)
-    override(product, "3")
-    shutil.rmtree(trees / "node-3")
-    product.pop_writes()
-    preview = product("node", "forget", "--env", 5, "--from", trees)
+def test_preview_changes_nothing(cli: CommandLine, nodes_dir: Path) -> None:
+    sync(cli, nodes_dir)
+    override(cli, "3")
+    shutil.rmtree(nodes_dir / "node-3")
+    cli.pop_writes()
+    preview = cli("node", "forget", "--env", 5, "--from", nodes_dir)
     assert preview.code == ExitCode.OK
     assert "node 3 (node-3.example.com)" in preview.out
     assert "raw overrides: use_syslog\n    last set by" in preview.out
@@ -66,171 +66,173 @@ def test_preview_changes_nothing(product: Product, trees: Path) -> None:
     assert "astute: values of 7 keys" in preview.out
     assert "--remove" in preview.out
     assert "CANARY" not in preview.out
-    assert product("node", "forget", "--env", 5, "--from", trees).out == preview.out
-    assert product.pop_writes() == []
+    assert cli("node", "forget", "--env", 5, "--from", nodes_dir).out == preview.out
+    assert cli.pop_writes() == []
 
 
-def test_only_the_removed_nodes_data_is_deleted(product: Product, trees: Path) -> None:
-    sync(product, trees)
-    shutil.rmtree(trees / "node-3")
-    product.pop_writes()
-    assert forget(product, "--from", trees, "--remove")["forgotten"] == ["3"]
-    *removals, index_update = product.pop_writes()
+def test_only_the_removed_nodes_data_is_deleted(cli: CommandLine, nodes_dir: Path) -> None:
+    sync(cli, nodes_dir)
+    shutil.rmtree(nodes_dir / "node-3")
+    cli.pop_writes()
+    assert forget(cli, "--from", nodes_dir, "--remove")["forgotten"] == ["3"]
+    *removals, index_update = cli.pop_writes()
     assert all("/nodes/3/" in request.path and request.body == b"{}" for request in removals)
     assert "/nodes/" not in index_update.path
-    assert get_stored_json(product, "3", "astute") == "{}"
-    assert get_stored_json(product, "2", "astute") != "{}"
-    assert forget(product, "--from", trees)["nodes"] == []
-    product.pop_writes()
-    sync(product, trees)
-    assert product.pop_writes() == []
+    assert get_stored_json(cli, "3", "astute") == "{}"
+    assert get_stored_json(cli, "2", "astute") != "{}"
+    assert forget(cli, "--from", nodes_dir)["nodes"] == []
+    cli.pop_writes()
+    sync(cli, nodes_dir)
+    assert cli.pop_writes() == []
 
 
-def test_node_with_overrides_is_kept_unless_requested(product: Product, trees: Path) -> None:
-    sync(product, trees)
-    override(product, "3")
-    shutil.rmtree(trees / "node-3")
-    result = product("node", "forget", "--env", 5, "--from", trees, "--remove")
+def test_node_with_overrides_is_kept_unless_requested(cli: CommandLine, nodes_dir: Path) -> None:
+    sync(cli, nodes_dir)
+    override(cli, "3")
+    shutil.rmtree(nodes_dir / "node-3")
+    result = cli("node", "forget", "--env", 5, "--from", nodes_dir, "--remove")
     assert result.code == ExitCode.OK
     assert "Nodes with overrides are kept: 3" in result.out
-    assert get_stored_json(product, "3", "globals") != "{}"
-    assert get_stored_json(product, "3", "globals", "overrides") != "{}"
-    assert get_stored_json(product, "3", "astute") != "{}"
-    remaining_nodes = forget(product, "--from", trees)["nodes"]
+    assert get_stored_json(cli, "3", "globals") != "{}"
+    assert get_stored_json(cli, "3", "globals", "overrides") != "{}"
+    assert get_stored_json(cli, "3", "astute") != "{}"
+    remaining_nodes = forget(cli, "--from", nodes_dir)["nodes"]
     assert [document["data_source"] for document in remaining_nodes[0]["documents"]] == ["astute", "globals"]
     assert remaining_nodes[0]["documents"][1]["overrides"] == ["use_syslog"]
-    forget(product, "--from", trees, "--remove", "--remove-overrides")
-    assert get_stored_json(product, "3", "globals") == get_stored_json(product, "3", "globals", "overrides") == "{}"
-    assert forget(product, "--from", trees)["nodes"] == []
+    forget(cli, "--from", nodes_dir, "--remove", "--remove-overrides")
+    assert get_stored_json(cli, "3", "globals") == get_stored_json(cli, "3", "globals", "overrides") == "{}"
+    assert forget(cli, "--from", nodes_dir)["nodes"] == []
 
 
-def test_returning_node_gets_its_own_values_back(product: Product, trees: Path, tmp_path: Path) -> None:
+def test_returning_node_gets_its_own_values_back(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     """U18: an override that was in the file when the node left does not become the node's own value."""
-    sync(product, trees)
-    original_content = (trees / "node-3/etc/hiera/globals.yaml").read_bytes()
-    override(product, "3")
-    sync(product, trees)
-    assert (trees / "node-3/etc/hiera/globals.yaml").read_bytes() != original_content
-    (trees / "node-3").rename(tmp_path / "elsewhere")
-    remove_override(product, "globals", "3", "use_syslog")
-    assert "comes back: use_syslog" in product("node", "forget", "--env", 5, "--from", trees, "--remove").out
-    (tmp_path / "elsewhere").rename(trees / "node-3")
-    sync(product, trees)
-    assert (trees / "node-3/etc/hiera/globals.yaml").read_bytes() == original_content
+    sync(cli, nodes_dir)
+    original_content = (nodes_dir / "node-3/etc/hiera/globals.yaml").read_bytes()
+    override(cli, "3")
+    sync(cli, nodes_dir)
+    assert (nodes_dir / "node-3/etc/hiera/globals.yaml").read_bytes() != original_content
+    (nodes_dir / "node-3").rename(tmp_path / "elsewhere")
+    remove_override(cli, "globals", "3", "use_syslog")
+    assert "comes back: use_syslog" in cli("node", "forget", "--env", 5, "--from", nodes_dir, "--remove").out
+    (tmp_path / "elsewhere").rename(nodes_dir / "node-3")
+    sync(cli, nodes_dir)
+    assert (nodes_dir / "node-3/etc/hiera/globals.yaml").read_bytes() == original_content
 
 
-def test_nailgun_decides_which_nodes_exist(product: Product, trees: Path, nailgun: Nailgun) -> None:
-    sync(product, trees)
-    shutil.rmtree(trees / "node-3")
+def test_nailgun_decides_which_nodes_exist(cli: CommandLine, nodes_dir: Path, nailgun: Nailgun) -> None:
+    sync(cli, nodes_dir)
+    shutil.rmtree(nodes_dir / "node-3")
     nailgun.get_node("2")["online"] = False  # An offline node still exists.
-    assert forget(product, "--from", trees, "--nailgun", nailgun.url)["nodes"] == []
+    assert forget(cli, "--from", nodes_dir, "--nailgun", nailgun.url)["nodes"] == []
     nailgun.nodes.remove(nailgun.get_node("3"))
-    result = forget(product, "--nailgun", nailgun.url, "--remove")
+    result = forget(cli, "--nailgun", nailgun.url, "--remove")
     assert result["forgotten"] == ["3"]
 
 
-def test_records_from_another_source_are_kept(product: Product, trees: Path, tmp_path: Path) -> None:
-    sync(product, trees)
-    other_trees = create_node_trees(tmp_path / "other", "1", "2")
-    result = product("node", "forget", "--env", 5, "--from", other_trees, "--remove")
+def test_records_from_another_source_are_kept(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
+    sync(cli, nodes_dir)
+    other_nodes_dir = create_node_trees(tmp_path / "other", "1", "2")
+    result = cli("node", "forget", "--env", 5, "--from", other_nodes_dir, "--remove")
     assert result.code == ExitCode.OK
-    assert f"also known from directory:{trees}" in result.out
-    assert get_stored_json(product, "3", "astute") == "{}"
-    sync(product, trees)  # The node still exists there, and has its record.
-    assert get_stored_json(product, "3", "astute") != "{}"
+    assert f"also known from directory:{nodes_dir}" in result.out
+    assert get_stored_json(cli, "3", "astute") == "{}"
+    sync(cli, nodes_dir)  # The node still exists there, and has its record.
+    assert get_stored_json(cli, "3", "astute") != "{}"
 
 
 def test_all_nodes_are_forgotten_if_nailgun_lacks_the_environment(
-    product: Product, trees: Path, nailgun: Nailgun
+    cli: CommandLine, nodes_dir: Path, nailgun: Nailgun
 ) -> None:
-    sync(product, trees)
-    set_override(product, "globals", None, "x", 1)
+    sync(cli, nodes_dir)
+    set_override(cli, "globals", None, "x", 1)
     nailgun.cluster["id"] = 6
-    result = product("node", "forget", "--env", 5, "--nailgun", nailgun.url, "--remove", "--remove-overrides")
+    result = cli("node", "forget", "--env", 5, "--nailgun", nailgun.url, "--remove", "--remove-overrides")
     assert result.code == ExitCode.OK
     assert "Nailgun has no environment 5" in result.out
-    assert [get_stored_json(product, node, "astute") for node in "123"] == ["{}"] * 3
-    assert product("config", "get", "--env", 5, "-r", "globals", "--overrides", "-f", "json").json == {"x": 1}
+    assert [get_stored_json(cli, node, "astute") for node in "123"] == ["{}"] * 3
+    assert cli("config", "get", "--env", 5, "-r", "globals", "--overrides", "-f", "json").json == {"x": 1}
 
 
-def test_another_environment_is_not_touched(product: Product, trees: Path, tmp_path: Path) -> None:
-    sync(product, trees)
-    other_trees = tmp_path / "other"
-    create_node_tree(other_trees, "9", env=6)
-    assert product("sync", "--env", 6, "--from", other_trees).code == ExitCode.OK
-    shutil.rmtree(trees / "node-3")
-    forget(product, "--from", trees, "--remove")
-    product.pop_writes()
-    assert product("sync", "--env", 6, "--from", other_trees).code == ExitCode.OK
-    assert product.pop_writes() == []
+def test_another_environment_is_not_touched(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
+    sync(cli, nodes_dir)
+    other_nodes_dir = tmp_path / "other"
+    create_node_tree(other_nodes_dir, "9", env=6)
+    assert cli("sync", "--env", 6, "--from", other_nodes_dir).code == ExitCode.OK
+    shutil.rmtree(nodes_dir / "node-3")
+    forget(cli, "--from", nodes_dir, "--remove")
+    cli.pop_writes()
+    assert cli("sync", "--env", 6, "--from", other_nodes_dir).code == ExitCode.OK
+    assert cli.pop_writes() == []
 
 
-def test_concurrently_changed_document_is_kept(product: Product, trees: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    sync(product, trees)
-    shutil.rmtree(trees / "node-3")
+def test_concurrently_changed_document_is_kept(
+    cli: CommandLine, nodes_dir: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sync(cli, nodes_dir)
+    shutil.rmtree(nodes_dir / "node-3")
     find = NodeCollector.find
 
     def find_then_modify(self: NodeCollector, *arguments: Any) -> Any:
         candidates = find(self, *arguments)
-        with Workspace(product.state) as workspace, workspace.session.open_client() as client:
+        with Workspace(cli.state) as workspace, workspace.session.open_client() as client:
             client.put_values(
                 5, (("nodes", "3"),), OverrideStorage.open(client, 5).definitions["astute"], {"debug": True}
             )
         return candidates
 
     monkeypatch.setattr(NodeCollector, "find", find_then_modify)
-    result = product("node", "forget", "--env", 5, "--from", trees, "--remove")
+    result = cli("node", "forget", "--env", 5, "--from", nodes_dir, "--remove")
     assert result.code == ExitCode.PARTIAL
     assert "node 3, data source astute: the values were changed" in result.out
-    assert get_stored_json(product, "3", "astute") != "{}"
-    assert get_stored_json(product, "3", "globals") == "{}"
+    assert get_stored_json(cli, "3", "astute") != "{}"
+    assert get_stored_json(cli, "3", "globals") == "{}"
 
 
 @pytest.mark.parametrize("flags", [["--from", "mcollective"], ["--remove-overrides"], ["2", "--remove"]])
-def test_invalid_request_changes_nothing(product: Product, trees: Path, flags: list[str]) -> None:
-    sync(product, trees)
-    shutil.rmtree(trees / "node-3")
-    product.pop_writes()
-    assert product("node", "forget", *flags).code == ExitCode.USAGE
-    assert product.pop_writes() == []
+def test_invalid_request_changes_nothing(cli: CommandLine, nodes_dir: Path, flags: list[str]) -> None:
+    sync(cli, nodes_dir)
+    shutil.rmtree(nodes_dir / "node-3")
+    cli.pop_writes()
+    assert cli("node", "forget", *flags).code == ExitCode.USAGE
+    assert cli.pop_writes() == []
 
 
-def test_bus_cannot_prove_that_a_node_is_gone(product: Product, trees: Path) -> None:
-    sync(product, trees)
-    with Workspace(product.state) as workspace, pytest.raises(SettingsError, match="Nailgun"):
+def test_bus_cannot_prove_that_a_node_is_gone(cli: CommandLine, nodes_dir: Path) -> None:
+    sync(cli, nodes_dir)
+    with Workspace(cli.state) as workspace, pytest.raises(SettingsError, match="Nailgun"):
         workspace.environment(5, "mcollective").nodes.forget(remove=True)
 
 
 def test_default_directory_only_proves_the_removal_of_nodes_synced_from_it(
-    product: Product, trees: Path, tmp_path: Path
+    cli: CommandLine, nodes_dir: Path, tmp_path: Path
 ) -> None:
-    sync(product, trees)
+    sync(cli, nodes_dir)
     subset = create_node_trees(tmp_path / "subset", "7", "8", "9")
-    sync(product, subset)
+    sync(cli, subset)
     shutil.rmtree(subset / "node-8")
     shutil.rmtree(subset / "node-9")
-    assert forget(product, "node-9", "--remove")["forgotten"] == ["9"]
-    result = forget(product, "--remove")
+    assert forget(cli, "node-9", "--remove")["forgotten"] == ["9"]
+    result = forget(cli, "--remove")
     assert result["forgotten"] == ["8"]
     assert "1, 2, 3" in result["notes"][0]
 
 
-def test_forget_works_without_etags_or_history(product: Product, trees: Path) -> None:
+def test_forget_works_without_etags_or_history(cli: CommandLine, nodes_dir: Path) -> None:
     """tuning-box lists the level values that it has seen, but records no authors."""
-    product.mimics_tuning_box = True
-    sync(product, trees)
-    override(product, "3")
-    shutil.rmtree(trees / "node-3")
-    result = product("node", "forget", "--env", 5, "--from", trees)
+    cli.mimics_tuning_box = True
+    sync(cli, nodes_dir)
+    override(cli, "3")
+    shutil.rmtree(nodes_dir / "node-3")
+    result = cli("node", "forget", "--env", 5, "--from", nodes_dir)
     assert "raw overrides: use_syslog\n" in result.out
-    forget(product, "--from", trees, "--remove", "--remove-overrides")
-    assert forget(product, "--from", trees)["nodes"] == []
-    assert get_stored_json(product, "2", "astute") != "{}"
+    forget(cli, "--from", nodes_dir, "--remove", "--remove-overrides")
+    assert forget(cli, "--from", nodes_dir)["nodes"] == []
+    assert get_stored_json(cli, "2", "astute") != "{}"
 
 
-def test_forget_works_with_outer_levels(product: Product, trees: Path) -> None:
+def test_forget_works_with_outer_levels(cli: CommandLine, nodes_dir: Path) -> None:
     levels = ("--levels", "cluster=%{deployment_id},nodes=%{uid}")
-    assert product("sync", "--env", 5, "--from", trees, *levels).code == ExitCode.OK
-    shutil.rmtree(trees / "node-3")
-    assert forget(product, "--from", trees, "--remove")["forgotten"] == ["3"]
-    assert forget(product, "--from", trees)["nodes"] == []
+    assert cli("sync", "--env", 5, "--from", nodes_dir, *levels).code == ExitCode.OK
+    shutil.rmtree(nodes_dir / "node-3")
+    assert forget(cli, "--from", nodes_dir, "--remove")["forgotten"] == ["3"]
+    assert forget(cli, "--from", nodes_dir)["nodes"] == []

@@ -19,26 +19,26 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.failpoints import RUN_NAMES, VARIABLE
 from configdb_sync.store.lease import LEASE_SECONDS
 from tests.support import processes
+from tests.support.command_line import CommandLine, snapshot_contents
 from tests.support.processes import fork, wait_for_child
-from tests.support.product import Product, snapshot_contents
 from tests.support.trees import create_node_trees
 
 OVERRIDE_OPTIONS = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "nova.debug")
 
 
-def pop_put_paths(product: Product) -> list[str]:
-    return [request.path for request in product.pop_writes() if request.method == "PUT"]
+def pop_put_paths(cli: CommandLine) -> list[str]:
+    return [request.path for request in cli.pop_writes() if request.method == "PUT"]
 
 
-def run_until_killed(product: Product, trees: Path, point: str, *options: object) -> None:
-    assert wait_for_child(fork(lambda: product("sync", "--env", 5, "--from", trees, *options), point))
+def run_until_killed(cli: CommandLine, nodes_dir: Path, point: str, *options: object) -> None:
+    assert wait_for_child(fork(lambda: cli("sync", "--env", 5, "--from", nodes_dir, *options), point))
 
 
 @contextmanager
-def freeze_run(state: Path, trees: Path, point: str, *options: object) -> Iterator[subprocess.Popen[str]]:
+def freeze_run(state: Path, nodes_dir: Path, point: str, *options: object) -> Iterator[subprocess.Popen[str]]:
     """Start a run that stops itself at a failpoint. SIGCONT resumes it."""
     # One thread: another might be stopped while it holds the database's write lock.
-    arguments = ("sync", "--env", 5, "--from", trees, "--parallel", 1, *options)
+    arguments = ("sync", "--env", 5, "--from", nodes_dir, "--parallel", 1, *options)
     process = processes.start(state, *arguments, **{VARIABLE: f"{point}:1:STOP"})
     try:
         _, status = os.waitpid(process.pid, os.WUNTRACED)
@@ -49,113 +49,113 @@ def freeze_run(state: Path, trees: Path, point: str, *options: object) -> Iterat
         process.communicate()
 
 
-def test_killed_first_sync_is_resumed(product: Product, tmp_path: Path) -> None:
+def test_killed_first_sync_is_resumed(cli: CommandLine, tmp_path: Path) -> None:
     """F5: of 40 documents, 25 are uploaded before the kill. The next run sends only the rest."""
-    trees = create_node_trees(tmp_path / "trees", *map(str, range(1, 21)))
-    before = snapshot_contents(trees)
-    run_until_killed(product, trees, "after-upload:25", "--parallel", 4)
-    assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "DIED"
-    arguments = ("sync", "--env", 5, "--from", trees, "--wait", 0)
-    result = product(*arguments, "--format", "json")
+    nodes_dir = create_node_trees(tmp_path / "trees", *map(str, range(1, 21)))
+    before = snapshot_contents(nodes_dir)
+    run_until_killed(cli, nodes_dir, "after-upload:25", "--parallel", 4)
+    assert cli("history", "list", "--format", "json").json["entries"][0]["outcome"] == "DIED"
+    arguments = ("sync", "--env", 5, "--from", nodes_dir, "--wait", 0)
+    result = cli(*arguments, "--format", "json")
     assert result.code == ExitCode.OK
     # Up to three other threads may have finished an upload together with the 25th.
     assert 40 - 25 - 3 <= result.json["uploads"] <= 40 - 25
-    assert pop_put_paths(product)
-    assert product(*arguments).code == ExitCode.OK
-    assert pop_put_paths(product) == []
-    assert snapshot_contents(trees) == before
-    outcomes = [run["outcome"] for run in product("history", "list", "--format", "json").json["entries"]]
+    assert pop_put_paths(cli)
+    assert cli(*arguments).code == ExitCode.OK
+    assert pop_put_paths(cli) == []
+    assert snapshot_contents(nodes_dir) == before
+    outcomes = [run["outcome"] for run in cli("history", "list", "--format", "json").json["entries"]]
     assert outcomes == ["OK", "OK", "DIED"]
 
 
 @pytest.mark.parametrize("point", ["environment-created", "before-upload", "after-upload"])
-def test_run_killed_during_upload_is_completed_by_the_next(product: Product, tmp_path: Path, point: str) -> None:
-    trees = create_node_trees(tmp_path / "trees", "1", "2", "3")
-    before = snapshot_contents(trees)
-    run_until_killed(product, trees, point)
-    assert product("sync", "--env", 5, "--from", trees, "--wait", 0).code == ExitCode.OK
-    assert snapshot_contents(trees) == before
-    assert product("config", "get", *OVERRIDE_OPTIONS, "--values").out == "false\n"
+def test_run_killed_during_upload_is_completed_by_the_next(cli: CommandLine, tmp_path: Path, point: str) -> None:
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2", "3")
+    before = snapshot_contents(nodes_dir)
+    run_until_killed(cli, nodes_dir, point)
+    assert cli("sync", "--env", 5, "--from", nodes_dir, "--wait", 0).code == ExitCode.OK
+    assert snapshot_contents(nodes_dir) == before
+    assert cli("config", "get", *OVERRIDE_OPTIONS, "--values").out == "false\n"
 
 
 @pytest.mark.parametrize("point", sorted(RUN_NAMES - {"environment-created", "before-upload", "after-upload"}))
 def test_run_killed_during_write_leaves_valid_files_and_removable_overrides(
-    product: Product, tmp_path: Path, point: str
+    cli: CommandLine, tmp_path: Path, point: str
 ) -> None:
-    trees = create_node_trees(tmp_path / "trees", "1", "2")
-    arguments = ("sync", "--env", 5, "--from", trees, "--wait", 0)
-    assert product(*arguments).code == ExitCode.OK
-    original_files = snapshot_contents(trees)
-    path = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
+    arguments = ("sync", "--env", 5, "--from", nodes_dir, "--wait", 0)
+    assert cli(*arguments).code == ExitCode.OK
+    original_files = snapshot_contents(nodes_dir)
+    path = nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml"
     original_values = yaml.safe_load(path.read_bytes())
-    assert product("config", "override", *OVERRIDE_OPTIONS, "--type", "bool", "--value", "true").code == ExitCode.OK
-    run_until_killed(product, trees, point)
+    assert cli("config", "override", *OVERRIDE_OPTIONS, "--type", "bool", "--value", "true").code == ExitCode.OK
+    run_until_killed(cli, nodes_dir, point)
     overridden_values = original_values | {"nova": original_values["nova"] | {"debug": True}}
     assert yaml.safe_load(path.read_bytes()) in (original_values, overridden_values)
-    assert product(*arguments).code == ExitCode.OK
+    assert cli(*arguments).code == ExitCode.OK
     assert yaml.safe_load(path.read_bytes()) == overridden_values
-    assert product("config", "get", *OVERRIDE_OPTIONS, "--values").out == "false\n"
-    product.pop_writes()
-    assert product(*arguments).code == ExitCode.OK
-    assert product.pop_writes() == []
-    assert product("config", "rm-override", *OVERRIDE_OPTIONS).code == ExitCode.OK
+    assert cli("config", "get", *OVERRIDE_OPTIONS, "--values").out == "false\n"
+    cli.pop_writes()
+    assert cli(*arguments).code == ExitCode.OK
+    assert cli.pop_writes() == []
+    assert cli("config", "rm-override", *OVERRIDE_OPTIONS).code == ExitCode.OK
     if point in {"after-record", "after-write"}:
-        run_until_killed(product, trees, point)
-    assert product(*arguments).code == ExitCode.OK
+        run_until_killed(cli, nodes_dir, point)
+    assert cli(*arguments).code == ExitCode.OK
     # A killed run may leave a temporary file, but nothing else.
     assert {
-        name: attributes for name, attributes in snapshot_contents(trees).items() if name in original_files
+        name: attributes for name, attributes in snapshot_contents(nodes_dir).items() if name in original_files
     } == original_files
 
 
-def test_active_run_blocks_others_and_appears_in_history(product: Product, tmp_path: Path) -> None:
-    trees = create_node_trees(tmp_path / "trees", "1", "2")
-    arguments = ("sync", "--env", 5, "--from", trees)
-    with freeze_run(product.state, trees, "after-upload") as process:
+def test_active_run_blocks_others_and_appears_in_history(cli: CommandLine, tmp_path: Path) -> None:
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
+    arguments = ("sync", "--env", 5, "--from", nodes_dir)
+    with freeze_run(cli.state, nodes_dir, "after-upload") as process:
         start_time = time.monotonic()
-        result = product(*arguments, "--wait", 1)
+        result = cli(*arguments, "--wait", 1)
         assert result.code == ExitCode.BUSY
         assert time.monotonic() - start_time > 0.9
         assert "--wait" in result.err
-        assert product(*arguments, "--wait", 600, "--time-limit", 1).code == ExitCode.BUSY
-        assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "RUNNING"
-        assert product("plan", "--env", 5, "--from", trees).code == ExitCode.OK
+        assert cli(*arguments, "--wait", 600, "--time-limit", 1).code == ExitCode.BUSY
+        assert cli("history", "list", "--format", "json").json["entries"][0]["outcome"] == "RUNNING"
+        assert cli("plan", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
         process.send_signal(signal.SIGCONT)
-        assert product(*arguments, "--wait", 100).code == ExitCode.OK
+        assert cli(*arguments, "--wait", 100).code == ExitCode.OK
         assert process.wait(processes.TIMEOUT_SECONDS) == ExitCode.OK
-    assert [run["outcome"] for run in product("history", "list", "--format", "json").json["entries"]] == ["OK", "OK"]
+    assert [run["outcome"] for run in cli("history", "list", "--format", "json").json["entries"]] == ["OK", "OK"]
 
 
 def test_masters_that_share_the_database_wait_for_each_other(
-    product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each master has its own state directory and file lock, so only the lease can exclude the other."""
-    trees = create_node_trees(tmp_path / "trees", "1", "2")
-    assert product("history", "list").code == ExitCode.OK
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
+    assert cli("history", "list").code == ExitCode.OK
     database_options = (
-        *("--database", f"sqlite:///{product.state}/configdb-sync.sqlite"),
-        *("--configdb-database", f"sqlite:///{product.state}/configdb.sqlite"),
+        *("--database", f"sqlite:///{cli.state}/configdb-sync.sqlite"),
+        *("--configdb-database", f"sqlite:///{cli.state}/configdb.sqlite"),
     )
-    arguments = ("sync", "--env", 5, "--from", trees)
-    with freeze_run(tmp_path / "other", trees, "after-upload", *database_options) as process:
-        result = product(*arguments, "--wait", 0)
+    arguments = ("sync", "--env", 5, "--from", nodes_dir)
+    with freeze_run(tmp_path / "other", nodes_dir, "after-upload", *database_options) as process:
+        result = cli(*arguments, "--wait", 0)
         assert result.code == ExitCode.BUSY
         assert f"on {socket.gethostname()}" in result.err
         process.kill()
         process.wait()
         # This master cannot know that the other one died, so it must wait for the lease to expire.
-        assert product(*arguments, "--wait", 0).code == ExitCode.BUSY
+        assert cli(*arguments, "--wait", 0).code == ExitCode.BUSY
         sleeps: list[float] = []
         monkeypatch.setattr(SystemClock, "sleep", lambda _, seconds: sleeps.append(seconds))
         monkeypatch.setattr(SystemClock, "monotonic", lambda _: time.monotonic() + sum(sleeps))
-        assert product(*arguments, "--wait", LEASE_SECONDS + 2).code == ExitCode.OK
+        assert cli(*arguments, "--wait", LEASE_SECONDS + 2).code == ExitCode.OK
         assert LEASE_SECONDS - 2 < sum(sleeps) < LEASE_SECONDS + 2
 
 
 @pytest.mark.parametrize("stage", [(), ("--stage", "main")])
-def test_hung_run_ends_in_time_with_a_report(product: Product, tmp_path: Path, stage: tuple[str, ...]) -> None:
+def test_hung_run_ends_in_time_with_a_report(cli: CommandLine, tmp_path: Path, stage: tuple[str, ...]) -> None:
     """F5: ConfigDB accepts connections but never responds."""
-    trees = create_node_trees(tmp_path / "trees", "1", "2")
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     token, report = tmp_path / "token", tmp_path / "report.json"
     token.touch(mode=0o600)
     token.write_text("0123456789abcdef")
@@ -163,8 +163,8 @@ def test_hung_run_ends_in_time_with_a_report(product: Product, tmp_path: Path, s
         url = f"http://127.0.0.1:{server.getsockname()[1]}"
         start_time = time.monotonic()
         result = processes.run(
-            product.state,
-            *("sync", "--env", 5, "--from", trees, "--configdb", url, "--configdb-token-file", token),
+            cli.state,
+            *("sync", "--env", 5, "--from", nodes_dir, "--configdb", url, "--configdb-token-file", token),
             *("--time-limit", 2, "--report", report, *stage),
         )
         assert time.monotonic() - start_time < 40
@@ -173,16 +173,16 @@ def test_hung_run_ends_in_time_with_a_report(product: Product, tmp_path: Path, s
     assert '"kind": "OutOfTime"' in report.read_text()
     if stage:
         assert result.stdout.splitlines()[-1].startswith("failed: the time limit was reached")
-    assert "OUT_OF_TIME" in product("history", "list").out
+    assert "OUT_OF_TIME" in cli("history", "list").out
 
 
-def test_interrupted_run_is_recorded(product: Product, tmp_path: Path) -> None:
-    trees = create_node_trees(tmp_path / "trees", "1", "2")
-    with freeze_run(product.state, trees, "after-upload") as process:
+def test_interrupted_run_is_recorded(cli: CommandLine, tmp_path: Path) -> None:
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
+    with freeze_run(cli.state, nodes_dir, "after-upload") as process:
         process.send_signal(signal.SIGINT)
         process.send_signal(signal.SIGCONT)
         _, err = process.communicate(timeout=processes.TIMEOUT_SECONDS)
         assert process.returncode == ExitCode.INTERNAL
         assert "interrupted" in err
-    assert product("history", "list", "--format", "json").json["entries"][0]["outcome"] == "INTERRUPTED"
-    assert product("sync", "--env", 5, "--from", trees, "--wait", 0).code == ExitCode.OK
+    assert cli("history", "list", "--format", "json").json["entries"][0]["outcome"] == "INTERRUPTED"
+    assert cli("sync", "--env", 5, "--from", nodes_dir, "--wait", 0).code == ExitCode.OK

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
+from tests.support.command_line import CommandLine, Result, snapshot_contents
 from tests.support.nailgun import Nailgun
-from tests.support.product import Product, Result, snapshot_contents
 from tests.support.trees import create_node_tree
 
 DOCUMENT_OPTIONS = ("--env", 5, "-r", "globals")
@@ -31,20 +31,20 @@ def format_fqdn(node: str) -> str:
 class Scenario:
     """Runs commands for three nodes with one hierarchy."""
 
-    def __init__(self, product: Product, trees: Path, levels: str) -> None:
-        self.product, self.trees, self.levels = product, trees, levels
+    def __init__(self, cli: CommandLine, nodes_dir: Path, levels: str) -> None:
+        self.command_line, self.nodes_dir, self.levels = cli, nodes_dir, levels
 
     def __call__(self, *arguments: object, code: ExitCode = ExitCode.OK) -> Result:
-        result = self.product(*arguments)
+        result = self.command_line(*arguments)
         assert result.code == code, result.out + result.err
         return result
 
     def sync(self, *options: object, code: ExitCode = ExitCode.OK) -> Result:
-        return self("sync", "--env", 5, "--from", self.trees, "--levels", self.levels, *options, code=code)
+        return self("sync", "--env", 5, "--from", self.nodes_dir, "--levels", self.levels, *options, code=code)
 
     def plan(self, *options: object) -> Any:
         return self(
-            "plan", "--env", 5, "--from", self.trees, "--levels", self.levels, "--format", "json", *options
+            "plan", "--env", 5, "--from", self.nodes_dir, "--levels", self.levels, "--format", "json", *options
         ).json
 
     def forget(self, *options: object) -> Any:
@@ -79,19 +79,19 @@ class Scenario:
         return self("config", "override", *KEY_OPTIONS, *options, *level, *FALSE_OPTIONS, code=code)
 
     def read_globals(self, node: str) -> str:
-        return (self.trees / f"node-{node}/etc/hiera/globals.yaml").read_text()
+        return (self.nodes_dir / f"node-{node}/etc/hiera/globals.yaml").read_text()
 
 
 @pytest.fixture(params=[TWO_LEVELS, pytest.param(THREE_LEVELS, marks=pytest.mark.long)])
-def scenario(request: pytest.FixtureRequest, product: Product, trees: Path) -> Scenario:
-    scenario = Scenario(product, trees, request.param)
+def scenario(request: pytest.FixtureRequest, cli: CommandLine, nodes_dir: Path) -> Scenario:
+    scenario = Scenario(cli, nodes_dir, request.param)
     scenario.sync()
     return scenario
 
 
 @pytest.fixture
-def fqdn_scenario(product: Product, trees: Path) -> Scenario:
-    scenario = Scenario(product, trees, "nodes=%{fqdn}")
+def fqdn_scenario(cli: CommandLine, nodes_dir: Path) -> Scenario:
+    scenario = Scenario(cli, nodes_dir, "nodes=%{fqdn}")
     scenario.sync()
     return scenario
 
@@ -105,7 +105,7 @@ def test_override_reaches_only_its_node_and_is_reversible(
     scenario: Scenario, format_name: Callable[[str], str]
 ) -> None:
     """The node is named differently from its level: by FQDN if levels hold IDs, and by ID if they hold FQDNs."""
-    before = snapshot_contents(scenario.trees)
+    before = snapshot_contents(scenario.nodes_dir)
     level = scenario.get_level_option(format_name("2"))
     path = scenario.get_path("2")
     assert path in scenario.override(format_name("2")).out
@@ -122,7 +122,7 @@ def test_override_reaches_only_its_node_and_is_reversible(
     assert scenario("config", "get", *KEY_OPTIONS, *level).out == "false\n"
     scenario("config", "rm-override", *KEY_OPTIONS, *level)
     scenario.sync()
-    assert snapshot_contents(scenario.trees) == before
+    assert snapshot_contents(scenario.nodes_dir) == before
 
 
 @pytest.mark.parametrize("scenario", FLAT_HIERARCHIES, indirect=True)
@@ -137,24 +137,24 @@ def test_override_for_an_unknown_node_is_rejected(scenario: Scenario) -> None:
 
 
 def test_rule_for_all_nodes_includes_future_nodes(scenario: Scenario) -> None:
-    before = snapshot_contents(scenario.trees)
+    before = snapshot_contents(scenario.nodes_dir)
     scenario("override", "set", "use_syslog=own", "--node", 2, "--change-type")
     scenario("override", "set", "use_syslog=false", "--all")
-    create_node_tree(scenario.trees, "4")
+    create_node_tree(scenario.nodes_dir, "4")
     scenario.sync()
     assert [node for node in "1234" if "use_syslog: false" in scenario.read_globals(node)] == ["1", "3", "4"]
     scenario("override", "unset", "use_syslog", "--all")
     scenario("override", "unset", "use_syslog", "--node", scenario.get_level_value("2"))
     scenario.sync()
-    shutil.rmtree(scenario.trees / "node-4")
-    assert snapshot_contents(scenario.trees) == before
+    shutil.rmtree(scenario.nodes_dir / "node-4")
+    assert snapshot_contents(scenario.nodes_dir) == before
 
 
 def test_overrides_of_removed_nodes_are_orphans(scenario: Scenario) -> None:
     scenario("override", "set", "use_syslog=false", "--node", "1,2")
     assert scenario.plan()["warnings"] == scenario.plan("--node", "3")["warnings"] == []
-    shutil.rmtree(scenario.trees / "node-2")
-    create_node_tree(scenario.trees, "7")
+    shutil.rmtree(scenario.nodes_dir / "node-2")
+    create_node_tree(scenario.nodes_dir, "7")
     (warning,) = scenario.plan()["warnings"]
     assert warning["kind"] == "orphaned"
     assert "node replace" in warning["message"]
@@ -163,15 +163,15 @@ def test_overrides_of_removed_nodes_are_orphans(scenario: Scenario) -> None:
     assert "use_syslog: false" in scenario.read_globals("7")
 
 
-def test_rules_follow_their_node_to_another_level(product: Product, trees: Path) -> None:
-    scenario = Scenario(product, trees, "nodes=%{uid}")
+def test_rules_follow_their_node_to_another_level(cli: CommandLine, nodes_dir: Path) -> None:
+    scenario = Scenario(cli, nodes_dir, "nodes=%{uid}")
     scenario.sync()
     scenario("override", "set", "use_syslog=false", "--node", 2)
     scenario("config", "del", "-r", "records", "--key", "levels")
     scenario.levels = "nodes=%{fqdn}"
     scenario.sync()
     assert "use_syslog: false" in scenario.read_globals("2")
-    assert scenario.forget("--from", trees, "--remove")["forgotten"] == ["/nodes/1/", "/nodes/2/", "/nodes/3/"]
+    assert scenario.forget("--from", nodes_dir, "--remove")["forgotten"] == ["/nodes/1/", "/nodes/2/", "/nodes/3/"]
     assert scenario("lookup", "use_syslog", "--node", 2).out == "false\n"
 
 
@@ -183,30 +183,32 @@ def test_override_without_effect_is_listed_as_shadowed(scenario: Scenario) -> No
 
 def test_forget_deletes_only_the_removed_node(scenario: Scenario) -> None:
     scenario.override("1")
-    assert scenario.forget("--from", scenario.trees)["nodes"] == []
-    shutil.rmtree(scenario.trees / "node-3")
-    (removed_node,) = scenario.forget("--from", scenario.trees)["nodes"]
+    assert scenario.forget("--from", scenario.nodes_dir)["nodes"] == []
+    shutil.rmtree(scenario.nodes_dir / "node-3")
+    (removed_node,) = scenario.forget("--from", scenario.nodes_dir)["nodes"]
     assert removed_node["node"] == "3"
     assert [document["data_source"] for document in removed_node["documents"]] == ["astute", "globals"]
-    assert scenario.forget("--from", scenario.trees, "--remove")["forgotten"] == ["3"]
-    assert scenario.forget("--from", scenario.trees)["nodes"] == []
+    assert scenario.forget("--from", scenario.nodes_dir, "--remove")["forgotten"] == ["3"]
+    assert scenario.forget("--from", scenario.nodes_dir)["nodes"] == []
     assert scenario("config", "get", *KEY_OPTIONS, *scenario.get_level_option("1")).out == "false\n"
-    scenario.product.pop_writes()
+    scenario.command_line.pop_writes()
     scenario.sync()
     assert "use_syslog: false" in scenario.read_globals("1")
 
 
-def test_forget_uses_fqdns_from_nailgun(product: Product, trees: Path, nailgun: Nailgun) -> None:
-    scenario = Scenario(product, trees, "nodes=%{fqdn}")
+def test_forget_uses_fqdns_from_nailgun(cli: CommandLine, nodes_dir: Path, nailgun: Nailgun) -> None:
+    scenario = Scenario(cli, nodes_dir, "nodes=%{fqdn}")
     scenario.sync()
     assert scenario.forget("--nailgun", nailgun.url)["nodes"] == []
 
 
 def test_forget_is_rejected_while_a_node_is_unsynced(fqdn_scenario: Scenario) -> None:
     """The node's FQDN is unknown, so any level may belong to it."""
-    shutil.rmtree(fqdn_scenario.trees / "node-3")
-    create_node_tree(fqdn_scenario.trees, "9")
-    result = fqdn_scenario("node", "forget", "--env", 5, "--from", fqdn_scenario.trees, "--remove", code=ExitCode.USAGE)
+    shutil.rmtree(fqdn_scenario.nodes_dir / "node-3")
+    create_node_tree(fqdn_scenario.nodes_dir, "9")
+    result = fqdn_scenario(
+        "node", "forget", "--env", 5, "--from", fqdn_scenario.nodes_dir, "--remove", code=ExitCode.USAGE
+    )
     assert "node 9" in result.err
     assert (
         fqdn_scenario("config", "get", *KEY_OPTIONS, *fqdn_scenario.get_level_option(format_fqdn("3"))).out == "true\n"
@@ -215,12 +217,12 @@ def test_forget_is_rejected_while_a_node_is_unsynced(fqdn_scenario: Scenario) ->
 
 def test_replacement_with_the_same_fqdn_keeps_the_level(fqdn_scenario: Scenario) -> None:
     """Node 8 replaces node 3."""
-    base = (fqdn_scenario.trees / "node-3/etc/fuel/cluster/5/astute.yaml").read_text()
-    shutil.rmtree(fqdn_scenario.trees / "node-3")
-    create_node_tree(fqdn_scenario.trees, "8")
-    (fqdn_scenario.trees / "node-8/etc/fuel/cluster/5/astute.yaml").write_text(base.replace("uid: '3'", "uid: '8'"))
+    base = (fqdn_scenario.nodes_dir / "node-3/etc/fuel/cluster/5/astute.yaml").read_text()
+    shutil.rmtree(fqdn_scenario.nodes_dir / "node-3")
+    create_node_tree(fqdn_scenario.nodes_dir, "8")
+    (fqdn_scenario.nodes_dir / "node-8/etc/fuel/cluster/5/astute.yaml").write_text(base.replace("uid: '3'", "uid: '8'"))
     fqdn_scenario.sync()
-    fqdn_scenario.forget("--from", fqdn_scenario.trees, "--remove", "--remove-overrides")
+    fqdn_scenario.forget("--from", fqdn_scenario.nodes_dir, "--remove", "--remove-overrides")
     assert fqdn_scenario("config", "get", *KEY_OPTIONS, *fqdn_scenario.get_level_option("8")).out == "true\n"
     assert fqdn_scenario.plan()["uploads"] == 0
 
@@ -229,10 +231,10 @@ def test_replacement_with_the_same_fqdn_keeps_the_level(fqdn_scenario: Scenario)
 def test_changed_level_template_is_rejected(fqdn_scenario: Scenario, command: str) -> None:
     """The level names are the same, but no node that is stored by FQDN would be found by its ID."""
     fqdn_scenario.override("2")
-    fqdn_scenario.product.pop_writes()
-    result = fqdn_scenario(command, "--env", 5, "--from", fqdn_scenario.trees, code=ExitCode.ENVIRONMENT)
+    fqdn_scenario.command_line.pop_writes()
+    result = fqdn_scenario(command, "--env", 5, "--from", fqdn_scenario.nodes_dir, code=ExitCode.ENVIRONMENT)
     assert "nodes=%{fqdn}" in result.out + result.err
-    assert fqdn_scenario.product.pop_writes() == []
+    assert fqdn_scenario.command_line.pop_writes() == []
 
 
 def test_level_template_can_be_changed_explicitly(fqdn_scenario: Scenario) -> None:
@@ -247,10 +249,10 @@ def test_level_template_can_be_changed_explicitly(fqdn_scenario: Scenario) -> No
     assert "at /nodes/2/" in fqdn_scenario.override(format_fqdn("2")).out
 
 
-def test_outer_level_derived_from_facts(product: Product, trees: Path) -> None:
+def test_outer_level_derived_from_facts(cli: CommandLine, nodes_dir: Path) -> None:
     """The inventory knows each node's outer levels, and rejects options that contradict them."""
-    scenario = Scenario(product, trees, "role=%{role},nodes=%{fqdn}")
-    base = trees / "node-2/etc/fuel/cluster/5/astute.yaml"
+    scenario = Scenario(cli, nodes_dir, "role=%{role},nodes=%{fqdn}")
+    base = nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml"
     base.write_text(base.read_text().replace("role: compute", "role: controller"))
     scenario.sync()
     result = scenario.override("2", "--level", "role=compute", code=ExitCode.USAGE)
@@ -259,7 +261,7 @@ def test_outer_level_derived_from_facts(product: Product, trees: Path) -> None:
     scenario("override", "set", "nova.workers=9", "--all")
     scenario.sync()
     for node in "123":
-        assert "workers: 9" in (trees / f"node-{node}/etc/astute.yaml").read_text()
+        assert "workers: 9" in (nodes_dir / f"node-{node}/etc/astute.yaml").read_text()
     assert "use_syslog: false" in scenario.read_globals("2")
-    shutil.rmtree(trees / "node-3")
-    assert [entry["node"] for entry in scenario.forget("--from", trees)["nodes"]] == ["3"]
+    shutil.rmtree(nodes_dir / "node-3")
+    assert [entry["node"] for entry in scenario.forget("--from", nodes_dir)["nodes"]] == ["3"]

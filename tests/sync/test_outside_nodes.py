@@ -12,9 +12,9 @@ from configdb_sync.api import session, sources
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.plugin.fuel_settings import PLUGIN_NAME, Master
 from tests.simulator.direct import SIGNER, DirectRpc
+from tests.support.command_line import CommandLine, Result
 from tests.support.deployment_data import serialize_environment, serialize_plugin, write_yaml
 from tests.support.nailgun import Nailgun
-from tests.support.product import Product, Result
 from tests.support.simulator.nodes import SimulatedNodes
 from tests.support.simulator.tree import Directory, File, Link, Tree, load_tree
 from tests.support.trees import create_node_trees
@@ -50,17 +50,17 @@ def load_node(directory: Path, node_id: str, env: int) -> Tree:
     return Tree(load_tree(create_node_trees(directory, node_id, env=env) / f"node-{node_id}"))
 
 
-def run_stage(product: Product, *options: object, stage: str = "main") -> Result:
-    return product("sync", "--env", ENV, "--from", "mcollective", "--stage", stage, *options)
+def run_stage(cli: CommandLine, *options: object, stage: str = "main") -> Result:
+    return cli("sync", "--env", ENV, "--from", "mcollective", "--stage", stage, *options)
 
 
 @pytest.mark.parametrize("stage", ["pre", "main", "post"])
 def test_outside_nodes_are_skipped_without_nailgun(
-    product: Product, bus: dict[str, Tree], tmp_path: Path, stage: str
+    cli: CommandLine, bus: dict[str, Tree], tmp_path: Path, stage: str
 ) -> None:
     del bus["2"]
     bus.update({"3": Tree(PROVISIONED_FILES), "8": Tree({}), "9": load_node(tmp_path, "9", ENV + 1)})
-    result = run_stage(product, stage=stage)
+    result = run_stage(cli, stage=stage)
     assert result.code == ExitCode.OK, result.out
     assert [line for line in result.out.splitlines() if line.startswith("note:")] == [
         "note: nodes 8, 9: skipped: not in environment 5",
@@ -72,19 +72,19 @@ def test_outside_nodes_are_skipped_without_nailgun(
 
 
 def test_spare_node_is_skipped_without_the_masters_files(
-    product: Product, bus: dict[str, Tree], tmp_path: Path
+    cli: CommandLine, bus: dict[str, Tree], tmp_path: Path
 ) -> None:
     (tmp_path / f"etc/fuel/cluster/{ENV}/astute.yaml").unlink()
     bus["8"] = Tree({})
-    result = product("sync", "--env", ENV, "--from", "mcollective")
+    result = cli("sync", "--env", ENV, "--from", "mcollective")
     assert result.code == ExitCode.OK, result.out
     assert "not been deployed" in result.out
 
 
 @pytest.mark.parametrize("damage", DAMAGED_TREES)
-def test_partly_deployed_node_without_files_fails(product: Product, bus: dict[str, Tree], damage: str) -> None:
+def test_partly_deployed_node_without_files_fails(cli: CommandLine, bus: dict[str, Tree], damage: str) -> None:
     bus["3"] = Tree(DAMAGED_TREES[damage])
-    assert run_stage(product).code == ExitCode.PARTIAL
+    assert run_stage(cli).code == ExitCode.PARTIAL
 
 
 @pytest.mark.parametrize(
@@ -95,11 +95,11 @@ def test_partly_deployed_node_without_files_fails(product: Product, bus: dict[st
     [("provisioned", "ok"), ("stopped", "ok"), ("error", "ok"), ("ready", "warning"), ("deploying", "failed")],
 )
 def test_nailguns_status_decides_about_a_node_without_files(
-    product: Product, bus: dict[str, Tree], nailgun: Nailgun, files: dict[str, File], status: str, log_status: str
+    cli: CommandLine, bus: dict[str, Tree], nailgun: Nailgun, files: dict[str, File], status: str, log_status: str
 ) -> None:
     nailgun.set_all_statuses("deploying").get_node("3")["status"] = status
     bus["3"] = Tree(files)
-    result = run_stage(product, "--nailgun", nailgun.url)
+    result = run_stage(cli, "--nailgun", nailgun.url)
     assert result.out.splitlines()[-1].startswith(f"{log_status}:"), result.out
     assert (result.code == ExitCode.OK) is (log_status != "failed")
     assert ("node 3: skipped" in result.out) is (log_status == "ok")
@@ -107,55 +107,55 @@ def test_nailguns_status_decides_about_a_node_without_files(
 
 @pytest.mark.parametrize("status", ["provisioned", "stopped", "error"])
 def test_broken_node_outside_the_deployment_only_warns(
-    product: Product, bus: dict[str, Tree], nailgun: Nailgun, status: str
+    cli: CommandLine, bus: dict[str, Tree], nailgun: Nailgun, status: str
 ) -> None:
     nailgun.set_all_statuses("deploying").get_node("3")["status"] = status
     bus["3"].put("/etc/hiera/globals.yaml", File(b"a: ["))
-    result = run_stage(product, "--nailgun", nailgun.url)
+    result = run_stage(cli, "--nailgun", nailgun.url)
     assert result.code == ExitCode.OK
     assert result.out.splitlines()[-1].startswith("warning:")
 
 
 @pytest.mark.parametrize("node_id", ["3", "8"])
-def test_node_that_the_user_names_is_not_skipped(product: Product, bus: dict[str, Tree], node_id: str) -> None:
+def test_node_that_the_user_names_is_not_skipped(cli: CommandLine, bus: dict[str, Tree], node_id: str) -> None:
     bus[node_id] = Tree(PROVISIONED_FILES)
-    assert product("sync", "--env", ENV, "--from", "mcollective", "--node", node_id).code != ExitCode.OK
+    assert cli("sync", "--env", ENV, "--from", "mcollective", "--node", node_id).code != ExitCode.OK
 
 
-def test_skipping_every_node_is_not_a_success(product: Product, bus: dict[str, Tree]) -> None:
+def test_skipping_every_node_is_not_a_success(cli: CommandLine, bus: dict[str, Tree]) -> None:
     bus.update({node_id: Tree(PROVISIONED_FILES) for node_id in bus})
-    assert run_stage(product).out.splitlines()[-1].startswith("warning: no node was synced")
+    assert run_stage(cli).out.splitlines()[-1].startswith("warning: no node was synced")
 
 
 @pytest.mark.usefixtures("bus")
-def test_slow_node_is_discovered_again(product: Product, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_node_is_discovered_again(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
     def discover(_rpc: DirectRpc, *, timeout: float, expected: Collection[str]) -> list[str]:
         # The first, open-ended discovery misses node 3. Only the one that expects it finds it.
         return list(expected or ("1", "2"))
 
     monkeypatch.setattr(DirectRpc, "discover", discover)
-    assert ": 3 nodes, 6 documents uploaded" in run_stage(product).out
+    assert ": 3 nodes, 6 documents uploaded" in run_stage(cli).out
 
 
-def test_skipped_node_keeps_its_open_problems(product: Product, bus: dict[str, Tree]) -> None:
+def test_skipped_node_keeps_its_open_problems(cli: CommandLine, bus: dict[str, Tree]) -> None:
     bus["3"].put("/etc/hiera/globals.yaml", File(b"a: ["))
-    run_stage(product)
+    run_stage(cli)
     del bus["3"]
-    assert run_stage(product).code == ExitCode.OK
-    assert "ERROR" in product("status", "--env", ENV).out
+    assert run_stage(cli).code == ExitCode.OK
+    assert "ERROR" in cli("status", "--env", ENV).out
 
 
-def test_watch_does_not_report_an_undeployed_node(product: Product, bus: dict[str, Tree]) -> None:
+def test_watch_does_not_report_an_undeployed_node(cli: CommandLine, bus: dict[str, Tree]) -> None:
     bus["3"] = Tree(PROVISIONED_FILES)
-    run_stage(product)
-    result = product("watch", "--env", ENV, "--from", "mcollective")
+    run_stage(cli)
+    result = cli("watch", "--env", ENV, "--from", "mcollective")
     assert result.code == ExitCode.OK, result.out + result.err
 
 
-def test_watch_keeps_the_drift_of_a_skipped_node(product: Product, bus: dict[str, Tree]) -> None:
-    run_stage(product)
-    assert product("config", "override", "--env", ENV, "--level", "nodes=3", "--set", "debug=true").code == ExitCode.OK
+def test_watch_keeps_the_drift_of_a_skipped_node(cli: CommandLine, bus: dict[str, Tree]) -> None:
+    run_stage(cli)
+    assert cli("config", "override", "--env", ENV, "--level", "nodes=3", "--set", "debug=true").code == ExitCode.OK
     watch = ("watch", "--env", ENV, "--from", "mcollective")
-    assert "drift: node 3" in product(*watch).out
+    assert "drift: node 3" in cli(*watch).out
     del bus["3"]
-    assert "drift: node 3" in product(*watch).out
+    assert "drift: node 3" in cli(*watch).out

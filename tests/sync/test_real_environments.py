@@ -11,7 +11,7 @@ import pytest
 from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.keys import format_key
-from tests.support.product import Product, snapshot, snapshot_contents
+from tests.support.command_line import CommandLine, snapshot, snapshot_contents
 from tests.sync.helpers import (
     get_effective,
     get_values,
@@ -50,40 +50,40 @@ def snapshot_permissions(root: Path) -> dict[str, tuple[object, ...]]:
 
 @pytest.mark.parametrize("number", ENVIRONMENTS)
 def test_first_sync_uploads_everything_and_the_second_is_idle(
-    number: int, environment: Callable[[int], Path], product: Product
+    number: int, environment: Callable[[int], Path], cli: CommandLine
 ) -> None:
     root = environment(number)
     before = snapshot(root)
     source = ("--env", number, "--from", root)
-    first_plan = product("plan", *source, "--format", "json")
+    first_plan = cli("plan", *source, "--format", "json")
     assert first_plan.code == 0
-    assert product.pop_writes() == []
+    assert cli.pop_writes() == []
 
-    first_sync = product("sync", *source, "--digest", first_plan.json["digest"], "--format", "json")
+    first_sync = cli("sync", *source, "--digest", first_plan.json["digest"], "--format", "json")
     assert (first_sync.code, first_sync.err) == (0, "")
-    assert product.pop_writes()
+    assert cli.pop_writes()
     data_sources, files = map_data_sources(first_sync.json), read_documents(root)
     assert set(data_sources) == set(files)
     for (node, path), values in files.items():
-        assert is_json_equal(get_values(product, data_sources[node, path], node, env=number), values)
-        assert is_json_equal(get_effective(product, data_sources[node, path], node, env=number), values)
+        assert is_json_equal(get_values(cli, data_sources[node, path], node, env=number), values)
+        assert is_json_equal(get_effective(cli, data_sources[node, path], node, env=number), values)
 
-    idle_sync = product("sync", *source)
+    idle_sync = cli("sync", *source)
     assert idle_sync.code == 0
     assert "0 documents uploaded, 0 files written" in idle_sync.out
     assert len((idle_sync.out + idle_sync.err).splitlines()) <= 3
-    assert product("plan", *source, "--exit-code").code == 0
-    assert product.pop_writes() == []
+    assert cli("plan", *source, "--exit-code").code == 0
+    assert cli.pop_writes() == []
     assert snapshot(root) == before
 
 
 @pytest.mark.parametrize("number", [16, 7, *(pytest.param(number, marks=pytest.mark.long) for number in (37, 13))])
 def test_override_changes_only_its_key_and_is_reversible(
-    number: int, environment: Callable[[int], Path], product: Product
+    number: int, environment: Callable[[int], Path], cli: CommandLine
 ) -> None:
     """U13: no values are uploaded again. S08: nothing outside the overridden key changes."""
     root = environment(number)
-    first_sync = product("sync", "--env", number, "--from", root, "--format", "json")
+    first_sync = cli("sync", "--env", number, "--from", root, "--format", "json")
     data_sources = map_data_sources(first_sync.json)
     original_tree, permissions, files = snapshot_contents(root), snapshot_permissions(root), read_documents(root)
     tested_paths = set()
@@ -92,8 +92,8 @@ def test_override_changes_only_its_key_and_is_reversible(
             continue
         tested_paths.add(path)
         key = next(key for key in values if key not in {"uid", "deployment_id", "fqdn"})
-        set_override(product, data_sources[node, path], node, format_key([key]), {"over": [1, "x"]}, env=number)
-        override_sync = product("sync", "--env", number, "--from", root, "--format", "json")
+        set_override(cli, data_sources[node, path], node, format_key([key]), {"over": [1, "x"]}, env=number)
+        override_sync = cli("sync", "--env", number, "--from", root, "--format", "json")
         assert override_sync.code == 0
         assert (override_sync.json["uploads"], override_sync.json["writes"]) == (0, 1)
         new_files = read_documents(root)
@@ -101,9 +101,9 @@ def test_override_changes_only_its_key_and_is_reversible(
         assert is_json_equal(new_files[node, path], {**values, key: {"over": [1, "x"]}})
         assert list(new_files[node, path]) == list(values)
         assert snapshot_permissions(root) == permissions
-        idle_report = product("sync", "--env", number, "--from", root, "--format", "json").json
+        idle_report = cli("sync", "--env", number, "--from", root, "--format", "json").json
         assert (idle_report["uploads"], idle_report["writes"]) == (0, 0)
-        assert is_json_equal(get_values(product, data_sources[node, path], node, env=number), values)
-        remove_override(product, data_sources[node, path], node, format_key([key]), env=number)
-        assert product("sync", "--env", number, "--from", root).code == 0
+        assert is_json_equal(get_values(cli, data_sources[node, path], node, env=number), values)
+        remove_override(cli, data_sources[node, path], node, format_key([key]), env=number)
+        assert cli("sync", "--env", number, "--from", root).code == 0
         assert snapshot_contents(root) == original_tree

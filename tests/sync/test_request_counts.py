@@ -12,7 +12,7 @@ from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.http.transport import HttpRequest
-from tests.support.product import Product, Result, snapshot_contents
+from tests.support.command_line import CommandLine, Result, snapshot_contents
 from tests.support.trees import create_node_tree
 from tests.sync.helpers import (
     remove_override,
@@ -30,36 +30,36 @@ DEBUG_OFF = "debug: false"
 
 
 @pytest.fixture
-def trees(tmp_path: Path) -> Path:
+def nodes_dir(tmp_path: Path) -> Path:
     for node in NODES:
         create_node_tree(tmp_path / "trees", node, 5, **FILES)
     return tmp_path / "trees"
 
 
 @pytest.fixture
-def other_client(product: Product) -> ConfigDBClient:
+def other_client(cli: CommandLine) -> ConfigDBClient:
     """Another client of the same ConfigDB."""
-    product.state.mkdir(mode=0o700, exist_ok=True)
-    return connect_embedded(f"sqlite:///{product.state / 'configdb.sqlite'}")
+    cli.state.mkdir(mode=0o700, exist_ok=True)
+    return connect_embedded(f"sqlite:///{cli.state / 'configdb.sqlite'}")
 
 
-def sync(product: Product, trees: Path, *options: object) -> Result:
-    product.requests.clear()
-    return product("sync", "--env", 5, "--from", trees, *options)
+def sync(cli: CommandLine, nodes_dir: Path, *options: object) -> Result:
+    cli.requests.clear()
+    return cli("sync", "--env", 5, "--from", nodes_dir, *options)
 
 
-def count_requests(product: Product) -> dict[str, int]:
+def count_requests(cli: CommandLine) -> dict[str, int]:
     """Count the requests for nodes' documents by method and kind, and all remaining ones as "other"."""
     counts: dict[str, int] = {}
-    for request in product.requests:
+    for request in cli.requests:
         kind = request.path.rpartition("/")[2] if "/nodes/" in request.path else "other"
         name = kind if kind == "other" else f"{request.method} {kind}"
         counts[name] = counts.get(name, 0) + 1
     return counts
 
 
-def get_astute_path(trees: Path, node: str) -> Path:
-    return trees / f"node-{node}/etc/fuel/cluster/5/astute.yaml"
+def get_astute_path(nodes_dir: Path, node: str) -> Path:
+    return nodes_dir / f"node-{node}/etc/fuel/cluster/5/astute.yaml"
 
 
 def get_astute_id(client: ConfigDBClient) -> int:
@@ -71,7 +71,7 @@ def get_astute_id(client: ConfigDBClient) -> int:
     )
 
 
-def call_before_first(product: Product, predicate: Callable[[HttpRequest], bool], action: Callable[[], None]) -> None:
+def call_before_first(cli: CommandLine, predicate: Callable[[HttpRequest], bool], action: Callable[[], None]) -> None:
     """Call ``action`` just before the server handles the first request that matches."""
     matching_requests: list[HttpRequest] = []
 
@@ -80,132 +80,138 @@ def call_before_first(product: Product, predicate: Callable[[HttpRequest], bool]
             matching_requests.append(request)
             action()
 
-    product.interceptor = intercept
+    cli.interceptor = intercept
 
 
-def test_first_run_reads_nothing_from_a_new_environment(product: Product, trees: Path) -> None:
-    product.mimics_tuning_box = True
-    assert sync(product, trees, "--parallel", 1).code == ExitCode.OK
+def test_first_run_reads_nothing_from_a_new_environment(cli: CommandLine, nodes_dir: Path) -> None:
+    cli.mimics_tuning_box = True
+    assert sync(cli, nodes_dir, "--parallel", 1).code == ExitCode.OK
     file_count, environment_requests = FILES_PER_NODE * len(NODES), 10
-    assert count_requests(product) == {
+    assert count_requests(cli) == {
         "PUT values": file_count + len(NODES),  # The files, and each node's records.
         "GET values?effective": file_count,
         "other": environment_requests,
     }
-    assert len(product.requests) <= 2 * DOCUMENTS_PER_NODE * len(NODES) + environment_requests
+    assert len(cli.requests) <= 2 * DOCUMENTS_PER_NODE * len(NODES) + environment_requests
 
 
-def test_idle_run_without_etags_reads_only_effective_data(product: Product, trees: Path) -> None:
-    product.mimics_tuning_box = True
-    sync(product, trees)
-    before = snapshot_contents(trees)
-    assert sync(product, trees).code == ExitCode.OK
-    assert count_requests(product) == {
+def test_idle_run_without_etags_reads_only_effective_data(cli: CommandLine, nodes_dir: Path) -> None:
+    cli.mimics_tuning_box = True
+    sync(cli, nodes_dir)
+    before = snapshot_contents(nodes_dir)
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert count_requests(cli) == {
         "GET values?effective": (FILES_PER_NODE + EMPTY_DATA_SOURCES) * len(NODES),
         "GET values": len(NODES),  # the records
         "other": 6,
     }
-    assert snapshot_contents(trees) == before
+    assert snapshot_contents(nodes_dir) == before
 
 
-def test_etags_need_one_request_per_node(product: Product, trees: Path) -> None:
-    sync(product, trees)
-    assert count_requests(product) == {
+def test_etags_need_one_request_per_node(cli: CommandLine, nodes_dir: Path) -> None:
+    sync(cli, nodes_dir)
+    assert count_requests(cli) == {
         "PUT values": DOCUMENTS_PER_NODE * len(NODES),
         "GET etags": len(NODES),
         "other": 9,
     }
-    assert sync(product, trees).code == ExitCode.OK
-    assert count_requests(product) == {"GET etags": len(NODES), "other": 5}
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert count_requests(cli) == {"GET etags": len(NODES), "other": 5}
 
 
-def test_only_changed_documents_are_fetched(product: Product, trees: Path) -> None:
-    product.mimics_tuning_box = True
-    sync(product, trees)
-    get_astute_path(trees, "2").write_text(get_astute_path(trees, "2").read_text().replace(DEBUG_OFF, "debug: true"))
-    assert sync(product, trees).code == ExitCode.OK
-    counts = count_requests(product)
+def test_only_changed_documents_are_fetched(cli: CommandLine, nodes_dir: Path) -> None:
+    cli.mimics_tuning_box = True
+    sync(cli, nodes_dir)
+    get_astute_path(nodes_dir, "2").write_text(
+        get_astute_path(nodes_dir, "2").read_text().replace(DEBUG_OFF, "debug: true")
+    )
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    counts = count_requests(cli)
     assert counts["GET values"] == len(NODES) + 1  # Each node's records, and the changed document.
     assert counts["GET overrides"] == counts["PUT values"] == 1
     assert counts["other"] == 6 + 2  # As in an idle run, plus the root level's values and overrides.
 
 
-def test_override_is_written_and_removed_without_etags(product: Product, trees: Path) -> None:
-    product.mimics_tuning_box = True
-    sync(product, trees)
-    before = snapshot_contents(trees)
-    set_override(product, "astute", "3", "debug", True)
-    assert sync(product, trees).code == ExitCode.OK
-    assert "debug: true" in get_astute_path(trees, "3").read_text()
-    assert sync(product, trees).code == ExitCode.OK
+def test_override_is_written_and_removed_without_etags(cli: CommandLine, nodes_dir: Path) -> None:
+    cli.mimics_tuning_box = True
+    sync(cli, nodes_dir)
+    before = snapshot_contents(nodes_dir)
+    set_override(cli, "astute", "3", "debug", True)
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert "debug: true" in get_astute_path(nodes_dir, "3").read_text()
+    assert sync(cli, nodes_dir).code == ExitCode.OK
     # Each node's records and ledger, and the overridden document.
-    counts = count_requests(product)
+    counts = count_requests(cli)
     assert counts["GET values"] == counts["GET overrides"] == len(NODES) + 1
-    remove_override(product, "astute", "3", "debug")
-    assert sync(product, trees).code == ExitCode.OK
-    assert snapshot_contents(trees) == before
+    remove_override(cli, "astute", "3", "debug")
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert snapshot_contents(nodes_dir) == before
 
 
 def test_override_equal_to_the_value_applies_after_the_node_changes_it(
-    product: Product, trees: Path, other_client: ConfigDBClient
+    cli: CommandLine, nodes_dir: Path, other_client: ConfigDBClient
 ) -> None:
-    product.mimics_tuning_box = True
-    sync(product, trees)
+    cli.mimics_tuning_box = True
+    sync(cli, nodes_dir)
     address = (5, (("nodes", "3"),), get_astute_id(other_client))
     other_client.put_overrides(*address, {"debug": False})
-    assert sync(product, trees).code == ExitCode.OK
-    get_astute_path(trees, "3").write_text(get_astute_path(trees, "3").read_text().replace(DEBUG_OFF, "debug: true"))
-    assert sync(product, trees).code == ExitCode.OK
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    get_astute_path(nodes_dir, "3").write_text(
+        get_astute_path(nodes_dir, "3").read_text().replace(DEBUG_OFF, "debug: true")
+    )
+    assert sync(cli, nodes_dir).code == ExitCode.OK
     assert other_client.get_values(*address)["debug"] is True
-    assert DEBUG_OFF in get_astute_path(trees, "3").read_text()
+    assert DEBUG_OFF in get_astute_path(nodes_dir, "3").read_text()
 
 
-def test_externally_replaced_values_are_restored(product: Product, trees: Path, other_client: ConfigDBClient) -> None:
-    product.mimics_tuning_box = True
-    sync(product, trees)
+def test_externally_replaced_values_are_restored(
+    cli: CommandLine, nodes_dir: Path, other_client: ConfigDBClient
+) -> None:
+    cli.mimics_tuning_box = True
+    sync(cli, nodes_dir)
     address = (5, (("nodes", "3"),), get_astute_id(other_client))
     before = other_client.get_values(*address)
     other_client.put_values(*address, {**before, "debug": "theirs"})
-    result = sync(product, trees)
+    result = sync(cli, nodes_dir)
     assert "someone else changed its values" in result.out
     assert other_client.get_values(*address) == before
 
 
 def test_override_added_during_the_first_run_is_not_lost(
-    product: Product, trees: Path, other_client: ConfigDBClient
+    cli: CommandLine, nodes_dir: Path, other_client: ConfigDBClient
 ) -> None:
-    product.mimics_tuning_box = True
+    cli.mimics_tuning_box = True
 
     def override() -> None:
         for node in ("2", "3"):
             other_client.put_overrides(5, (("nodes", node),), get_astute_id(other_client), {"debug": True})
 
-    call_before_first(product, lambda request: request.method == "PUT" and "/nodes/1/" in request.path, override)
-    result = sync(product, trees, "--parallel", 1, "--format", "json")
+    call_before_first(cli, lambda request: request.method == "PUT" and "/nodes/1/" in request.path, override)
+    result = sync(cli, nodes_dir, "--parallel", 1, "--format", "json")
     assert result.code == ExitCode.CONFIGDB
     (problem,) = [error for node in json.loads(result.out)["nodes"] for error in node["problems"]]
     assert "('debug')" in problem["message"]
     assert "run the sync again" in json.dumps(problem)
-    assert DEBUG_OFF in get_astute_path(trees, "2").read_text()
+    assert DEBUG_OFF in get_astute_path(nodes_dir, "2").read_text()
     # After the mismatch on node 2, the run no longer assumes that node 3 has no overrides.
-    assert "debug: true" in get_astute_path(trees, "3").read_text()
-    assert sync(product, trees).code == ExitCode.OK
-    assert "debug: true" in get_astute_path(trees, "2").read_text()
+    assert "debug: true" in get_astute_path(nodes_dir, "3").read_text()
+    assert sync(cli, nodes_dir).code == ExitCode.OK
+    assert "debug: true" in get_astute_path(nodes_dir, "2").read_text()
     assert other_client.get_overrides(5, (("nodes", "2"),), get_astute_id(other_client)) == {"debug": True}
 
 
 def test_concurrently_created_environment_is_not_assumed_empty(
-    product: Product, trees: Path, other_client: ConfigDBClient
+    cli: CommandLine, nodes_dir: Path, other_client: ConfigDBClient
 ) -> None:
-    product.mimics_tuning_box = True
+    cli.mimics_tuning_box = True
 
     def create_environment() -> None:
         other_client.create_environment(5, [component.id for component in other_client.list_components()], ["nodes"])
         other_client.put_overrides(5, (("nodes", "3"),), get_astute_id(other_client), {"debug": True})
 
     call_before_first(
-        product, lambda request: (request.method, request.path) == ("POST", "/environments"), create_environment
+        cli, lambda request: (request.method, request.path) == ("POST", "/environments"), create_environment
     )
-    assert sync(product, trees, "--parallel", 1).code == ExitCode.OK
-    assert "debug: true" in get_astute_path(trees, "3").read_text()
-    assert DEBUG_OFF in get_astute_path(trees, "2").read_text()
+    assert sync(cli, nodes_dir, "--parallel", 1).code == ExitCode.OK
+    assert "debug: true" in get_astute_path(nodes_dir, "3").read_text()
+    assert DEBUG_OFF in get_astute_path(nodes_dir, "2").read_text()

@@ -17,8 +17,8 @@ from configdb_sync.errors import BusyError
 from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.store.lease import Lease
 from tests.support.clocks import FastForwardClock
+from tests.support.command_line import CommandLine, Result, snapshot_contents
 from tests.support.nailgun import Nailgun
-from tests.support.product import Product, Result, snapshot_contents
 from tests.support.trees import create_node_tree, create_node_trees
 from tests.sync.helpers import (
     get_values,
@@ -35,9 +35,9 @@ def list_addressed_nodes(requests: list[HttpRequest]) -> list[str]:
 
 
 @pytest.fixture
-def sync(product: Product, trees: Path) -> Sync:
+def sync(cli: CommandLine, nodes_dir: Path) -> Sync:
     def run(*options: object, command: str = "sync") -> Result:
-        result = product(command, "--env", 5, "--from", trees, *options)
+        result = cli(command, "--env", 5, "--from", nodes_dir, *options)
         assert "CANARY" not in result.out + result.err
         return result
 
@@ -45,28 +45,28 @@ def sync(product: Product, trees: Path) -> Sync:
 
 
 class TestPlan:
-    def test_exit_code_option_reports_drift(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_exit_code_option_reports_drift(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         assert sync(command="plan").code == ExitCode.OK
         assert sync("--exit-code", command="plan").code == ExitCode.DRIFT
         assert sync().code == ExitCode.OK
         assert sync("--exit-code", command="plan").code == ExitCode.OK
-        set_override(product, "globals", "2", "use_syslog", False)
+        set_override(cli, "globals", "2", "use_syslog", False)
         assert sync("--exit-code", command="plan").code == ExitCode.DRIFT
-        (trees / "node-3/etc/hiera/globals.yaml").write_text("- no mapping\n")
+        (nodes_dir / "node-3/etc/hiera/globals.yaml").write_text("- no mapping\n")
         assert sync("--exit-code", command="plan").code == ExitCode.PARTIAL
 
-    def test_digest_applies_exactly_that_plan_or_nothing(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_digest_applies_exactly_that_plan_or_nothing(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         """S07: a change between plan and sync stops the sync before anything is written."""
         old_plan = sync("--format", "json", command="plan").json
-        path = trees / "node-2/etc/hiera/globals.yaml"
+        path = nodes_dir / "node-2/etc/hiera/globals.yaml"
         path.write_text(path.read_text() + "new: 1\n")
-        before = snapshot_contents(trees)
-        product.pop_writes()
+        before = snapshot_contents(nodes_dir)
+        cli.pop_writes()
         failed_sync = sync("--digest", old_plan["digest"])
         assert failed_sync.code == ExitCode.CHANGED
         assert "configdb-sync plan" in failed_sync.err
-        assert product.pop_writes() == []
-        assert snapshot_contents(trees) == before
+        assert cli.pop_writes() == []
+        assert snapshot_contents(nodes_dir) == before
         new_plan = sync("--format", "json", command="plan").json
         assert new_plan["digest"] != old_plan["digest"]
         result = sync("--digest", new_plan["digest"], "--format", "json")
@@ -74,12 +74,12 @@ class TestPlan:
         assert result.json["digest"] == new_plan["digest"]
         assert result.json["uploads"] == new_plan["uploads"] == 6
 
-    def test_concurrent_change_stops_a_pinned_sync(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_concurrent_change_stops_a_pinned_sync(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         """S07: the override changes after the digest is compared, but before its node is processed."""
         assert sync().code == ExitCode.OK
-        set_override(product, "globals", "2", "use_syslog", False)
+        set_override(cli, "globals", "2", "use_syslog", False)
         digest = sync("--format", "json", command="plan").json["digest"]
-        before = snapshot_contents(trees)
+        before = snapshot_contents(nodes_dir)
         seen_paths: list[str] = []
 
         def write_between_passes(request: HttpRequest) -> HttpResponse | None:
@@ -88,23 +88,23 @@ class TestPlan:
                 seen_paths.append(request.path)
             elif "/nodes/3/" in request.path and len(seen_paths) == 1:
                 seen_paths.append(request.path)
-                product.interceptor = None
+                cli.interceptor = None
                 # Use the client directly, because a command would wait for the run's lock.
-                with connect_embedded(f"sqlite:///{product.state}/configdb.sqlite") as client:
+                with connect_embedded(f"sqlite:///{cli.state}/configdb.sqlite") as client:
                     address = changes.resolve_address(client, 5, (("nodes", "2"),), "globals")
                     client.put_overrides(5, address.levels, address.definition, {"use_syslog": 7})
             return None
 
-        product.interceptor = write_between_passes
+        cli.interceptor = write_between_passes
         result = sync("--digest", digest, "--parallel", 1)
         assert len(seen_paths) == 2
         assert result.code == ExitCode.CHANGED
-        assert snapshot_contents(trees) == before
+        assert snapshot_contents(nodes_dir) == before
 
-    def test_plan_warns_about_an_override_shadowed_by_a_level(self, product: Product, sync: Sync) -> None:
+    def test_plan_warns_about_an_override_shadowed_by_a_level(self, cli: CommandLine, sync: Sync) -> None:
         assert sync().code == ExitCode.OK
-        set_override(product, "globals", None, "use_syslog", False)
-        set_override(product, "globals", "2", "use_syslog", True)
+        set_override(cli, "globals", None, "use_syslog", False)
+        set_override(cli, "globals", "2", "use_syslog", True)
         plan = sync(command="plan")
         assert "(nodes 1, 2, 3)" in next(line for line in plan.out.splitlines() if "is shadowed" in line)
         # Node 2's override equals its own value. That pins the value, so it gets no warning.
@@ -112,9 +112,9 @@ class TestPlan:
         assert (warning["kind"], warning["key"]) == ("shadowed", ["use_syslog"])
         assert "the node's own level" in warning["message"]
 
-    def test_warns_about_override_shadowed_by_a_data_source(self, product: Product, sync: Sync) -> None:
+    def test_warns_about_override_shadowed_by_a_data_source(self, cli: CommandLine, sync: Sync) -> None:
         assert sync().code == ExitCode.OK
-        set_override(product, "astute", "2", "use_syslog", False)
+        set_override(cli, "astute", "2", "use_syslog", False)
         plan = sync(command="plan")
         assert "shadowed by globals (node 2)" in plan.out
         warnings = sync("--format", "json", command="plan").json["nodes"][1]["warnings"]
@@ -141,70 +141,70 @@ class TestPlan:
         result = sync("--format", "markdown", command=command)
         assert result.out.startswith("## ")
 
-    def test_unwritable_report_is_rejected_early(self, product: Product, sync: Sync, tmp_path: Path) -> None:
+    def test_unwritable_report_is_rejected_early(self, cli: CommandLine, sync: Sync, tmp_path: Path) -> None:
         for path in (tmp_path / "report.html", tmp_path / "none/report.json"):
             result = sync("--report", path)
             assert result.code == ExitCode.USAGE
             assert path.name in result.err
-        assert product.pop_writes() == []
+        assert cli.pop_writes() == []
 
 
 class TestApprovals:
-    def test_only_the_withheld_changes_are_applied_once(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_only_the_withheld_changes_are_applied_once(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         assert sync().code == ExitCode.OK
         for node in "12":
-            (trees / f"node-{node}/etc/hiera/globals.yaml").write_text("# nothing\n")
+            (nodes_dir / f"node-{node}/etc/hiera/globals.yaml").write_text("# nothing\n")
         first_result = sync("--stage", "main")
         assert first_result.code == ExitCode.UNSAFE
         digest = first_result.out.split("configdb-sync approve ")[1].split("`")[0]
         # A later change is not covered by the digest.
-        (trees / "node-3/etc/hiera/globals.yaml").write_text("# nothing\n")
-        assert "2 changes" in product("approve", digest).out
+        (nodes_dir / "node-3/etc/hiera/globals.yaml").write_text("# nothing\n")
+        assert "2 changes" in cli("approve", digest).out
         result = sync("--format", "json")
         assert result.code == ExitCode.UNSAFE
         assert [node["node"] for node in result.json["nodes"] if node["unsafe_changes"]] == ["3"]
-        assert product("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2").out == "{}\n"
+        assert cli("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2").out == "{}\n"
         # Repeating the approved change needs a new approval.
-        path = trees / "node-1/etc/hiera/globals.yaml"
+        path = nodes_dir / "node-1/etc/hiera/globals.yaml"
         path.write_text("a: 1\n")
         assert sync().code == ExitCode.UNSAFE
         path.write_text("# nothing\n")
         assert sync("--node", 1).code == ExitCode.UNSAFE
 
-    def test_digest_from_a_plan_can_be_approved(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_digest_from_a_plan_can_be_approved(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         assert sync().code == ExitCode.OK
-        (trees / "node-2/etc/hiera/globals.yaml").write_text("# nothing\n")
+        (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("# nothing\n")
         digest = sync("--format", "json", command="plan").json["unsafe_digest"]
-        assert "No sync has withheld" in product("approve", digest).out
+        assert "No sync has withheld" in cli("approve", digest).out
         assert sync("--stage", "pre").code == ExitCode.OK
 
-    def test_pipeline_approves_and_applies_one_plan(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_pipeline_approves_and_applies_one_plan(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         assert sync().code == ExitCode.OK
-        (trees / "node-2/etc/hiera/globals.yaml").write_text("# nothing\n")
-        set_override(product, "globals", "3", "use_syslog", False)
+        (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("# nothing\n")
+        set_override(cli, "globals", "3", "use_syslog", False)
         plan = sync("--format", "json", command="plan").json
-        with Workspace(product.state) as workspace:
+        with Workspace(cli.state) as workspace:
             assert workspace.approve(plan["unsafe_digest"]) is None
         assert sync("--digest", "0" * 16).code == ExitCode.CHANGED
         result = sync("--digest", plan["digest"], "--format", "json")
         assert (result.code, result.json["uploads"], result.json["writes"]) == (ExitCode.OK, 1, 1)
-        assert get_values(product, "globals", "2") == {}
+        assert get_values(cli, "globals", "2") == {}
         assert "problem" not in result.err
 
-    def test_outcome_mentions_other_nodes_only_if_there_are_any(self, sync: Sync, trees: Path) -> None:
+    def test_outcome_mentions_other_nodes_only_if_there_are_any(self, sync: Sync, nodes_dir: Path) -> None:
         assert sync().code == ExitCode.OK
-        (trees / "node-2/etc/hiera/globals.yaml").write_text("# nothing\n")
+        (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("# nothing\n")
         assert "the others are in sync" in sync().out
         assert "the others" not in sync("--node", 2).out
 
-    def test_malformed_digest_is_rejected(self, product: Product) -> None:
-        assert product("approve", "nonsense").code == ExitCode.USAGE
+    def test_malformed_digest_is_rejected(self, cli: CommandLine) -> None:
+        assert cli("approve", "nonsense").code == ExitCode.USAGE
 
 
 class TestIdleSync:
-    def test_many_nodes_with_notes_take_three_lines(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_many_nodes_with_notes_take_three_lines(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         for node in range(4, 25):
-            create_node_tree(trees, str(node), 5, **{f"extra{node % 5}": "a: 1\n"})
+            create_node_tree(nodes_dir, str(node), 5, **{f"extra{node % 5}": "a: 1\n"})
         assert "24 of 24" in sync().err
         result = sync()
         assert (result.code, result.err) == (ExitCode.OK, "")
@@ -214,15 +214,15 @@ class TestIdleSync:
             sync("--verbose"),
             sync("--format", "json"),
             sync(command="plan"),
-            product("history", "show", "last"),
+            cli("history", "show", "last"),
         ):
             assert "extra3.yaml" in full_result.out
 
-    def test_first_warning_is_shown_and_the_others_are_counted(self, product: Product, sync: Sync) -> None:
+    def test_first_warning_is_shown_and_the_others_are_counted(self, cli: CommandLine, sync: Sync) -> None:
         assert sync().code == ExitCode.OK
         assert len(sync().out.splitlines()) == 2
         for key in ("use_syslog", "glance"):
-            set_override(product, "globals", None, key, False)
+            set_override(cli, "globals", None, key, False)
         _, warning_line, _ = sync().out.splitlines()
         assert "shadowed" in warning_line
         assert "1 more warning" in warning_line
@@ -238,12 +238,12 @@ class TestIdleSync:
 
 class TestTimeLimit:
     def test_run_stops_cleanly_and_the_next_one_continues(
-        self, product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+        self, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         node_ids = tuple(map(str, range(1, 21)))
-        trees = create_node_trees(tmp_path / "many", *node_ids)
+        nodes_dir = create_node_trees(tmp_path / "many", *node_ids)
         # One node at a time: threads that share the clock would make a node's duration depend on their scheduling.
-        arguments = ("sync", "--env", 5, "--from", trees, "--parallel", 1)
+        arguments = ("sync", "--env", 5, "--from", nodes_dir, "--parallel", 1)
         clock = FastForwardClock()
         monkeypatch.setattr(session, "SystemClock", lambda: clock)
 
@@ -252,33 +252,33 @@ class TestTimeLimit:
                 clock.advance(2)
             return None
 
-        product.interceptor = advance_clock
-        result = product(*arguments, "--time-limit", 40, "--format", "json")
+        cli.interceptor = advance_clock
+        result = cli(*arguments, "--time-limit", 40, "--format", "json")
         assert result.code == ExitCode.OUT_OF_TIME
         remaining_ids = result.json["unattempted_nodes"]
         assert 0 < len(remaining_ids) < 20
         assert result.json["fatal_error"]["kind"] == "OutOfTime"
         assert not any(node["problems"] for node in result.json["nodes"])
-        product.interceptor = None
-        product.pop_writes()
-        second_result = product(*arguments)
+        cli.interceptor = None
+        cli.pop_writes()
+        second_result = cli(*arguments)
         assert second_result.code == ExitCode.OK
-        uploads = [request for request in product.pop_writes() if request.method == "PUT"]
+        uploads = [request for request in cli.pop_writes() if request.method == "PUT"]
         assert sum("/nodes/" not in request.path for request in uploads) == 1  # The index of nodes.
         assert set(list_addressed_nodes(uploads)) == set(remaining_ids)
 
-    def test_unsynced_nodes_are_processed_first(self, product: Product, tmp_path: Path) -> None:
-        trees = create_node_trees(tmp_path / "many", *map(str, range(1, 9)))
-        arguments = ("sync", "--env", 5, "--from", trees, "--parallel", 1)
-        assert product(*arguments, "--node", "1,2,3,4,5").code == ExitCode.OK
+    def test_unsynced_nodes_are_processed_first(self, cli: CommandLine, tmp_path: Path) -> None:
+        nodes_dir = create_node_trees(tmp_path / "many", *map(str, range(1, 9)))
+        arguments = ("sync", "--env", 5, "--from", nodes_dir, "--parallel", 1)
+        assert cli(*arguments, "--node", "1,2,3,4,5").code == ExitCode.OK
         for node in range(1, 9):
-            path = trees / f"node-{node}/etc/hiera/globals.yaml"
+            path = nodes_dir / f"node-{node}/etc/hiera/globals.yaml"
             path.write_text(path.read_text() + "new: 1\n")
-        product.pop_writes()
-        assert product(*arguments).code == ExitCode.OK
-        assert list_addressed_nodes(product.pop_writes()) == ["6", "7", "8", "1", "2", "3", "4", "5"]
+        cli.pop_writes()
+        assert cli(*arguments).code == ExitCode.OK
+        assert list_addressed_nodes(cli.pop_writes()) == ["6", "7", "8", "1", "2", "3", "4", "5"]
 
-    def test_lost_lock_stops_further_steps(self, product: Product, sync: Sync, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_lost_lock_stops_further_steps(self, cli: CommandLine, sync: Sync, monkeypatch: pytest.MonkeyPatch) -> None:
         check_counter = iter(range(100))
 
         def check(_: Lease) -> None:
@@ -289,34 +289,34 @@ class TestTimeLimit:
         result = sync("--parallel", 1, "--format", "json")
         assert result.code == ExitCode.BUSY
         assert result.json["unattempted_nodes"]
-        assert len([request for request in product.pop_writes() if request.method == "PUT"]) < 6
+        assert len([request for request in cli.pop_writes() if request.method == "PUT"]) < 6
         monkeypatch.undo()
 
 
 class TestStages:
-    def test_pre_stage_ignores_missing_files(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_pre_stage_ignores_missing_files(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         """U2: the deployment may still create the missing files."""
         assert sync().code == ExitCode.OK
-        path = trees / "node-2/etc/hiera/globals.yaml"
+        path = nodes_dir / "node-2/etc/hiera/globals.yaml"
         original_text = path.read_text()
         path.unlink()
-        set_override(product, "override/common", "1", "a", 1)
-        product.pop_writes()
+        set_override(cli, "override/common", "1", "a", 1)
+        cli.pop_writes()
         result = sync("--stage", "pre")
         assert result.code == ExitCode.OK
-        assert product.pop_writes() == []
-        assert not (trees / "node-1/etc/hiera/override/common.yaml").exists()
-        assert get_values(product, "globals", "2")["use_syslog"] is True
+        assert cli.pop_writes() == []
+        assert not (nodes_dir / "node-1/etc/hiera/override/common.yaml").exists()
+        assert get_values(cli, "globals", "2")["use_syslog"] is True
         # The file reappears before the main stage.
         path.write_text(original_text)
         assert sync("--stage", "main").code == ExitCode.OK
-        assert (trees / "node-1/etc/hiera/override/common.yaml").read_text().endswith("a: 1\n")
+        assert (nodes_dir / "node-1/etc/hiera/override/common.yaml").read_text().endswith("a: 1\n")
         path.unlink()
         assert sync("--stage", "main").code == ExitCode.OK
-        assert get_values(product, "globals", "2") == {}
+        assert get_values(cli, "globals", "2") == {}
 
-    def test_failure_policy_decides_the_exit_code(self, sync: Sync, trees: Path) -> None:
-        (trees / "node-2/etc/hiera/globals.yaml").write_text("- no mapping\n")
+    def test_failure_policy_decides_the_exit_code(self, sync: Sync, nodes_dir: Path) -> None:
+        (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("- no mapping\n")
         failed_result = sync("--stage", "main")
         assert failed_result.code == ExitCode.PARTIAL
         assert failed_result.out.splitlines()[-1].startswith("failed: nodes 2 have problems")
@@ -340,21 +340,21 @@ class TestStages:
             .startswith("warning: ")
         )
 
-    def test_internal_error_hides_its_message(self, product: Product, sync: Sync) -> None:
+    def test_internal_error_hides_its_message(self, cli: CommandLine, sync: Sync) -> None:
         def crash(_: HttpRequest) -> HttpResponse | None:
             raise ZeroDivisionError("CANARY")
 
-        product.interceptor = crash
+        cli.interceptor = crash
         result = sync("--stage", "main")
         assert result.code == ExitCode.INTERNAL
         assert "ZeroDivisionError in test_runs.py, line" in result.out
         assert sync("--stage", "post").code == ExitCode.OK
 
-    def test_log_is_short_and_printable(self, product: Product, tmp_path: Path) -> None:
-        trees = create_node_trees(tmp_path / "many", *map(str, range(1, 41)))
+    def test_log_is_short_and_printable(self, cli: CommandLine, tmp_path: Path) -> None:
+        nodes_dir = create_node_trees(tmp_path / "many", *map(str, range(1, 41)))
         for node in range(1, 41):
-            (trees / f"node-{node}/etc/hiera/globals.yaml").write_text("- no mapping\n")
-        result = product("sync", "--env", 5, "--from", trees, "--stage", "main")
+            (nodes_dir / f"node-{node}/etc/hiera/globals.yaml").write_text("- no mapping\n")
+        result = cli("sync", "--env", 5, "--from", nodes_dir, "--stage", "main")
         lines = result.out.splitlines()
         assert len(lines) < 20
         assert max(map(len, lines)) < 500
@@ -362,38 +362,38 @@ class TestStages:
 
 
 class TestPastRuns:
-    def test_history_works_on_each_database(self, product: Product, sync: Sync, store_url: str) -> None:
+    def test_history_works_on_each_database(self, cli: CommandLine, sync: Sync, store_url: str) -> None:
         assert sync("--database", store_url).code == ExitCode.OK
-        entries = product("history", "list", "--database", store_url, "--format", "json").json["entries"]
+        entries = cli("history", "list", "--database", store_url, "--format", "json").json["entries"]
         assert [run["outcome"] for run in entries] == ["OK"]
-        assert "all in sync" in product("history", "show", "last", "--database", store_url).out
+        assert "all in sync" in cli("history", "show", "last", "--database", store_url).out
 
-    def test_runs_are_listed_and_shown(self, product: Product, sync: Sync, trees: Path) -> None:
+    def test_runs_are_listed_and_shown(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         assert sync().code == ExitCode.OK
-        path = trees / "node-2/etc/hiera/globals.yaml"
+        path = nodes_dir / "node-2/etc/hiera/globals.yaml"
         path.write_text(path.read_text().replace("CANARY-hash", "CANARY-new"))
         assert sync("--stage", "main").code == ExitCode.OK
         sync("--stage", "post", "--digest", "0" * 16)
-        entries = product("history", "list", "--env", 5, "--format", "json").json["entries"]
+        entries = cli("history", "list", "--env", 5, "--format", "json").json["entries"]
         assert [(run["outcome"], run["stage"], run["uploads"]) for run in entries] == [
             ("CHANGED", "post", None),
             ("OK", "main", 1),
             ("OK", None, 6),
         ]
-        assert product("history", "list", "--env", 6).out == "There are no runs or changes.\n"
-        assert len(product("history", "list").out.splitlines()) == 4
+        assert cli("history", "list", "--env", 6).out == "There are no runs or changes.\n"
+        assert len(cli("history", "list").out.splitlines()) == 4
         run_id = entries[1]["id"]
-        result = product("history", "show", run_id[:14])
+        result = cli("history", "show", run_id[:14])
         assert f"Run {run_id}: OK" in result.out
         assert '~ glance.user_password: "<masked' in result.out
-        report = product("history", "show", run_id, "--format", "json").json
+        report = cli("history", "show", run_id, "--format", "json").json
         assert report["report"]["run"] == run_id
         assert [node["outcome"] for node in report["node_results"]] == ["done"] * 3
-        assert product("history", "show", "last", "--format", "markdown").out.startswith("## Run")
+        assert cli("history", "show", "last", "--format", "markdown").out.startswith("## Run")
         assert "CANARY" not in result.out + json.dumps(report)
-        assert product("history", "show", "nothing").code == ExitCode.USAGE
+        assert cli("history", "show", "nothing").code == ExitCode.USAGE
 
-    def test_keep_runs_limits_the_history(self, product: Product, sync: Sync) -> None:
+    def test_keep_runs_limits_the_history(self, cli: CommandLine, sync: Sync) -> None:
         for _ in range(4):
             assert sync("--keep-runs", 2).code == ExitCode.OK
-        assert len(product("history", "list", "--format", "json").json["entries"]) == 2
+        assert len(cli("history", "list", "--format", "json").json["entries"]) == 2

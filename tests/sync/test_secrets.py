@@ -15,7 +15,7 @@ import pytest
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.failpoints import VARIABLE
 from tests.support import processes
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 
 CANARY = "CANARY"
 
@@ -35,13 +35,13 @@ def iter_cells(database: Path) -> Iterator[tuple[str, bytes]]:
 
 
 @pytest.mark.parametrize("is_tuning_box", [False, True], ids=["embedded", "tuning-box"])
-def test_secrets_are_never_revealed(product: Product, tmp_path: Path, trees: Path, *, is_tuning_box: bool) -> None:
-    product.mimics_tuning_box = is_tuning_box
-    state, outputs = product.state, []
-    source = ("--env", 5, "--from", trees)
+def test_secrets_are_never_revealed(cli: CommandLine, tmp_path: Path, nodes_dir: Path, *, is_tuning_box: bool) -> None:
+    cli.mimics_tuning_box = is_tuning_box
+    state, outputs = cli.state, []
+    source = ("--env", 5, "--from", nodes_dir)
 
     def run(*arguments: object) -> int:
-        result = product(*arguments)
+        result = cli(*arguments)
         outputs.append(result.out + result.err)
         return result.code
 
@@ -52,10 +52,10 @@ def test_secrets_are_never_revealed(product: Product, tmp_path: Path, trees: Pat
             outputs.append(path.read_text())
 
     assert run("sync", *source) == 0
-    astute = trees / "node-1/etc/fuel/cluster/5/astute.yaml"
+    astute = nodes_dir / "node-1/etc/fuel/cluster/5/astute.yaml"
     astute.write_text(astute.read_text().replace("CANARY-old", "CANARY-8a1"))
-    (trees / "node-2/etc/hiera/globals.yaml").write_text("password: CANARY-x\nbroken: [CANARY-y\n")
-    (trees / "node-3/etc/hiera/globals.yaml").write_text("# CANARY-z\n")
+    (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("password: CANARY-x\nbroken: [CANARY-y\n")
+    (nodes_dir / "node-3/etc/hiera/globals.yaml").write_text("# CANARY-z\n")
     secret = tmp_path / "secret"
     secret.write_text("CANARY-override")
     assignment = ("--env", 5, "-r", "astute", "--level", "nodes=1", "--key", "nova.db_password", "--type", "str")
@@ -85,10 +85,10 @@ def test_secrets_are_never_revealed(product: Product, tmp_path: Path, trees: Pat
             assert CANARY.encode() not in path.read_bytes()
 
 
-def test_secrets_are_not_in_process_arguments(tmp_path: Path, trees: Path) -> None:
+def test_secrets_are_not_in_process_arguments(tmp_path: Path, nodes_dir: Path) -> None:
     """A sync starts no other programs, so only its own command line must be checked."""
     process = processes.start(
-        tmp_path / "state", "sync", "--env", 5, "--from", trees, **{VARIABLE: "after-upload:1:STOP"}
+        tmp_path / "state", "sync", "--env", 5, "--from", nodes_dir, **{VARIABLE: "after-upload:1:STOP"}
     )
     try:
         assert process.stdout is not None

@@ -33,8 +33,8 @@ from configdb_sync.configdb.level_merge import merge_levels
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.inventory.keys import get_value, parse_key
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result, create_command_line
 from tests.support.processes import fork, wait_for_child
-from tests.support.product import SKIP_TYPO_CHECKS, Product, Result, create_product
 from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, reverse_blocks
 from tests.sync.helpers import delete_local_records
 
@@ -69,8 +69,8 @@ class SyncMachine(RuleBasedStateMachine):
         super().__init__()
         self.directory = Path(tempfile.mkdtemp(prefix="sync-machine-"))
         self.patch = pytest.MonkeyPatch()
-        self.product: Product = create_product(self.directory / "state", self.patch)
-        self.trees = self.directory / "trees"
+        self.command_line: CommandLine = create_command_line(self.directory / "state", self.patch)
+        self.nodes_dir = self.directory / "trees"
         self.numbers = itertools.count(1000)
         self.node_texts: dict[tuple[str, str], NodeText] = {}
         self.has_lost_records, self.keeps_digests = False, True
@@ -94,7 +94,7 @@ class SyncMachine(RuleBasedStateMachine):
     # The nodes
 
     def get_path(self, node: str, source: str) -> Path:
-        return self.trees / f"node-{node}/etc/hiera/{source}.yaml"
+        return self.nodes_dir / f"node-{node}/etc/hiera/{source}.yaml"
 
     def generate_text(self, keys: list[str]) -> str:
         lines = ["# written by the node\n"]
@@ -119,14 +119,14 @@ class SyncMachine(RuleBasedStateMachine):
             self.add_node(node)
 
     def add_node(self, node: str) -> None:
-        base = self.trees / f"node-{node}/etc/hiera/astute.yaml"
+        base = self.nodes_dir / f"node-{node}/etc/hiera/astute.yaml"
         base.parent.mkdir(parents=True)
         self.write_base_file(node)
         self.node_writes(node, "globals", ["flat", "block"])
         self.node_texts[node, "override/common"] = NodeText(None)
 
     def write_base_file(self, node: str) -> None:
-        base = self.trees / f"node-{node}/etc/hiera/astute.yaml"
+        base = self.nodes_dir / f"node-{node}/etc/hiera/astute.yaml"
         base.write_text(f"uid: '{node}'\ndeployment_id: {self.env[node]}\nfqdn: node-{node}.example.com\n")
 
     @precondition(lambda self: not self.has_lost_records)
@@ -170,7 +170,7 @@ class SyncMachine(RuleBasedStateMachine):
 
     @rule(node=st.sampled_from(NODES))
     def reinstall_node(self, node: str) -> None:
-        shutil.rmtree(self.trees / f"node-{node}")
+        shutil.rmtree(self.nodes_dir / f"node-{node}")
         self.add_node(node)
 
     @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES), keys=st.sampled_from(["flat", "block", "both"]))
@@ -209,13 +209,13 @@ class SyncMachine(RuleBasedStateMachine):
         return self.get_document(node, source, "--values")
 
     def get_document(self, node: str, source: str, kind: str) -> dict[str, Any]:
-        result = self.product("config", "get", *self.get_address_options(node, source), kind, "--format", "json")
+        result = self.command_line("config", "get", *self.get_address_options(node, source), kind, "--format", "json")
         document: dict[str, Any] = result.json if has_succeeded(result) else {}
         return document
 
     @property
     def is_environment_synced(self) -> bool:
-        return has_succeeded(self.product("config", "get", *self.get_address_options("1", "globals")))
+        return has_succeeded(self.command_line("config", "get", *self.get_address_options("1", "globals")))
 
     @precondition(lambda self: self.is_environment_synced)
     @rule(
@@ -230,7 +230,9 @@ class SyncMachine(RuleBasedStateMachine):
             return  # A string has no keys to override.
         assignment = ("--key", key, "--type", "str", "--value", value)
         if has_succeeded(
-            self.product("config", "override", *SKIP_TYPO_CHECKS, *self.get_address_options(node, source), *assignment)
+            self.command_line(
+                "config", "override", *SKIP_TYPO_CHECKS, *self.get_address_options(node, source), *assignment
+            )
         ):
             assert get_value(self.get_overrides(node, source), parse_key(key)) == value
         self.mark_overrides_changed()
@@ -239,7 +241,7 @@ class SyncMachine(RuleBasedStateMachine):
     @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
     def remove_overrides(self, node: str, source: str) -> None:
         if self.get_overrides(node, source):
-            result = self.product("config", "rm-override", *self.get_address_options(node, source), "--all-keys")
+            result = self.command_line("config", "rm-override", *self.get_address_options(node, source), "--all-keys")
             assert result.code == ExitCode.OK, result.err
         self.mark_overrides_changed()
 
@@ -259,7 +261,7 @@ class SyncMachine(RuleBasedStateMachine):
 
     def sync(self, *options: object, env: int = ENV) -> Any:
         selection = () if self.list_nodes(env) == list(NODES) else ("--node", ",".join(self.list_nodes(env)))
-        return self.product("sync", "--env", env, "--from", self.trees, "--parallel", 1, *selection, *options)
+        return self.command_line("sync", "--env", env, "--from", self.nodes_dir, "--parallel", 1, *selection, *options)
 
     def sync_all_environments(self, *options: object) -> None:
         for env in sorted(set(self.env.values())):
@@ -275,7 +277,7 @@ class SyncMachine(RuleBasedStateMachine):
                 assert result.code in {ExitCode.OK, ExitCode.UNSAFE}, result.out + result.err
             if result.code == ExitCode.UNSAFE:
                 digest = result.out.split("configdb-sync approve ")[1].split("`")[0]
-                assert self.product("approve", digest).code == 0
+                assert self.command_line("approve", digest).code == 0
                 result = self.sync(env=env)
                 assert result.code == 0, result.out
         self.has_lost_records, self.is_in_sync, self.is_precise = False, True, True
@@ -322,7 +324,7 @@ class SyncMachine(RuleBasedStateMachine):
             effective = merge_levels([(node_text.values, self.get_overrides(node, source))])
             assert is_json_equal(file, effective), (node, source)
             assert is_json_equal(self.get_values(node, source), node_text.values), (node, source)
-        hidden_files = [path.name for path in self.trees.rglob("*") if path.name.startswith(".") and path.is_file()]
+        hidden_files = [path.name for path in self.nodes_dir.rglob("*") if path.name.startswith(".") and path.is_file()]
         assert [name for name in hidden_files if not name.endswith(".directory")] == []
 
     @rule(name=st.sampled_from(sorted(failpoints.RUN_NAMES)), count=st.integers(1, 4))
@@ -355,7 +357,7 @@ class SyncMachine(RuleBasedStateMachine):
     @precondition(lambda self: set(self.env.values()) == {ENV})
     @rule(keeps_digests=st.booleans())
     def lose_records(self, *, keeps_digests: bool) -> None:
-        delete_local_records(self.product)
+        delete_local_records(self.command_line)
         self.keeps_digests = keeps_digests and (self.keeps_digests or not self.has_lost_records)
         self.has_lost_records = True
         self.is_precise = self.is_precise and (keeps_digests or self.is_in_sync)
@@ -363,7 +365,9 @@ class SyncMachine(RuleBasedStateMachine):
         if not keeps_digests and self.is_environment_synced:
             for node in NODES:
                 if self.get_values(node, "records"):
-                    result = self.product("config", "del", *self.get_address_options(node, "records"), "--all-keys")
+                    result = self.command_line(
+                        "config", "del", *self.get_address_options(node, "records"), "--all-keys"
+                    )
                     assert result.code == ExitCode.OK, result.err
 
     def forget_original_texts(self) -> None:
@@ -400,10 +404,10 @@ class SyncMachine(RuleBasedStateMachine):
             error_response = HttpResponse(400, {"content-type": "text/html"}, b"<html>gateway</html>")
             return error_response if "/nodes/" in request.path and next(request_counter) >= after else None
 
-        self.product.interceptor = intercept
+        self.command_line.interceptor = intercept
         self.is_in_sync = False
         self.sync_all_environments()
-        self.product.interceptor = None
+        self.command_line.interceptor = None
 
 
 TestSyncMachine = SyncMachine.TestCase

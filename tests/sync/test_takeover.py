@@ -18,8 +18,8 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.failpoints import TAKEOVER_NAMES
 from configdb_sync.hiera.keys import format_key
 from tests.support import lcm
+from tests.support.command_line import CommandLine, snapshot_contents
 from tests.support.processes import fork, wait_for_child
-from tests.support.product import Product, snapshot_contents
 from tests.support.takeover import DIRECTORIES, DIRECTORY_ENTRIES, FILES, FQDN, LcmCloud, build_levels, create_lcm_cloud
 from tests.sync.helpers import delete_local_records, run_config, set_override
 
@@ -27,9 +27,9 @@ EMBEDDED, TUNING_BOX = SERVERS = ("embedded", "tuning-box master")
 
 
 @pytest.fixture(params=[EMBEDDED, pytest.param(TUNING_BOX, marks=pytest.mark.long)])
-def cloud(request: pytest.FixtureRequest, product: Product, tmp_path: Path) -> LcmCloud:
-    product.mimics_tuning_box = request.param == TUNING_BOX
-    return create_lcm_cloud(product, tmp_path).upload()
+def cloud(request: pytest.FixtureRequest, cli: CommandLine, tmp_path: Path) -> LcmCloud:
+    cli.mimics_tuning_box = request.param == TUNING_BOX
+    return create_lcm_cloud(cli, tmp_path).upload()
 
 
 both_servers = pytest.mark.parametrize("cloud", SERVERS, indirect=True)
@@ -37,11 +37,11 @@ both_servers = pytest.mark.parametrize("cloud", SERVERS, indirect=True)
 
 
 def test_takeover_without_overrides_only_uploads_the_files(cloud: LcmCloud) -> None:
-    before = snapshot_contents(cloud.trees)
+    before = snapshot_contents(cloud.nodes_dir)
     directories = {name: cloud.get_values(name) for name in DIRECTORIES}
     result = cloud.sync()
     assert (result.code, result.err) == (ExitCode.OK, "")
-    assert snapshot_contents(cloud.trees) == before
+    assert snapshot_contents(cloud.nodes_dir) == before
     data_sources = {entry.path: entry.data_source for entry in DIRECTORY_ENTRIES}
     for name, values in FILES.items():
         assert cloud.get_values(data_sources.get(name, name)) == values
@@ -66,7 +66,7 @@ def test_override_in_a_directory_document_reaches_the_file(
     key = next(iter(node_values))
     content = node_values | {key: "overridden"}
     cloud.put_overrides(directory, {stem: content})
-    before, paths = snapshot_contents(cloud.trees), cloud.list_paths()
+    before, paths = snapshot_contents(cloud.nodes_dir), cloud.list_paths()
     plan = cloud.plan()
     assert plan.code == ExitCode.OK
     assert f"{format_key((directory, stem))} at /nodes/1/ -> {data_source}" in plan.out
@@ -79,14 +79,14 @@ def test_override_in_a_directory_document_reaches_the_file(
     assert cloud.read_file(f"{directory}/{stem}") == content
     assert cloud.list_paths() == paths
     cloud.assert_idle()
-    run_config(cloud.product, "rm-override", data_source, "1", "--all-keys", env=cloud.env)
+    run_config(cloud.command_line, "rm-override", data_source, "1", "--all-keys", env=cloud.env)
     assert cloud.sync().code == ExitCode.OK
-    assert snapshot_contents(cloud.trees) == before
+    assert snapshot_contents(cloud.nodes_dir) == before
 
 
 @both_servers
 def test_all_overrides_move_in_one_run(cloud: LcmCloud) -> None:
-    original_files = snapshot_contents(cloud.trees)
+    original_files = snapshot_contents(cloud.nodes_dir)
     documents: dict[str, dict[str, Any]] = {}
     for directory, stem, _ in DIRECTORY_ENTRIES:
         documents.setdefault(directory, {})[stem] = {"added": stem}
@@ -109,20 +109,20 @@ def test_all_overrides_move_in_one_run(cloud: LcmCloud) -> None:
     cloud.put_overrides("globals", {})
     cloud.put_overrides("plugins/backup", {}, node=None)
     assert cloud.sync().code == ExitCode.OK
-    assert snapshot_contents(cloud.trees) == original_files
+    assert snapshot_contents(cloud.nodes_dir) == original_files
 
 
 @pytest.fixture
-def real_cloud(environment: Callable[[int], Path], product: Product, request: pytest.FixtureRequest) -> LcmCloud:
+def real_cloud(environment: Callable[[int], Path], cli: CommandLine, request: pytest.FixtureRequest) -> LcmCloud:
     url = request.getfixturevalue("legacy_url") if request.param == "tuning-box" else None
-    return LcmCloud(product, environment(16), 16, url).upload()
+    return LcmCloud(cli, environment(16), 16, url).upload()
 
 
 @pytest.mark.parametrize("real_cloud", ["embedded", "tuning-box"], indirect=True)
 def test_real_environment_is_taken_over(real_cloud: LcmCloud) -> None:
     """tuning-box 0.1.0 cannot add ``plugins/ldap``, so only that file fails (U6) and its override is not moved."""
     cloud, node = real_cloud, "46"
-    before, paths = snapshot_contents(cloud.trees), cloud.list_paths()
+    before, paths = snapshot_contents(cloud.nodes_dir), cloud.list_paths()
     ldap = {"ldap": {"enabled": False, "url": "ldap://ldap.example.com", "page_size": 0}}
     cluster = {"configuration": {"nova_config": {"DEFAULT/debug": {"value": False}}}}
     cloud.put_overrides("plugins", {"ldap": ldap}, node)
@@ -149,11 +149,11 @@ def test_real_environment_is_taken_over(real_cloud: LcmCloud) -> None:
         report = cloud.sync_json()
         assert (report["uploads"], report["writes"]) == (0, 0)
         assert [entry["moves"] for entry in report["nodes"]] == [[], [], []]
-    assert snapshot_contents(cloud.trees)["node-47"] == before["node-47"]
+    assert snapshot_contents(cloud.nodes_dir)["node-47"] == before["node-47"]
 
 
-def test_takeover_on_tuning_box_0_1(product: Product, tmp_path: Path, legacy_url: str) -> None:
-    cloud = create_lcm_cloud(product, tmp_path, 117, legacy_url).upload()
+def test_takeover_on_tuning_box_0_1(cli: CommandLine, tmp_path: Path, legacy_url: str) -> None:
+    cloud = create_lcm_cloud(cli, tmp_path, 117, legacy_url).upload()
     entries = [entry for entry in DIRECTORY_ENTRIES if entry.data_source in lcm.DATA_SOURCES]
     assert len(entries) == 3
     for directory, stem, _ in entries:
@@ -173,7 +173,7 @@ def test_takeover_on_tuning_box_0_1(product: Product, tmp_path: Path, legacy_url
     assert cloud.get_overrides("override/configuration") == {}
     second_report = cloud.sync_json()
     assert (second_report["uploads"], second_report["writes"]) == (0, 0)
-    history = product(
+    history = cli(
         "history", "list", "--env", 117, "-r", "override/plugins", "--level", "nodes=1", *cloud.server_options
     )
     assert "moved from override.plugins" in history.out
@@ -183,7 +183,7 @@ def test_file_written_by_the_old_plugin_is_not_ambiguous(cloud: LcmCloud) -> Non
     """fuel-plugin-lcm writes the effective data to the files, where an override replaces the whole file."""
     content = {"ldap": {"url": "ldap://over"}}
     cloud.put_overrides("plugins", {"ldap": content})
-    path = cloud.trees / "node-1/etc/hiera/plugins/ldap.yaml"
+    path = cloud.nodes_dir / "node-1/etc/hiera/plugins/ldap.yaml"
     path.write_text(yaml.safe_dump(content))
     plan = cloud.plan()
     assert plan.code == ExitCode.OK
@@ -195,7 +195,7 @@ def test_file_written_by_the_old_plugin_is_not_ambiguous(cloud: LcmCloud) -> Non
 
 
 def test_changed_file_is_ambiguous_and_new_files_are_uploaded(cloud: LcmCloud) -> None:
-    hiera = cloud.trees / "node-1/etc/hiera"
+    hiera = cloud.nodes_dir / "node-1/etc/hiera"
     (hiera / "plugins/ldap.yaml").write_text("ldap: {url: changed, page: 0}\nmore: 1\n")
     (hiera / "plugins/fresh.yaml").write_text("fresh: 1\n")
     (hiera / "old_admin_user.yaml").write_text("old: 1\n")
@@ -213,25 +213,25 @@ def test_changed_file_is_ambiguous_and_new_files_are_uploaded(cloud: LcmCloud) -
     cloud.assert_idle()
 
 
-def test_symbol_in_rubys_json_is_not_ambiguous(product: Product, tmp_path: Path) -> None:
-    cloud = create_lcm_cloud(product, tmp_path)
-    path = cloud.trees / "node-1/etc/hiera/plugins/ldap.yaml"
+def test_symbol_in_rubys_json_is_not_ambiguous(cli: CommandLine, tmp_path: Path) -> None:
+    cloud = create_lcm_cloud(cli, tmp_path)
+    path = cloud.nodes_dir / "node-1/etc/hiera/plugins/ldap.yaml"
     path.write_text("mode: :deeper\n:top:\n- 1\n- :x\n")
     cloud.upload()
     with cloud.open_client() as client:
         definition_id = cloud.get_definition_id(client, "plugins")
         values = client.get_values(5, build_levels("1"), definition_id)
         client.put_values(5, build_levels("1"), definition_id, values | {"ldap": {"mode": "deeper", "top": [1, "x"]}})
-    before = snapshot_contents(cloud.trees)
+    before = snapshot_contents(cloud.nodes_dir)
     assert cloud.sync().code == ExitCode.OK
     assert cloud.get_values("plugins/ldap") == {"mode": ":deeper", ":top": [1, ":x"]}
-    assert snapshot_contents(cloud.trees) == before
+    assert snapshot_contents(cloud.nodes_dir) == before
     cloud.assert_idle()
 
 
 @both_servers
 def test_conflicting_overrides_are_reported_and_kept(cloud: LcmCloud) -> None:
-    original_files = snapshot_contents(cloud.trees)
+    original_files = snapshot_contents(cloud.nodes_dir)
     assert cloud.sync().code == ExitCode.OK
     cloud.put_overrides("plugins/ldap", {"ldap": "one", "more": 2})
     cloud.put_overrides("plugins", {"ldap": {"ldap": "other", "more": 2}, "backup": {"backup": 0}})
@@ -248,21 +248,21 @@ def test_conflicting_overrides_are_reported_and_kept(cloud: LcmCloud) -> None:
     assert cloud.read_file("plugins/ldap") == FILES["plugins/ldap"]
     assert cloud.read_file("plugins/backup") == {"backup": 0}
     remove_command = ("config", "rm-override", "--env", 5, "--level", "nodes=1", "-r")
-    assert cloud.product(*remove_command, "plugins/ldap", "--key", "ldap").code == ExitCode.OK
+    assert cloud.command_line(*remove_command, "plugins/ldap", "--key", "ldap").code == ExitCode.OK
     assert cloud.sync().code == ExitCode.OK
     assert cloud.read_file("plugins/ldap") == {"ldap": "other", "more": 2}
     cloud.assert_idle()
     for name in ("plugins/ldap", "plugins/backup"):
-        assert cloud.product(*remove_command, name, "--all-keys").code == ExitCode.OK
+        assert cloud.command_line(*remove_command, name, "--all-keys").code == ExitCode.OK
     assert cloud.sync().code == ExitCode.OK
-    assert snapshot_contents(cloud.trees) == original_files
+    assert snapshot_contents(cloud.nodes_dir) == original_files
 
 
-def test_outer_override_of_a_per_node_file_moves_to_that_node(product: Product, tmp_path: Path) -> None:
-    cloud = create_lcm_cloud(product, tmp_path, 5, None, "1", "2")
+def test_outer_override_of_a_per_node_file_moves_to_that_node(cli: CommandLine, tmp_path: Path) -> None:
+    cloud = create_lcm_cloud(cli, tmp_path, 5, None, "1", "2")
     for node in ("1", "2"):
-        (cloud.trees / f"node-{node}/etc/hiera/override/node/node-{node}.example.com.yaml").unlink()
-    (cloud.trees / "node-2/etc/hiera/override/configuration/node-2.example.com.yaml").unlink()
+        (cloud.nodes_dir / f"node-{node}/etc/hiera/override/node/node-{node}.example.com.yaml").unlink()
+    (cloud.nodes_dir / "node-2/etc/hiera/override/configuration/node-2.example.com.yaml").unlink()
     cloud.upload()
     cloud.put_overrides(
         "override/node", {FQDN: {"one": 1}, "node-2.example.com": {"two": 2}, "node-9.x": {"n": 9}}, None
@@ -283,11 +283,11 @@ def test_outer_override_of_a_per_node_file_moves_to_that_node(product: Product, 
     cloud.assert_idle()
 
 
-def test_outer_overrides_keep_their_level(product: Product, tmp_path: Path) -> None:
-    cloud = create_lcm_cloud(product, tmp_path, 5, None, "1", "2")
+def test_outer_overrides_keep_their_level(cli: CommandLine, tmp_path: Path) -> None:
+    cloud = create_lcm_cloud(cli, tmp_path, 5, None, "1", "2")
     role = (("role", "compute"),)
     with cloud.open_client() as client:
-        lcm.upload_trees(client, 5, cloud.trees, role)
+        lcm.upload_trees(client, 5, cloud.nodes_dir, role)
         plugins = cloud.get_definition_id(client, "plugins")
         client.put_overrides(5, (), plugins, {"ldap": {"everywhere": 1}, "fresh": {"made": 1}})
         client.put_overrides(5, role, plugins, {"ldap": {"of the role": 1}})
@@ -306,9 +306,9 @@ def test_outer_overrides_keep_their_level(product: Product, tmp_path: Path) -> N
     assert cloud.read_file("plugins/ldap", "2") == expected_values
     assert cloud.read_file("plugins/ldap", "1") == {**expected_values, "of the node": 1}
     assert cloud.read_file("plugins/fresh", "1") == cloud.read_file("plugins/fresh", "2") == {"made": 1}
-    product.pop_writes()
+    cli.pop_writes()
     assert cloud.sync(*levels).code == ExitCode.OK
-    assert product.pop_writes() == []
+    assert cli.pop_writes() == []
 
 
 def test_invalid_override_is_kept_and_reported(cloud: LcmCloud) -> None:
@@ -330,9 +330,9 @@ def test_invalid_override_is_kept_and_reported(cloud: LcmCloud) -> None:
     cloud.assert_idle()
 
 
-def test_overrides_of_single_files_are_not_moved(product: Product, tmp_path: Path) -> None:
+def test_overrides_of_single_files_are_not_moved(cli: CommandLine, tmp_path: Path) -> None:
     """``override/node`` names both a directory and each node's file. Without a takeover it is only the file."""
-    cloud = create_lcm_cloud(product, tmp_path)
+    cloud = create_lcm_cloud(cli, tmp_path)
     assert cloud.sync().code == ExitCode.OK
     cloud.put_overrides("override/node", {"nova": {"debug": False}})
     cloud.put_overrides("override/configuration", {"cluster": {"x": 1}})
@@ -346,7 +346,7 @@ def test_overrides_of_single_files_are_not_moved(product: Product, tmp_path: Pat
 
 def test_node_file_can_be_overridden_after_the_takeover(cloud: LcmCloud) -> None:
     assert cloud.sync().code == ExitCode.OK
-    set_override(cloud.product, "override/node", "1", "nova.debug", False)
+    set_override(cloud.command_line, "override/node", "1", "nova.debug", False)
     assert cloud.sync().code == ExitCode.OK
     assert cloud.read_file(f"override/node/{FQDN}") == {"debug": True, "nova": {"debug": False}}
     cloud.assert_idle()
@@ -354,7 +354,7 @@ def test_node_file_can_be_overridden_after_the_takeover(cloud: LcmCloud) -> None
 
 def test_directory_document_is_ignored_after_the_takeover(cloud: LcmCloud) -> None:
     assert cloud.sync().code == ExitCode.OK
-    paths = [cloud.trees / f"node-1/etc/hiera/{name}.yaml" for name in ("plugins/ldap", f"override/node/{FQDN}")]
+    paths = [cloud.nodes_dir / f"node-1/etc/hiera/{name}.yaml" for name in ("plugins/ldap", f"override/node/{FQDN}")]
     for path in paths:
         path.unlink()
     assert cloud.sync().code == ExitCode.OK
@@ -368,7 +368,7 @@ def test_directory_document_is_ignored_after_the_takeover(cloud: LcmCloud) -> No
 
 def test_file_that_failed_in_the_first_run_is_taken_over_later(cloud: LcmCloud) -> None:
     cloud.put_overrides("plugins", {"ldap": {"more": 2}})
-    path = cloud.trees / "node-1/etc/hiera/plugins/ldap.yaml"
+    path = cloud.nodes_dir / "node-1/etc/hiera/plugins/ldap.yaml"
     path.write_text("broken: [\n")
     assert cloud.sync().code == ExitCode.PARTIAL
     assert cloud.get_overrides("plugins") == {"ldap": {"more": 2}}
@@ -394,16 +394,16 @@ def test_plan_digest_covers_moves(cloud: LcmCloud) -> None:
     cloud.assert_idle()
 
 
-def test_history_shows_the_origin_and_author_of_a_moved_override(product: Product, tmp_path: Path) -> None:
-    cloud = create_lcm_cloud(product, tmp_path).upload()
+def test_history_shows_the_origin_and_author_of_a_moved_override(cli: CommandLine, tmp_path: Path) -> None:
+    cloud = create_lcm_cloud(cli, tmp_path).upload()
     cloud.put_overrides("plugins", {"ldap": {"more": 7}}, author="Zoë", comment="ticket 7")
     assert cloud.sync().code == ExitCode.OK
     address = ("--env", 5, "--level", "nodes=1")
-    history = product("history", "list", *address, "-r", "plugins/ldap", "-c", "comment").out
+    history = cli("history", "list", *address, "-r", "plugins/ldap", "-c", "comment").out
     assert "moved from plugins.ldap, set by Zoë on" in history
     assert "ticket 7" in history
-    assert "moved to plugins/ldap" in product("history", "list", *address, "-r", "plugins").out
-    assert "moved from plugins.ldap" in " ".join(product("override", "list", "--env", 5, "--details").out.split())
+    assert "moved to plugins/ldap" in cli("history", "list", *address, "-r", "plugins").out
+    assert "moved from plugins.ldap" in " ".join(cli("override", "list", "--env", 5, "--details").out.split())
 
 
 def test_every_format_reports_the_takeover(cloud: LcmCloud) -> None:
@@ -416,7 +416,7 @@ def test_every_format_reports_the_takeover(cloud: LcmCloud) -> None:
             assert "not a mapping" in result.out
         cloud.put_overrides("plugins/ldap", {})
         cloud.put_overrides("plugins", {"ldap": {"ldap": {"password": "CANARY"}}, "odd": 1})
-        delete_local_records(cloud.product)
+        delete_local_records(cloud.command_line)
         with cloud.open_client() as client:
             definition_id = cloud.get_definition_id(client, "records")
             client.put_values(5, build_levels("1"), definition_id, {})
@@ -435,11 +435,11 @@ KILLS = [
 
 @pytest.mark.parametrize(("point", "server"), KILLS)
 def test_killed_move_neither_loses_nor_duplicates_overrides(
-    product: Product, tmp_path: Path, request: pytest.FixtureRequest, point: str, server: str
+    cli: CommandLine, tmp_path: Path, request: pytest.FixtureRequest, point: str, server: str
 ) -> None:
     url = None if server == "embedded" else request.getfixturevalue("legacy_url")
     env = 5 if url is None else 200 + sorted(TAKEOVER_NAMES).index(point)
-    cloud = create_lcm_cloud(product, tmp_path, env, url).upload()
+    cloud = create_lcm_cloud(cli, tmp_path, env, url).upload()
     entries = [entry for entry in DIRECTORY_ENTRIES if url is None or entry.data_source in lcm.DATA_SOURCES]
     contents = {(directory, stem): {"added": stem} for directory, stem, _ in entries}
     documents: dict[str, dict[str, Any]] = {}

@@ -23,8 +23,8 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.configdb.level_merge import merge_levels
 from tests.support import lcm
+from tests.support.command_line import create_command_line
 from tests.support.processes import fork, wait_for_child
-from tests.support.product import create_product
 from tests.support.takeover import DIRECTORY_ENTRIES, FQDN, DirectoryEntry, LcmCloud, build_levels, create_lcm_cloud
 
 FAILPOINTS = sorted(failpoints.TAKEOVER_NAMES | failpoints.RUN_NAMES)
@@ -39,7 +39,7 @@ class TakeoverMachine(RuleBasedStateMachine):
         super().__init__()
         self.directory = Path(tempfile.mkdtemp(prefix="takeover-machine-"))
         self.patch = pytest.MonkeyPatch()
-        self.product = create_product(self.directory / "state", self.patch)
+        self.command_line = create_command_line(self.directory / "state", self.patch)
         self.numbers = itertools.count(1000)
 
     def teardown(self) -> None:
@@ -48,8 +48,8 @@ class TakeoverMachine(RuleBasedStateMachine):
 
     @initialize(is_tuning_box=st.booleans())
     def create_cloud(self, *, is_tuning_box: bool) -> None:
-        self.product.mimics_tuning_box = is_tuning_box
-        self.cloud: LcmCloud = create_lcm_cloud(self.product, self.directory, 5).upload()
+        self.command_line.mimics_tuning_box = is_tuning_box
+        self.cloud: LcmCloud = create_lcm_cloud(self.command_line, self.directory, 5).upload()
         self.node_values = {entry: self.cloud.read_file(entry.path) for entry in ENTRIES}
         self.directory_values = {
             directory: self.cloud.get_values(directory) for directory in ("plugins", "override/configuration")
@@ -164,16 +164,16 @@ class TakeoverMachine(RuleBasedStateMachine):
             assert self.cloud.get_values(directory) == values
         assert self.cloud.list_paths() == self.paths
         if not conflicting_targets:
-            self.product.pop_writes()
+            self.command_line.pop_writes()
             assert self.cloud.sync("--parallel", 1).code == ExitCode.OK
-            assert self.product.pop_writes() == []
+            assert self.command_line.pop_writes() == []
 
     @rule(entry=st.sampled_from(ENTRIES))
     def node_rewrites_file(self, entry: DirectoryEntry) -> None:
         """Complete a run first: until then, the node's edit cannot be distinguished from the old plugin's."""
         self.resolve_conflicts()
         self.node_values[entry] = {**self.node_values[entry], "own": next(self.numbers), "a": next(self.numbers)}
-        path = self.cloud.trees / f"node-1/etc/hiera/{entry.path}.yaml"
+        path = self.cloud.nodes_dir / f"node-1/etc/hiera/{entry.path}.yaml"
         path.write_text(yaml.safe_dump(self.node_values[entry]))
 
     def resolve_conflicts(self) -> None:

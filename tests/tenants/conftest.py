@@ -8,16 +8,16 @@ from contextlib import closing
 import pytest
 
 from configdb_sync.api.embedded import connect_embedded
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 from tests.tenants.support import open_state_registry
 from tests.tenants.synced_state import SyncedState
 
 
 @pytest.fixture
-def state(product: Product) -> Iterator[SyncedState]:
-    product.state.mkdir(mode=0o700)
+def state(cli: CommandLine) -> Iterator[SyncedState]:
+    cli.state.mkdir(mode=0o700)
     with (
-        closing(open_state_registry(product.state)) as registry,
-        connect_embedded(f"sqlite:///{product.state / 'configdb.sqlite'}") as client,
+        closing(open_state_registry(cli.state)) as registry,
+        connect_embedded(f"sqlite:///{cli.state / 'configdb.sqlite'}") as client,
     ):
-        yield SyncedState(product.state, registry, client)
+        yield SyncedState(cli.state, registry, client)

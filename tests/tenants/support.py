@@ -24,8 +24,8 @@ from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.urls import build_url
 from configdb_sync.web.requests import parse_target
 from tests.support import outputs
+from tests.support.command_line import CommandLine, Result
 from tests.support.processes import build_command, build_environ
-from tests.support.product import Product, Result
 from tests.tenants import openapi_check
 
 LISTEN_PATTERN = re.compile(r"listens on http://127\.0\.0\.1:(\d+)")
@@ -234,7 +234,7 @@ class Service:
 
     def connect_as_user(self, tenant: str) -> Api:
         """Return a client of the public endpoint with a tenant's token."""
-        return Api(self.public_port, Product(self.state)("tenant", "token", tenant).out.strip())
+        return Api(self.public_port, CommandLine(self.state)("tenant", "token", tenant).out.strip())
 
 
 @contextlib.contextmanager

@@ -10,7 +10,7 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Component
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
-from tests.support.product import Product, Result
+from tests.support.command_line import CommandLine, Result
 from tests.tenants.support import create_change
 
 ENVIRONMENT_ID = 7
@@ -44,7 +44,7 @@ class SyncedState:
 
     def run(self, *arguments: object, exit_code: int = 0) -> Result:
         """Run a ``tenant`` command in this process, and assert its exit code."""
-        result = Product(self.path)("tenant", *arguments)
+        result = CommandLine(self.path)("tenant", *arguments)
         assert result.code == exit_code, result.out + result.err
         return result
 

@@ -18,8 +18,8 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.rows import build_change_info
 from configdb_sync.tenants.status import Status
+from tests.support.command_line import CommandLine
 from tests.support.processes import run
-from tests.support.product import Product
 from tests.tenants.support import Api, create_change, open_state_registry, read_public_port, run_tenant_service, url_for
 
 EXAMPLE = Path(__file__).parents[2] / "examples/small-cloud"
@@ -33,9 +33,9 @@ def cloud(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def registry(product: Product) -> Iterator[Registry]:
-    product.state.mkdir(mode=0o700)
-    with closing(open_state_registry(product.state)) as registry:
+def registry(cli: CommandLine) -> Iterator[Registry]:
+    cli.state.mkdir(mode=0o700)
+    with closing(open_state_registry(cli.state)) as registry:
         yield registry
 
 
@@ -45,70 +45,68 @@ def read_status(registry: Registry, tenant: str, name: str) -> tuple[Status | No
     return resource.status, resource.details
 
 
-def sync(product: Product, cloud: Path, *options: object) -> int:
+def sync(cli: CommandLine, cloud: Path, *options: object) -> int:
     """Run a sync, and return its exit code."""
-    return product("sync", "--env", ENVIRONMENT_ID, "--from", cloud, *options).code
+    return cli("sync", "--env", ENVIRONMENT_ID, "--from", cloud, *options).code
 
 
-def set_override(product: Product, data_source: str, assignment: str) -> int:
+def set_override(cli: CommandLine, data_source: str, assignment: str) -> int:
     """Set an override for node 2, and return the exit code."""
-    return product(
-        "override", "set", "--new-key", "--env", ENVIRONMENT_ID, "-r", data_source, "--node", 2, assignment
-    ).code
+    return cli("override", "set", "--new-key", "--env", ENVIRONMENT_ID, "-r", data_source, "--node", 2, assignment).code
 
 
-def test_sync_registers_home_and_data_sources(product: Product, cloud: Path, registry: Registry) -> None:
-    assert sync(product, cloud, "--tenant", "Bob's") == 0
+def test_sync_registers_home_and_data_sources(cli: CommandLine, cloud: Path, registry: Registry) -> None:
+    assert sync(cli, cloud, "--tenant", "Bob's") == 0
     assert registry.get_tenant("Bob's").status is Status.ACTIVE
     assert read_status(registry, "Bob's", "astute") == (Status.ACTIVE, None)
     # A different tenant setting in a later run moves nothing.
-    assert sync(product, cloud, "--tenant", "other") == 0
+    assert sync(cli, cloud, "--tenant", "other") == 0
     assert registry.find_home(ENVIRONMENT_ID) == registry.get_tenant("Bob's")
 
 
-def test_moved_data_source_keeps_syncing(product: Product, cloud: Path, registry: Registry) -> None:
-    assert sync(product, cloud) == 0
+def test_moved_data_source_keeps_syncing(cli: CommandLine, cloud: Path, registry: Registry) -> None:
+    assert sync(cli, cloud) == 0
     registry.create(create_change(), "b")
-    assert product("tenant", "move", "admin", "b", "--env", ENVIRONMENT_ID, "-r", "astute").code == 0
-    assert set_override(product, "astute", "debug=true") == 0
-    assert sync(product, cloud) == 0
+    assert cli("tenant", "move", "admin", "b", "--env", ENVIRONMENT_ID, "-r", "astute").code == 0
+    assert set_override(cli, "astute", "debug=true") == 0
+    assert sync(cli, cloud) == 0
     assert read_status(registry, "b", "astute") == (Status.ACTIVE, None)
     assert "\ndebug: true" in (cloud / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
 
 
 def test_data_sources_of_a_deleted_tenant_are_skipped_as_failed(
-    product: Product, cloud: Path, registry: Registry
+    cli: CommandLine, cloud: Path, registry: Registry
 ) -> None:
-    assert sync(product, cloud) == 0
+    assert sync(cli, cloud) == 0
     registry.create(create_change(), "b")
     registry.move(create_change(), [ResourcePath("admin", ENVIRONMENT_ID, "globals")], "b")
-    assert set_override(product, "globals", "globals_new=1") == 0
+    assert set_override(cli, "globals", "globals_new=1") == 0
     registry.mark_deleted(create_change(), "b", retention=10**16)
-    assert set_override(product, "astute", "new=1") == 0
-    result = product("sync", "--env", ENVIRONMENT_ID, "--from", cloud)
+    assert set_override(cli, "astute", "new=1") == 0
+    result = cli("sync", "--env", ENVIRONMENT_ID, "--from", cloud)
     assert result.code == ExitCode.PARTIAL
     assert "tenant 'b', is marked for deletion" in result.out
     assert "new:" in (cloud / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
     assert not any("new:" in path.read_text() for path in cloud.glob("node-2/**/globals.yaml"))
     registry.recover(create_change(), "b")
-    assert sync(product, cloud) == 0
+    assert sync(cli, cloud) == 0
 
 
-def test_sync_recreates_purged_data_sources(product: Product, cloud: Path, registry: Registry) -> None:
+def test_sync_recreates_purged_data_sources(cli: CommandLine, cloud: Path, registry: Registry) -> None:
     """After a purge, the next sync removes the tenant's overrides from the nodes and uses ``--tenant`` again (T5)."""
-    assert sync(product, cloud, "--tenant", "a") == 0
-    assert set_override(product, "astute", "debug=true") == 0
-    assert sync(product, cloud) == 0
+    assert sync(cli, cloud, "--tenant", "a") == 0
+    assert set_override(cli, "astute", "debug=true") == 0
+    assert sync(cli, cloud) == 0
     file = cloud / "node-2/etc/fuel/cluster/1/astute.yaml"
     assert "\ndebug: true" in file.read_text()
     registry.mark_deleted(build_change_info(SystemClock(), "test", "here"), "a", retention=0)
-    assert product("tenant", "purge").code == 0
-    assert sync(product, cloud, "--tenant", "second") == 0
+    assert cli("tenant", "purge").code == 0
+    assert sync(cli, cloud, "--tenant", "second") == 0
     home = registry.find_home(ENVIRONMENT_ID)
     assert home is not None
     assert home.id == "second"
     assert "\ndebug: true" not in file.read_text()
-    with connect_embedded(f"sqlite:///{product.state / 'configdb.sqlite'}") as client:
+    with connect_embedded(f"sqlite:///{cli.state / 'configdb.sqlite'}") as client:
         components = {
             component.name: [definition.name for definition in component.definitions]
             for component in client.list_components()
@@ -117,39 +115,37 @@ def test_sync_recreates_purged_data_sources(product: Product, cloud: Path, regis
     assert "astute" in components[format_component_name("second", ENVIRONMENT_ID)]
 
 
-def test_killed_run_turns_from_build_to_error(product: Product, cloud: Path, registry: Registry) -> None:
+def test_killed_run_turns_from_build_to_error(cli: CommandLine, cloud: Path, registry: Registry) -> None:
     """The service notices that the run has died, and the next sync clears the error (S8)."""
-    assert sync(product, cloud) == 0
+    assert sync(cli, cloud) == 0
     file = cloud / "node-2/etc/fuel/cluster/1/astute.yaml"
     file.write_text(file.read_text() + "fresh: 1\n")
-    process = run(
-        product.state, "sync", "--env", ENVIRONMENT_ID, "--from", cloud, CONFIGDB_SYNC_FAILPOINT="before-upload"
-    )
+    process = run(cli.state, "sync", "--env", ENVIRONMENT_ID, "--from", cloud, CONFIGDB_SYNC_FAILPOINT="before-upload")
     assert process.returncode == -signal.SIGKILL
     status, _ = read_status(registry, "admin", "astute")
     assert status is Status.BUILD
-    with run_tenant_service(product.state, "--max-age", "0", "--workers", "1") as (api, _):
+    with run_tenant_service(cli.state, "--max-age", "0", "--workers", "1") as (api, _):
         data_source = api.get(url_for("admin", ENVIRONMENT_ID, "astute")).json
         assert data_source["status"] == "ERROR"
         assert "died" in data_source["status_details"]
         assert api.get(url_for("admin")).json["status"] == "ERROR"
-        assert sync(product, cloud) == 0
+        assert sync(cli, cloud) == 0
         assert api.get(url_for("admin")).json["status"] == "ACTIVE"
 
 
 def test_values_are_read_and_overridden_through_the_tenants_url(
-    product: Product, cloud: Path, registry: Registry
+    cli: CommandLine, cloud: Path, registry: Registry
 ) -> None:
-    assert sync(product, cloud) == 0
+    assert sync(cli, cloud) == 0
     registry.create(create_change(), "b")
     registry.move(create_change(), [ResourcePath("admin", ENVIRONMENT_ID, "globals")], "b")
-    with run_tenant_service(product.state, "--drivers", "none", "--public", "127.0.0.1:0") as (api, process):
+    with run_tenant_service(cli.state, "--drivers", "none", "--public", "127.0.0.1:0") as (api, process):
         port = read_public_port(process)
         url = f"{url_for('admin', ENVIRONMENT_ID, 'astute')}?level=nodes=2"
         response = api.get(url)
         assert (response.status, response.json["effective"]["uid"], response.json["status"]) == (200, "2", "ACTIVE")
         assert api("HEAD", url).etag == response.etag
-        user = Api(port, product("tenant", "token", "admin").out.strip())
+        user = Api(port, cli("tenant", "token", "admin").out.strip())
         assert user.get(url).json["effective"] == response.json["effective"]
         assert user.put(url, json={"debug": True}).status == 405
         assert user.get(f"{url_for('admin', ENVIRONMENT_ID, 'globals')}?level=nodes=2").status == 404
@@ -166,5 +162,5 @@ def test_values_are_read_and_overridden_through_the_tenants_url(
         assert api.put(url_for("admin", ENVIRONMENT_ID), json={}).status == 405
         for level, status in (("x", 400), ("unknown=1", 404)):
             assert api.get(f"{url_for('admin', ENVIRONMENT_ID, 'astute')}?level={level}").status == status
-    assert sync(product, cloud) == 0
+    assert sync(cli, cloud) == 0
     assert "\nfresh: 1\n" in (cloud / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()

@@ -9,39 +9,39 @@ import yaml
 
 from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.common.exit_codes import ExitCode
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 
 
-def read_documents(trees: Path, node: str) -> dict[str, dict[str, Any]]:
+def read_documents(nodes_dir: Path, node: str) -> dict[str, dict[str, Any]]:
     paths = {"astute": "etc/fuel/cluster/5/astute.yaml", "globals": "etc/hiera/globals.yaml"}
-    return {name: yaml.safe_load((trees / f"node-{node}" / path).read_text()) for name, path in paths.items()}
+    return {name: yaml.safe_load((nodes_dir / f"node-{node}" / path).read_text()) for name, path in paths.items()}
 
 
-def test_sync_continues_an_older_plugins_environment(product: Product, tmp_path: Path) -> None:
-    trees = create_node_trees(tmp_path / "trees", "1", "2")
-    product.state.mkdir(mode=0o700)
-    with connect_embedded(f"sqlite:///{product.state / 'configdb.sqlite'}") as client:
+def test_sync_continues_an_older_plugins_environment(cli: CommandLine, tmp_path: Path) -> None:
+    nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
+    cli.state.mkdir(mode=0o700)
+    with connect_embedded(f"sqlite:///{cli.state / 'configdb.sqlite'}") as client:
         component = client.create_component("legacy", ["astute", "globals"])
         environment = client.create_environment(5, [component.id], ["nodes"])
         definition_ids = {name: definition.id for name, definition in client.get_definitions(environment).items()}
         for node in ("1", "2"):
-            documents = read_documents(trees, node)
+            documents = read_documents(nodes_dir, node)
             if node == "2":
                 documents["astute"]["nova"]["workers"] = 99
             for name, document in documents.items():
                 client.put_values(5, (("nodes", node),), definition_ids[name], document)
         client.put_overrides(5, (("nodes", "1"),), definition_ids["globals"], {"use_syslog": False})
-    product.pop_writes()
-    sync_command = ("sync", "--env", 5, "--from", trees)
-    result = product(*sync_command)
+    cli.pop_writes()
+    sync_command = ("sync", "--env", 5, "--from", nodes_dir)
+    result = cli(*sync_command)
     assert result.code == ExitCode.PARTIAL
     assert "node 2, file astute.yaml" in result.out
     assert "'nova'" in result.out
     assert "0 documents uploaded, 1 file written" in result.out
-    assert read_documents(trees, "1")["globals"]["use_syslog"] is False
-    assert product(*sync_command, "--node", 2, "--accept-node").code == ExitCode.OK
-    assert "astute, globals" in product("tenant", "adopt", "admin", "--env", 5).out
-    product.pop_writes()
-    assert product(*sync_command).code == ExitCode.OK
-    assert product.pop_writes() == []
+    assert read_documents(nodes_dir, "1")["globals"]["use_syslog"] is False
+    assert cli(*sync_command, "--node", 2, "--accept-node").code == ExitCode.OK
+    assert "astute, globals" in cli("tenant", "adopt", "admin", "--env", 5).out
+    cli.pop_writes()
+    assert cli(*sync_command).code == ExitCode.OK
+    assert cli.pop_writes() == []

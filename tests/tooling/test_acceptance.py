@@ -22,9 +22,9 @@ from tests.lab import nodes as lab_nodes
 from tests.lab.certificates import create_master_certificate
 from tests.lab.laboratory import Laboratory
 from tests.nailgun.conftest import create_small_nailgun
+from tests.support.command_line import CommandLine
 from tests.support.keystone import PASSWORD
 from tests.support.nailgun import Nailgun, serve_nailgun
-from tests.support.product import Product
 from tests.support.trees import create_node_trees
 
 
@@ -59,7 +59,7 @@ class FakeMaster:
 
 
 @pytest.fixture
-def master(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeMaster]:
+def master(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeMaster]:
     fake = FakeMaster(create_small_nailgun())
     version = {"metadata": {"plugin_id": 1}, "configdb": {"value": "catalog"}}
     section = {"metadata": {"enabled": False, "chosen_id": 1, "versions": [version]}}
@@ -69,7 +69,7 @@ def master(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     certificate, key = create_master_certificate(tmp_path)
     monkeypatch.setattr(acceptance, "CERTIFICATE", str(certificate))
     monkeypatch.setattr(acceptance, "POLL_SECONDS", 0)
-    monkeypatch.setenv("CONFIGDB_SYNC_STATE", str(product.state))
+    monkeypatch.setenv("CONFIGDB_SYNC_STATE", str(cli.state))
     with serve_nailgun(fake.nailgun, (certificate, key)):
         yield fake
 
@@ -87,7 +87,7 @@ def install_mco(laboratory: Laboratory, directory: Path) -> None:
 
 @pytest.fixture
 def run_task(
-    master: FakeMaster, product: Product, laboratory: Laboratory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    master: FakeMaster, cli: CommandLine, laboratory: Laboratory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Callable[[], object]:
     """Give the master one real node, ``mco`` and ``configdb-sync``. Returns a function that runs the plugin's task."""
     node_id, node = next(iter(laboratory.nodes.items()))
@@ -98,38 +98,38 @@ def run_task(
     install_mco(laboratory, tmp_path)
     monkeypatch.setenv("PATH", f"{tmp_path}:{Path(sys.executable).parent}:{os.environ['PATH']}")
     monkeypatch.setenv("CONFIGDB_SYNC_MCO_CONFIG", str(laboratory.config))
-    return lambda: product("sync", "--env", 5, "--from", "mcollective", "--node", node_id, "--stage", "main")
+    return lambda: cli("sync", "--env", 5, "--from", "mcollective", "--node", node_id, "--stage", "main")
 
 
-def list_overrides(product: Product) -> list[object]:
-    return list(json.loads(product("override", "list", "--env", 5, "--format", "json").out)["overrides"])
+def list_overrides(cli: CommandLine) -> list[object]:
+    return list(json.loads(cli("override", "list", "--env", 5, "--format", "json").out)["overrides"])
 
 
 def test_a_working_plugin_passes_and_keeps_existing_rules(
-    master: FakeMaster, run_task: Callable[[], object], product: Product
+    master: FakeMaster, run_task: Callable[[], object], cli: CommandLine
 ) -> None:
     run_task()
-    product("override", "set", "configdb_acceptance=mine", "--node", master.nailgun.nodes[0]["id"], "--new-key")
+    cli("override", "set", "configdb_acceptance=mine", "--node", master.nailgun.nodes[0]["id"], "--new-key")
     run_task()
-    (rule,) = list_overrides(product)
+    (rule,) = list_overrides(cli)
     master.deployments = [run_task, run_task]
     result = master.check()
     assert result.exit_code == 0, result.output
-    assert list_overrides(product) == [rule]
+    assert list_overrides(cli) == [rule]
     assert master.changes == ["PATCH attributes", "PUT changes", "PUT changes"]
     metadata = master.nailgun.attributes["editable"]["configdb-sync"]["metadata"]
     assert (metadata["enabled"], metadata["versions"][0]["configdb"]["value"]) == (True, "embedded")
 
 
 def test_a_deployment_without_the_task_fails(
-    master: FakeMaster, run_task: Callable[[], object], product: Product
+    master: FakeMaster, run_task: Callable[[], object], cli: CommandLine
 ) -> None:
     master.deployments = [run_task, lambda: None]
     result = master.check()
     assert result.exit_code == 1
     assert "globals.yaml did not get the override" in result.output
     assert "globals.yaml differs from ConfigDB in configdb_acceptance" in result.output
-    assert list_overrides(product) == []
+    assert list_overrides(cli) == []
 
 
 def test_stopped_nodes_fail_even_if_the_transaction_is_ready(master: FakeMaster) -> None:

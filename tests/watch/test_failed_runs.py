@@ -7,24 +7,28 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
-from tests.support.product import Product
+from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 from tests.watch.conftest import edit_node_file
 
 
-def list_outcomes(cli: Product) -> list[str]:
-    return [environment["last_run"]["outcome"] for environment in cli("status", "-f", "json").json["environments"]]
+def list_outcomes(synced_cli: CommandLine) -> list[str]:
+    return [
+        environment["last_run"]["outcome"] for environment in synced_cli("status", "-f", "json").json["environments"]
+    ]
 
 
-def test_sync_of_no_node_does_not_change_the_default_source(cli: Product, trees: Path, tmp_path: Path) -> None:
-    other_trees = create_node_trees(tmp_path / "other", "1", env=6)
-    assert cli("sync", "--from", other_trees, "--keep-runs", 1).code == ExitCode.ENVIRONMENT
-    assert list_outcomes(cli) == ["ENVIRONMENT"]
+def test_sync_of_no_node_does_not_change_the_default_source(
+    synced_cli: CommandLine, nodes_dir: Path, tmp_path: Path
+) -> None:
+    other_nodes_dir = create_node_trees(tmp_path / "other", "1", env=6)
+    assert synced_cli("sync", "--from", other_nodes_dir, "--keep-runs", 1).code == ExitCode.ENVIRONMENT
+    assert list_outcomes(synced_cli) == ["ENVIRONMENT"]
     for command in ("plan", "sync"):
-        result = cli(command)
-        assert (result.code, f"environment 5 from {trees}:" in result.out) == (ExitCode.OK, True)
-    edit_node_file(trees)
-    assert f"synced from {trees} (OK)" in cli("watch", "--apply").out
+        result = synced_cli(command)
+        assert (result.code, f"environment 5 from {nodes_dir}:" in result.out) == (ExitCode.OK, True)
+    edit_node_file(nodes_dir)
+    assert f"synced from {nodes_dir} (OK)" in synced_cli("watch", "--apply").out
 
 
 @pytest.mark.parametrize(
@@ -36,15 +40,15 @@ def test_sync_of_no_node_does_not_change_the_default_source(cli: Product, trees:
     ],
 )
 def test_typo_is_not_recorded_as_a_run(
-    cli: Product, trees: Path, options: tuple[object, ...], exit_code: ExitCode
+    synced_cli: CommandLine, nodes_dir: Path, options: tuple[object, ...], exit_code: ExitCode
 ) -> None:
-    assert cli("sync", "--from", trees, *options).code == exit_code
-    assert list_outcomes(cli) == ["OK"]
-    assert cli("watch").out == "environment 5: no findings\n"
+    assert synced_cli("sync", "--from", nodes_dir, *options).code == exit_code
+    assert list_outcomes(synced_cli) == ["OK"]
+    assert synced_cli("watch").out == "environment 5: no findings\n"
 
 
-def test_failed_deployment_task_is_a_finding_until_the_next_sync(cli: Product, trees: Path) -> None:
-    assert cli("sync", "--env", 5, "--from", trees, "--stage", "main", "--node", 9).code == ExitCode.USAGE
-    assert "run-failed" in cli("watch", "--apply").out
-    cli("sync")
-    assert cli("watch").code == ExitCode.OK
+def test_failed_deployment_task_is_a_finding_until_the_next_sync(synced_cli: CommandLine, nodes_dir: Path) -> None:
+    assert synced_cli("sync", "--env", 5, "--from", nodes_dir, "--stage", "main", "--node", 9).code == ExitCode.USAGE
+    assert "run-failed" in synced_cli("watch", "--apply").out
+    synced_cli("sync")
+    assert synced_cli("watch").code == ExitCode.OK

@@ -13,8 +13,8 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.store.findings import Finding, FindingKind
 from configdb_sync.watch.notifications import format_notification
 from tests.nailgun.conftest import create_small_nailgun
+from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun, serve_with_login
-from tests.support.product import Product
 from tests.watch.conftest import edit_node_file
 
 DRIFT = Finding(5, FindingKind.DRIFT, "changed on the node: debug", node="3", data_source="globals", count=1000)
@@ -33,56 +33,60 @@ def list_statuses(nailgun: Nailgun) -> list[str]:
     return [notification["status"] for notification in nailgun.notifications]
 
 
-def run_watch(product: Product, trees: Path, nailgun: Nailgun, *options: object) -> ExitCode:
-    return ExitCode(product("watch", "--env", 5, "--from", trees, "--nailgun", nailgun.url, *options).code)
+def run_watch(cli: CommandLine, nodes_dir: Path, nailgun: Nailgun, *options: object) -> ExitCode:
+    return ExitCode(cli("watch", "--env", 5, "--from", nodes_dir, "--nailgun", nailgun.url, *options).code)
 
 
-def test_finding_is_posted_once_and_marked_read_when_resolved(cli: Product, trees: Path, nailgun: Nailgun) -> None:
-    assert run_watch(cli, trees, nailgun) is ExitCode.OK
+def test_finding_is_posted_once_and_marked_read_when_resolved(
+    synced_cli: CommandLine, nodes_dir: Path, nailgun: Nailgun
+) -> None:
+    assert run_watch(synced_cli, nodes_dir, nailgun) is ExitCode.OK
     assert nailgun.notifications == []
-    edit_node_file(trees)
-    assert [run_watch(cli, trees, nailgun) for _ in range(3)] == [ExitCode.DRIFT] * 3
+    edit_node_file(nodes_dir)
+    assert [run_watch(synced_cli, nodes_dir, nailgun) for _ in range(3)] == [ExitCode.DRIFT] * 3
     (notification,) = nailgun.notifications
     assert (notification["cluster_id"], notification["topic"]) == (5, "warning")
     assert "node 1 (globals)" in notification["message"]
     assert list_statuses(nailgun) == ["unread"]
     nailgun.notifications[0]["status"] = "read"
-    run_watch(cli, trees, nailgun)
+    run_watch(synced_cli, nodes_dir, nailgun)
     assert list_statuses(nailgun) == ["read"], "a notification that was read is not posted again"
     nailgun.notifications[0]["status"] = "unread"
-    assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.OK
-    assert run_watch(cli, trees, nailgun) is ExitCode.OK
+    assert synced_cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
+    assert run_watch(synced_cli, nodes_dir, nailgun) is ExitCode.OK
     assert list_statuses(nailgun) == ["read"]
-    path = edit_node_file(trees)
+    path = edit_node_file(nodes_dir)
     path.write_text(path.read_text().replace("use_syslog: false", "use_syslog: maybe"))
-    run_watch(cli, trees, nailgun)
+    run_watch(synced_cli, nodes_dir, nailgun)
     assert list_statuses(nailgun) == ["read", "unread"], "a new change is a new finding"
 
 
-def test_failed_notification_is_retried(cli: Product, trees: Path, nailgun: Nailgun) -> None:
-    edit_node_file(trees)
+def test_failed_notification_is_retried(synced_cli: CommandLine, nodes_dir: Path, nailgun: Nailgun) -> None:
+    edit_node_file(nodes_dir)
     nailgun.handlers["/notifications"] = lambda _: Response("no", 500)
-    assert run_watch(cli, trees, nailgun) is ExitCode.DRIFT
+    assert run_watch(synced_cli, nodes_dir, nailgun) is ExitCode.DRIFT
     nailgun.handlers.clear()
-    assert run_watch(cli, trees, nailgun, "--no-notify") is ExitCode.DRIFT
+    assert run_watch(synced_cli, nodes_dir, nailgun, "--no-notify") is ExitCode.DRIFT
     assert nailgun.notifications == []
-    assert run_watch(cli, trees, nailgun) is ExitCode.DRIFT
+    assert run_watch(synced_cli, nodes_dir, nailgun) is ExitCode.DRIFT
     assert list_statuses(nailgun) == ["unread"]
     nailgun.notifications.clear()
-    assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.OK
-    assert run_watch(cli, trees, nailgun) is ExitCode.OK, "a deleted notification is no error"
+    assert synced_cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
+    assert run_watch(synced_cli, nodes_dir, nailgun) is ExitCode.OK, "a deleted notification is no error"
 
 
-def test_dashboard_link_shows_the_number_of_findings(cli: Product, trees: Path, nailgun: Nailgun) -> None:
+def test_dashboard_link_shows_the_number_of_findings(
+    synced_cli: CommandLine, nodes_dir: Path, nailgun: Nailgun
+) -> None:
     page_option = ("--page-url", "https://10.20.0.2:8083")
-    edit_node_file(trees)
-    run_watch(cli, trees, nailgun, *page_option)
+    edit_node_file(nodes_dir)
+    run_watch(synced_cli, nodes_dir, nailgun, *page_option)
     (link,) = nailgun.links
     assert link["description"].endswith(". 1 open finding")
-    assert cli("admin", "dashboard-link", "--env", 5, "--nailgun", nailgun.url, *page_option).code == ExitCode.OK
+    assert synced_cli("admin", "dashboard-link", "--env", 5, "--nailgun", nailgun.url, *page_option).code == ExitCode.OK
     assert link["description"].endswith(". 1 open finding"), "a command that does not know the count keeps it"
-    assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.OK
-    run_watch(cli, trees, nailgun, *page_option)
+    assert synced_cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
+    run_watch(synced_cli, nodes_dir, nailgun, *page_option)
     assert "open finding" not in link["description"]
 
 

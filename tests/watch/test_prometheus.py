@@ -17,9 +17,9 @@ import yaml
 
 from configdb_sync.common.exit_codes import ExitCode
 from tests.nailgun.conftest import create_small_nailgun
+from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
 from tests.support.ports import find_free_port
-from tests.support.product import Product
 from tests.tenants.support import Api, run_tenant_service
 from tests.watch.conftest import edit_node_file
 from tests.watch.test_monitoring import QUERIES, RULES
@@ -91,7 +91,7 @@ def run_prometheus(directory: Path, target: Api) -> Iterator[Prometheus]:
 
 
 @pytest.mark.needs("prometheus")
-def test_drift_is_reported_and_cleared_everywhere(cli: Product, trees: Path, tmp_path: Path) -> None:
+def test_drift_is_reported_and_cleared_everywhere(synced_cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     nailgun = create_small_nailgun()
     nailgun.nodes[:] = nailgun.nodes[:2]
     (tmp_path / "metrics.token").write_text(TOKEN)
@@ -99,13 +99,13 @@ def test_drift_is_reported_and_cleared_everywhere(cli: Product, trees: Path, tmp
     options = ("--drivers", "none", "--metrics-token-file", str(tmp_path / "metrics.token"))
     with (
         serve_with_login(nailgun),
-        run_tenant_service(cli.state, *options) as (api, _),
+        run_tenant_service(synced_cli.state, *options) as (api, _),
         run_prometheus(tmp_path, api) as prometheus,
     ):
 
         def check_watch(code: ExitCode, page_text: str, notification_statuses: list[str]) -> str:
             """Run the watch, check its exit code, the status page and Fuel's notifications, and return the page."""
-            assert cli("watch", "--env", 5, "--from", trees, "--nailgun", nailgun.url).code == code
+            assert synced_cli("watch", "--env", 5, "--from", nodes_dir, "--nailgun", nailgun.url).code == code
             page = api.get("/status/environments/5/findings").body.decode()
             assert page_text in page
             assert [notification["status"] for notification in nailgun.notifications] == notification_statuses
@@ -113,7 +113,7 @@ def test_drift_is_reported_and_cleared_everywhere(cli: Product, trees: Path, tmp
 
         check_watch(ExitCode.OK, "No open findings.", [])
         prometheus.wait_for('configdb_sync_keys_drifted{environment="5"}', "0")
-        edit_node_file(trees)
+        edit_node_file(nodes_dir)
         check_watch(ExitCode.DRIFT, "1 of 1 open findings", ["unread"])
         prometheus.wait_for('configdb_sync_keys_drifted{environment="5"}', "1")
         prometheus.wait_for('ALERTS{alertname="ConfigDBSyncDrift",environment="5"}', "1")
@@ -122,7 +122,7 @@ def test_drift_is_reported_and_cleared_everywhere(cli: Product, trees: Path, tmp
             query for query in QUERIES if prometheus.query_value(query.replace("$environment", ".*")) is None
         ]
         assert [query for query in empty_queries if "rate(" not in query] == []
-        assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.OK
+        assert synced_cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
         page = check_watch(ExitCode.OK, "No open findings.", ["read"])
         assert "Resolved in the last seven days" in page
         prometheus.wait_for('configdb_sync_keys_drifted{environment="5"}', "0")

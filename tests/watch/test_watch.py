@@ -21,20 +21,20 @@ from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.run import Run
 from configdb_sync.watch.round import LEASE_NAME
 from tests.nailgun.conftest import create_small_nailgun
+from tests.support.command_line import CommandLine, snapshot_contents
 from tests.support.nailgun import serve_with_login
-from tests.support.product import Product, snapshot_contents
 from tests.support.trees import create_node_trees
 from tests.watch.conftest import edit_node_file
 
 
 @contextmanager
-def open_database(product: Product) -> Iterator[Database]:
-    with closing(open_store(f"sqlite:///{product.state / 'configdb-sync.sqlite'}")) as database:
+def open_database(cli: CommandLine) -> Iterator[Database]:
+    with closing(open_store(f"sqlite:///{cli.state / 'configdb-sync.sqlite'}")) as database:
         yield database
 
 
-def run_watch(product: Product, trees: Path, *options: object, code: ExitCode) -> list[dict[str, Any]]:
-    result = product("watch", "--from", trees, "-f", "json", *options)
+def run_watch(cli: CommandLine, nodes_dir: Path, *options: object, code: ExitCode) -> list[dict[str, Any]]:
+    result = cli("watch", "--from", nodes_dir, "-f", "json", *options)
     assert result.code == code, result.out + result.err
     environments: list[dict[str, Any]] = result.json["environments"]
     return environments
@@ -45,29 +45,33 @@ def list_kinds(environment: dict[str, Any]) -> list[str]:
     return [f"{finding['kind']} {finding['node']}".strip() for finding in environment["findings"]]
 
 
-def test_manual_edit_is_found_and_resolved_by_the_next_sync(cli: Product, trees: Path) -> None:
-    (clean_round,) = run_watch(cli, trees, code=ExitCode.OK)
+def test_manual_edit_is_found_and_resolved_by_the_next_sync(synced_cli: CommandLine, nodes_dir: Path) -> None:
+    (clean_round,) = run_watch(synced_cli, nodes_dir, code=ExitCode.OK)
     assert (clean_round["findings"], clean_round["nodes"], clean_round["outcome"]) == ([], 2, "OK")
-    edit_node_file(trees)
-    before = snapshot_contents(trees)
-    (first_round,) = run_watch(cli, trees, code=ExitCode.DRIFT)
-    (second_round,) = run_watch(cli, trees, code=ExitCode.DRIFT)
+    edit_node_file(nodes_dir)
+    before = snapshot_contents(nodes_dir)
+    (first_round,) = run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
+    (second_round,) = run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
     assert first_round["findings"] == second_round["findings"], "the finding keeps its first_seen"
     (finding,) = first_round["findings"]
     assert (finding["kind"], finding["node"], finding["data_source"], finding["count"]) == ("drift", "1", "globals", 1)
     assert finding["text"] == "changed on the node: use_syslog"
-    assert snapshot_contents(trees) == before
-    assert cli.pop_writes() == []
-    result = cli("watch", "--last")
+    assert snapshot_contents(nodes_dir) == before
+    assert synced_cli.pop_writes() == []
+    result = synced_cli("watch", "--last")
     assert "drift: node 1 globals: changed on the node: use_syslog; since " in result.out
     assert result.code == ExitCode.DRIFT
-    assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.OK
-    assert cli("watch", "--last").out == "environment 5: no findings\n", "the sync itself resolves the finding"
+    assert synced_cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
+    assert synced_cli("watch", "--last").out == "environment 5: no findings\n", "the sync itself resolves the finding"
 
 
 @pytest.mark.parametrize(("options", "expected"), [((), 2), (("--parallel", 4), 4)])
 def test_parallelism_is_low_by_default(
-    cli: Product, trees: Path, monkeypatch: pytest.MonkeyPatch, options: tuple[object, ...], expected: int
+    synced_cli: CommandLine,
+    nodes_dir: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    options: tuple[object, ...],
+    expected: int,
 ) -> None:
     original_plan: Callable[[Run], Plan] = Run.plan
     parallel_values = []
@@ -77,73 +81,73 @@ def test_parallelism_is_low_by_default(
         return original_plan(run)
 
     monkeypatch.setattr(Run, "plan", record_parallel)
-    run_watch(cli, trees, *options, code=ExitCode.OK)
+    run_watch(synced_cli, nodes_dir, *options, code=ExitCode.OK)
     assert parallel_values == [expected]
 
 
-def test_status_exit_code_reflects_findings(cli: Product, trees: Path) -> None:
-    assert cli("status", "--exit-code").code == ExitCode.OK
-    edit_node_file(trees)
-    run_watch(cli, trees, code=ExitCode.DRIFT)
-    result = cli("status", "--exit-code")
-    assert (result.code, cli("status").code) == (ExitCode.DRIFT, ExitCode.OK)
-    assert cli("status", "-f", "json").json["environments"][0]["finding_count"] == 1
-    (trees / "node-1/etc/hiera/globals.yaml").write_text("- no mapping\n")
-    assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.PARTIAL
-    assert cli("status", "--exit-code").code == ExitCode.PARTIAL
+def test_status_exit_code_reflects_findings(synced_cli: CommandLine, nodes_dir: Path) -> None:
+    assert synced_cli("status", "--exit-code").code == ExitCode.OK
+    edit_node_file(nodes_dir)
+    run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
+    result = synced_cli("status", "--exit-code")
+    assert (result.code, synced_cli("status").code) == (ExitCode.DRIFT, ExitCode.OK)
+    assert synced_cli("status", "-f", "json").json["environments"][0]["finding_count"] == 1
+    (nodes_dir / "node-1/etc/hiera/globals.yaml").write_text("- no mapping\n")
+    assert synced_cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.PARTIAL
+    assert synced_cli("status", "--exit-code").code == ExitCode.PARTIAL
 
 
-def test_failing_environment_does_not_affect_others(cli: Product, trees: Path, tmp_path: Path) -> None:
-    assert cli("sync", "--env", 6, "--from", create_node_trees(tmp_path / "six", "7", env=6)).code == ExitCode.OK
-    edit_node_file(trees)
-    first_environment, second_environment = run_watch(cli, trees, code=ExitCode.PARTIAL)
+def test_failing_environment_does_not_affect_others(synced_cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
+    assert synced_cli("sync", "--env", 6, "--from", create_node_trees(tmp_path / "six", "7", env=6)).code == ExitCode.OK
+    edit_node_file(nodes_dir)
+    first_environment, second_environment = run_watch(synced_cli, nodes_dir, code=ExitCode.PARTIAL)
     assert list_kinds(first_environment) == ["drift 1"]
     assert list_kinds(second_environment) == ["node-failed 1", "node-failed 2", "node-failed 7"]
 
 
-def test_suggested_command_names_the_environment_of_its_finding(cli: Product) -> None:
-    assert cli("override", "set", "debug=true", "--node", 9, "--new-node", "--new-key").code == ExitCode.OK
-    assert "`configdb-sync node forget --env 5`" in cli("watch").out
+def test_suggested_command_names_the_environment_of_its_finding(synced_cli: CommandLine) -> None:
+    assert synced_cli("override", "set", "debug=true", "--node", 9, "--new-node", "--new-key").code == ExitCode.OK
+    assert "`configdb-sync node forget --env 5`" in synced_cli("watch").out
 
 
-def test_configdb_outage_is_a_finding_and_resolves_nothing(cli: Product, trees: Path) -> None:
-    edit_node_file(trees)
-    run_watch(cli, trees, code=ExitCode.DRIFT)
+def test_configdb_outage_is_a_finding_and_resolves_nothing(synced_cli: CommandLine, nodes_dir: Path) -> None:
+    edit_node_file(nodes_dir)
+    run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
 
     def raise_unavailable(_: object) -> None:
         raise UnavailableError("ConfigDB is unavailable")
 
-    cli.interceptor = raise_unavailable
-    (environment,) = run_watch(cli, trees, code=ExitCode.CONFIGDB)
+    synced_cli.interceptor = raise_unavailable
+    (environment,) = run_watch(synced_cli, nodes_dir, code=ExitCode.CONFIGDB)
     assert list_kinds(environment) == ["configdb-unavailable", "drift 1"]
     assert environment["outcome"] == "CONFIGDB"
     assert environment["nodes"] == 2, "the count of the last successful round is kept"
-    cli.interceptor = None
-    (environment,) = run_watch(cli, trees, code=ExitCode.DRIFT)
+    synced_cli.interceptor = None
+    (environment,) = run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
     assert list_kinds(environment) == ["drift 1"]
 
 
-def test_bus_outage_is_a_finding(cli: Product, tmp_path: Path) -> None:
+def test_bus_outage_is_a_finding(synced_cli: CommandLine, tmp_path: Path) -> None:
     config = tmp_path / "client.cfg"
     config.write_text(
         "connector = rabbitmq\nsecurityprovider = psk\nplugin.psk = x\nplugin.rabbitmq.vhost = mcollective\n"
         "plugin.rabbitmq.pool.size = 1\nplugin.rabbitmq.pool.1.host = 127.0.0.1\nplugin.rabbitmq.pool.1.port = 1\n"
         "plugin.rabbitmq.pool.1.user = mcollective\nplugin.rabbitmq.pool.1.password = CANARY\n"
     )
-    result = cli("watch", "--from", "mcollective", "--mco-config", config, "--mco-attempts", 1)
+    result = synced_cli("watch", "--from", "mcollective", "--mco-config", config, "--mco-attempts", 1)
     assert result.code == ExitCode.NODES, result.out + result.err
     assert "nodes-unavailable: " in result.out
     assert "CANARY" not in result.out
 
 
 def test_internal_error_is_a_finding_without_its_message(
-    cli: Product, trees: Path, monkeypatch: pytest.MonkeyPatch
+    synced_cli: CommandLine, nodes_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def raise_error(_: Run) -> Plan:
         raise RuntimeError("CANARY")
 
     monkeypatch.setattr(Run, "plan", raise_error)
-    (environment,) = run_watch(cli, trees, code=ExitCode.PARTIAL)
+    (environment,) = run_watch(synced_cli, nodes_dir, code=ExitCode.PARTIAL)
     (finding,) = environment["findings"]
     assert "RuntimeError" in finding["text"]
     assert "CANARY" not in finding["text"]
@@ -160,18 +164,18 @@ def simulate_run(database: Database) -> Iterator[None]:
         yield
 
 
-def test_environment_with_a_running_sync_is_skipped(cli: Product, trees: Path) -> None:
-    edit_node_file(trees)
-    with open_database(cli) as database, simulate_run(database):
-        (environment,) = run_watch(cli, trees, code=ExitCode.OK)
+def test_environment_with_a_running_sync_is_skipped(synced_cli: CommandLine, nodes_dir: Path) -> None:
+    edit_node_file(nodes_dir)
+    with open_database(synced_cli) as database, simulate_run(database):
+        (environment,) = run_watch(synced_cli, nodes_dir, code=ExitCode.OK)
         assert (environment["outcome"], environment["findings"]) == ("SKIPPED", [])
-        assert "skipped: run req-running" in cli("watch", "--last").out
+        assert "skipped: run req-running" in synced_cli("watch", "--last").out
 
 
 def test_sync_during_the_check_is_not_mistaken_for_drift(
-    cli: Product, trees: Path, monkeypatch: pytest.MonkeyPatch
+    synced_cli: CommandLine, nodes_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    edit_node_file(trees)
+    edit_node_file(nodes_dir)
     original_plan: Callable[[Run], Plan] = Run.plan
 
     def plan_during_sync(run: Run) -> Plan:
@@ -183,33 +187,38 @@ def test_sync_during_the_check_is_not_mistaken_for_drift(
         return plan
 
     monkeypatch.setattr(Run, "plan", plan_during_sync)
-    (environment,) = run_watch(cli, trees, code=ExitCode.OK)
+    (environment,) = run_watch(synced_cli, nodes_dir, code=ExitCode.OK)
     assert (environment["outcome"], environment["findings"]) == ("SKIPPED", [])
     assert "req-new" in environment["text"]
 
 
-def test_only_one_watch_runs_at_a_time(cli: Product, trees: Path) -> None:
-    with open_database(cli) as database:
+def test_only_one_watch_runs_at_a_time(synced_cli: CommandLine, nodes_dir: Path) -> None:
+    with open_database(synced_cli) as database:
         lease = Lease(database, LEASE_NAME, "req-other", "elsewhere", SystemClock())
         lease.acquire(0)
-        result = cli("watch", "--from", trees)
+        result = synced_cli("watch", "--from", nodes_dir)
         assert result.code == ExitCode.BUSY
         assert "req-other" in result.err
         lease.release()
-    run_watch(cli, trees, code=ExitCode.OK)
+    run_watch(synced_cli, nodes_dir, code=ExitCode.OK)
 
 
-def test_apply_syncs_only_after_drift(cli: Product, trees: Path) -> None:
-    assert run_watch(cli, trees, "--apply", code=ExitCode.OK)[0]["sync"] is None
-    assert len(cli("history", "list", "-f", "json").json["entries"]) == 1, "there was nothing to do"
-    edit_node_file(trees)
-    (environment,) = run_watch(cli, trees, "--apply", code=ExitCode.OK)
+def test_apply_syncs_only_after_drift(synced_cli: CommandLine, nodes_dir: Path) -> None:
+    assert run_watch(synced_cli, nodes_dir, "--apply", code=ExitCode.OK)[0]["sync"] is None
+    assert len(synced_cli("history", "list", "-f", "json").json["entries"]) == 1, "there was nothing to do"
+    edit_node_file(nodes_dir)
+    (environment,) = run_watch(synced_cli, nodes_dir, "--apply", code=ExitCode.OK)
     assert (environment["findings"], environment["sync"]["uploads"], environment["sync"]["writes"]) == ([], 1, 0)
-    assert len(cli("history", "list", "-f", "json").json["entries"]) == 2
-    assert cli("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "use_syslog").out == "false\n"
+    assert len(synced_cli("history", "list", "-f", "json").json["entries"]) == 2
+    assert (
+        synced_cli("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=1", "-k", "use_syslog").out
+        == "false\n"
+    )
 
 
-def test_interval_repeats_until_interrupted(cli: Product, trees: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_interval_repeats_until_interrupted(
+    synced_cli: CommandLine, nodes_dir: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     delays: list[float] = []
 
     def sleep(_: SystemClock, seconds: float) -> None:
@@ -217,65 +226,65 @@ def test_interval_repeats_until_interrupted(cli: Product, trees: Path, monkeypat
         if len(delays) == 4:
             raise KeyboardInterrupt
         if len(delays) == 2:
-            edit_node_file(trees)
+            edit_node_file(nodes_dir)
 
     monkeypatch.setattr(SystemClock, "sleep", sleep)
-    result = cli("watch", "--from", trees, "--interval", "15m", "--jitter", "2m")
+    result = synced_cli("watch", "--from", nodes_dir, "--interval", "15m", "--jitter", "2m")
     assert result.out.splitlines()[0] == "environment 5: no findings"
     assert "environment 5: 1 finding" in result.out
     jitter_delays, interval_delays = delays[::2], delays[1::2]
     assert interval_delays == [15 * 60, 15 * 60]
     assert all(0 <= seconds < 2 * 60 for seconds in jitter_delays)
-    assert cli("watch", "--interval", "soon").code == ExitCode.USAGE
+    assert synced_cli("watch", "--interval", "soon").code == ExitCode.USAGE
 
 
-def test_metrics_file_is_atomic_and_world_readable(cli: Product, trees: Path, tmp_path: Path) -> None:
+def test_metrics_file_is_atomic_and_world_readable(synced_cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:
     file = tmp_path / "configdb_sync.prom"
-    edit_node_file(trees)
-    run_watch(cli, trees, "--text-file", file, code=ExitCode.DRIFT)
+    edit_node_file(nodes_dir)
+    run_watch(synced_cli, nodes_dir, "--text-file", file, code=ExitCode.DRIFT)
     gauge = 'configdb_sync_keys_drifted{environment="5",tenant="admin"} '
     assert f"{gauge}1.0\n" in file.read_text()
     assert file.stat().st_mode & 0o777 == 0o644
-    assert cli("sync", "--env", 5, "--from", trees).code == ExitCode.OK
-    run_watch(cli, trees, "--text-file", file, code=ExitCode.OK)
+    assert synced_cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
+    run_watch(synced_cli, nodes_dir, "--text-file", file, code=ExitCode.OK)
     assert f"{gauge}0.0\n" in file.read_text()
     assert [path.name for path in tmp_path.glob("*.prom*")] == [file.name]
-    result = cli("watch", "--from", trees, "--text-file", tmp_path / "none/x.prom")
+    result = synced_cli("watch", "--from", nodes_dir, "--text-file", tmp_path / "none/x.prom")
     assert result.code == ExitCode.USAGE
     assert "--text-file" in result.err
 
 
-def test_environment_removed_from_fuel_is_forgotten(cli: Product, trees: Path) -> None:
-    edit_node_file(trees)
-    run_watch(cli, trees, code=ExitCode.DRIFT)
+def test_environment_removed_from_fuel_is_forgotten(synced_cli: CommandLine, nodes_dir: Path) -> None:
+    edit_node_file(nodes_dir)
+    run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
     with serve_with_login(create_small_nailgun(6)) as url:
-        assert run_watch(cli, trees, "--nailgun", url, code=ExitCode.OK) == []
-    assert cli("watch", "--last").out == "No environment has been checked yet.\n"
+        assert run_watch(synced_cli, nodes_dir, "--nailgun", url, code=ExitCode.OK) == []
+    assert synced_cli("watch", "--last").out == "No environment has been checked yet.\n"
 
 
-def test_apply_counts_the_problems_of_a_node_once(cli: Product, trees: Path) -> None:
-    edit_node_file(trees)
-    (trees / "node-2/etc/hiera/globals.yaml").write_text('a: "unclosed\n')
-    result = cli("watch", "--apply")
+def test_apply_counts_the_problems_of_a_node_once(synced_cli: CommandLine, nodes_dir: Path) -> None:
+    edit_node_file(nodes_dir)
+    (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text('a: "unclosed\n')
+    result = synced_cli("watch", "--apply")
     assert result.err.count("node 2: 1 problem") == 1
     assert "node-failed: node 2" in result.out
 
 
-def test_apply_reports_what_it_changed(cli: Product) -> None:
-    assert cli("override", "set", "use_syslog=false", "--all").code == ExitCode.OK
-    result = cli("watch", "--apply")
+def test_apply_reports_what_it_changed(synced_cli: CommandLine) -> None:
+    assert synced_cli("override", "set", "use_syslog=false", "--all").code == ExitCode.OK
+    result = synced_cli("watch", "--apply")
     assert result.code == ExitCode.OK
     assert "2 files written" in result.out
     _program, *suggested_arguments = result.out.split("`")[1].split()
-    assert "use_syslog" in cli(*suggested_arguments).out
+    assert "use_syslog" in synced_cli(*suggested_arguments).out
 
 
-def test_env_and_source_have_defaults(cli: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_env_and_source_have_defaults(synced_cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def list_outcomes(*options: str) -> dict[int, str]:
-        environments = cli("watch", "-f", "json", *options).json["environments"]
+        environments = synced_cli("watch", "-f", "json", *options).json["environments"]
         return {environment["environment"]: environment["outcome"] for environment in environments}
 
-    assert cli("sync", "--env", 6, "--from", create_node_trees(tmp_path / "six", "7", env=6)).code == ExitCode.OK
+    assert synced_cli("sync", "--env", 6, "--from", create_node_trees(tmp_path / "six", "7", env=6)).code == ExitCode.OK
     assert list_outcomes() == {5: "OK", 6: "OK"}
     monkeypatch.setenv("CONFIGDB_SYNC_ENV", "6")
     assert list_outcomes() == {6: "OK"}

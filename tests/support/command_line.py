@@ -52,7 +52,7 @@ Interceptor = Callable[[HttpRequest], "HttpResponse | None"]
 
 
 @dataclass
-class Product:
+class CommandLine:
     """``configdb-sync`` with a private state directory and an embedded ConfigDB whose requests are recorded."""
 
     state: Path
@@ -99,18 +99,18 @@ def _redirect_stdin(text: str) -> Iterator[None]:
 @dataclass(frozen=True)
 class _RecordingTransport:
     inner: Transport
-    product: Product
+    command_line: CommandLine
 
     @property
     def base_url(self) -> str:
         return self.inner.base_url
 
     def send(self, request: HttpRequest) -> HttpResponse:
-        self.product.requests.append(request)
-        response = None if self.product.interceptor is None else self.product.interceptor(request)
+        self.command_line.requests.append(request)
+        response = None if self.command_line.interceptor is None else self.command_line.interceptor(request)
         if response is None:
             response = self.inner.send(request)
-        if self.product.mimics_tuning_box:
+        if self.command_line.mimics_tuning_box:
             headers = {name: value for name, value in response.headers.items() if name != "server-product"}
             response = HttpResponse(response.status, headers, response.body)
         return response
@@ -119,28 +119,28 @@ class _RecordingTransport:
         self.inner.close()
 
 
-def create_product(state: Path, patch: pytest.MonkeyPatch) -> Product:
-    """Return a ``Product`` that ignores this machine's settings and records its requests to the embedded ConfigDB."""
+def create_command_line(state: Path, patch: pytest.MonkeyPatch) -> CommandLine:
+    """Return a ``CommandLine`` that ignores this machine's settings and records its ConfigDB requests."""
     for name in [name for name in os.environ if name.startswith(("OS_", "CONFIGDB_SYNC_"))]:
         if name != "CONFIGDB_SYNC_FIXTURES":
             patch.delenv(name)
     patch.setenv("COLUMNS", "80")
     # Otherwise `doctor` would check the MCollective installation of the machine that runs the tests.
     patch.setattr(doctor, "_is_bus_configured", lambda session: session.settings.origins["mco_config"] != "default")
-    product = Product(state)
+    cli = CommandLine(state)
     create_transport = embedded._create_transport
 
     def create_recording_transport(database_url: str, workers: int) -> Transport:
-        return _RecordingTransport(create_transport(database_url, workers), product)
+        return _RecordingTransport(create_transport(database_url, workers), cli)
 
     patch.setattr(embedded, "_create_transport", create_recording_transport)
 
     def sleep_briefly(seconds: float) -> None:
         # Retry delays have their own tests. Only a real server needs time to recover.
-        time.sleep(seconds if product.is_remote else min(seconds, 0.01))
+        time.sleep(seconds if cli.is_remote else min(seconds, 0.01))
 
     patch.setattr(session, "Timing", functools.partial(session.Timing, sleep=sleep_briefly))
-    return product
+    return cli
 
 
 def snapshot(root: Path) -> dict[str, tuple[object, ...]]:
