@@ -48,15 +48,15 @@ class Config:
             client = documents.manager.storage.client
             address = documents.locate(documents.resolve_levels(parse_level(level), allow_new=True), data_source)
             document = (
-                changes.read(client, address, kind)
+                changes.read_document(client, address, kind)
                 if kind
                 else client.get_effective(address.env, address.levels, address.definition)
             )
             try:
-                return edits.get(_mask_if_records(documents, data_source, document), path)
+                return edits.get_value(_mask_if_records(documents, data_source, document), path)
             except edits.NoSuchKeyError as error:
                 documents.resolve_levels(parse_level(level))  # If the node does not exist, raise that error instead.
-                raise changes.add_location(error, address) from None
+                raise changes.add_location_to_error(error, address) from None
 
     def get_with_levels(
         self, data_source: str, key: Key | None = None, *, level: Level = None
@@ -70,7 +70,7 @@ class Config:
             return {name: (values[name], origin) for name, (_, origin) in lookup.items()}
         path = parse_key(key)
         _, origin = lookup[path[0]]
-        return {format_key(path): (edits.get(values, path), origin)}
+        return {format_key(path): (edits.get_value(values, path), origin)}
 
     def resolve_level(self, level: Level) -> LevelPath:
         """Return the complete path of a level, which need not exist yet."""

@@ -47,12 +47,12 @@ def load_dump(
 ) -> tuple[int, LoadResult]:
     """Write a dump into ConfigDB, and return the environment's ID (by default the dump's) with the result.
 
-    Raises the errors of ``dump.read`` and ``EnvironmentImport.load``.
+    Raises the errors of ``dump.open_dump`` and ``EnvironmentImport.load``.
     """
     documents: Iterable[DumpEntry]
-    manifest, documents = dump.read(directory, session.keyring)
+    manifest, documents = dump.open_dump(directory, session.keyring)
     if environment_id is not None:
-        manifest = dump.renumber(manifest, environment_id)
+        manifest = dump.renumber_manifest(manifest, environment_id)
     with session.open_client(comment=reason) as client:
         if overwrite and client.get_environment(manifest.env) is not None:
             documents = chain(

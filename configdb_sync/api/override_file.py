@@ -154,7 +154,7 @@ def _resolve_value(entry: Entry, key: KeyPath, directory: Path) -> tuple[Json, b
 
 def _read_reference(reference: Reference, directory: Path, *, private: bool) -> Json:
     """Return the value in the file or environment variable that an entry refers to. Raises ``SettingsError``."""
-    typed.check_strings([reference.file, reference.env])
+    typed.check_storable_strings([reference.file, reference.env])
     if reference.file:
         hint = "a relative path starts at the overrides file"
         text = read_text_file(directory / reference.file, "the value file", hint, private=private)
@@ -166,6 +166,6 @@ def _read_reference(reference: Reference, directory: Path, *, private: bool) -> 
     if not text.strip():
         raise InvalidRuleError(f"{reference} is empty", hint="store the override's value there")
     try:
-        return typed.parse(text, reference.type, str(reference))
+        return typed.parse_value(text, reference.type, str(reference))
     except SettingsError as error:
         raise InvalidRuleError(error.message, hint="correct the value, or the `type` of the reference") from None

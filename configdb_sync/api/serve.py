@@ -16,7 +16,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.keystone import clouds
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.gauges import render_gauges
-from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess, limit_failures
+from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess, limit_invalid_tokens
 from configdb_sync.web.service import GunicornOptions, parse_listen_address
 
 _MIN_TOKEN_LENGTH = 16
@@ -44,9 +44,11 @@ class ServiceOptions:
         """The options of the web server."""
         return GunicornOptions(self.tls_cert, self.tls_key, self.behind_proxy, self.workers, self.threads)
 
-    def limit_failures(self, access: Access, session: Session) -> Access:
+    def limit_invalid_tokens(self, access: Access, session: Session) -> Access:
         """Wrap one worker's authentication so that it enforces its share of ``refused_rate``."""
-        return limit_failures(access, session.clock, self.refused_rate / self.workers, keystone=self.auth == "keystone")
+        return limit_invalid_tokens(
+            access, session.clock, self.refused_rate / self.workers, keystone=self.auth == "keystone"
+        )
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -80,8 +82,8 @@ def run_configdb_server(
         if options.auth == "none":
             return OpenAccess()
         if cloud is None:
-            return options.limit_failures(TokenAccess(token, realm="configdb"), session)
-        return options.limit_failures(
+            return options.limit_invalid_tokens(TokenAccess(token, realm="configdb"), session)
+        return options.limit_invalid_tokens(
             KeystoneAccess(cloud, None, session.clock, name="configdb-sync-configdb"), session
         )
 
@@ -97,7 +99,7 @@ def run_configdb_server(
         roles=None if cloud is None else app.KeystoneRoles(options.write_role, options.read_role),
         unauthenticated=options.auth == "none",
         limits=ServerLimits(max_body_bytes=options.body_limit * 1024 * 1024, max_versions=options.versions),
-        gauges=create_metrics_source,
+        metrics_source=create_metrics_source,
     )
     app.serve(settings, lambda url: on_ready(url, token_path))
 

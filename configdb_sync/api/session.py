@@ -187,7 +187,7 @@ class Session:
             return
         author = ChangeAuthor(run=self.run_id, author=self.author, comment=comment)
         with closing(self.versions) as versions, self._connect(author, policy) as client:
-            client.observe(create_recorder(versions, client.base_url, author))
+            client.set_observer(create_recorder(versions, client.base_url, author))
             yield client
 
     def _connect(self, author: ChangeAuthor, policy: RetryPolicy | None) -> ConfigDBClient:

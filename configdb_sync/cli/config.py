@@ -99,7 +99,7 @@ def get_value(
         click.echo(typed.render_lookup(env.config.get_with_levels(data_source, key, level=level), value_format))
     else:
         kind = "values" if values else "overrides" if overrides else None
-        click.echo(typed.render(env.config.get(data_source, key, level=level, kind=kind), value_format))
+        click.echo(typed.render_value(env.config.get(data_source, key, level=level, kind=kind), value_format))
 
 
 @config.command("set", example="configdb-sync config set --env 1 --data-source globals --key debug --type bool -v true")
@@ -207,7 +207,7 @@ def _read_value(key: str | None, text: str | None, file: Path | None, type_name:
     if file is not None:
         text = read_text(file, "the value file", "check --value-file")
         text = text.removesuffix("\n").removesuffix("\r") if type_name == "str" else text
-        return typed.parse(text, type_name, f"the value file {file}")
+        return typed.parse_value(text, type_name, f"the value file {file}")
     if text is None:
         if type_name != "null":
             raise SettingsError("the value is missing", hint="give --value TEXT or --value-file FILE")
@@ -216,6 +216,6 @@ def _read_value(key: str | None, text: str | None, file: Path | None, type_name:
     subject = (
         "--value" if not path or is_secret_path(path) else f"--value {sanitize_line(repr(text), _MAX_VALUE_LENGTH)}"
     )
-    value = typed.parse(text, type_name, subject)
+    value = typed.parse_value(text, type_name, subject)
     reject_secrets(path, value, _USE_FILE_HINT)
     return value

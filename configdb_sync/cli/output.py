@@ -86,7 +86,7 @@ def show_json(output: Any, output_format: str = "json") -> None:
 def format_json(output: Any, output_format: str = "json") -> str:
     """Return the text that ``show_json`` prints."""
     fields = {"version": OUTPUT_VERSION, **msgspec.to_builtins(output)}
-    return typed.render(fields, "yaml") if output_format == "yaml" else json.dumps(fields, indent=2)
+    return typed.render_value(fields, "yaml") if output_format == "yaml" else json.dumps(fields, indent=2)
 
 
 def wrap_text(text: str, width: int, *, indent: str | None = None) -> list[str]:

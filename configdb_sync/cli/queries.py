@@ -126,7 +126,7 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
     lookup = env.lookup(key, **options)
     if lookup.explanation is None:
         if lookup.exists:
-            click.echo(typed.render(lookup.value, "plain" if output_format == "text" else output_format))
+            click.echo(typed.render_value(lookup.value, "plain" if output_format == "text" else output_format))
     elif output_format == "text":
         show_lines(map(sanitize_line, _format_explanation(lookup.explanation)))
     else:

@@ -33,7 +33,7 @@ def format_levels(levels: Levels) -> str:
 
 
 def read_recorded_levels(document: Document) -> Levels | None:
-    """Return the level templates that ``record_levels`` stored in a document, or None if missing or invalid."""
+    """Return the level templates that ``with_recorded_levels`` stored in a document, or None if missing or invalid."""
     try:
         levels: Levels = msgspec.convert(document.get(_LEVELS_KEY), Levels)
     except ValueError:
@@ -47,7 +47,7 @@ def read_recorded_levels(document: Document) -> Levels | None:
     return levels
 
 
-def record_levels(document: Document, levels: Levels) -> dict[str, Json]:
+def with_recorded_levels(document: Document, levels: Levels) -> dict[str, Json]:
     """Return a copy of the environment's bookkeeping document with the level templates added."""
     return {**document, _LEVELS_KEY: [list(level) for level in levels]}
 
@@ -87,7 +87,7 @@ class Addresses:
     @property
     def constant_levels(self) -> dict[str, str]:
         """The values of the levels that are the same for all nodes, by level name."""
-        facts = self._build_facts(node="", fqdn=None)
+        facts = self._build_facts(node_id="", fqdn=None)
         return {
             name: expand(template, facts)
             for name, template in self._templates
@@ -98,34 +98,35 @@ class Addresses:
         """Return the level path of a node. Raises ``NodeError`` if a required fact is missing."""
         return tuple((name, self._expand_level(name, template, facts)) for name, template in self._templates)
 
-    def _expand_level(self, name: str, template: PathTemplate, facts: Mapping[str, Json]) -> str:
+    def _expand_level(self, level_name: str, template: PathTemplate, facts: Mapping[str, Json]) -> str:
         try:
             return expand(template, facts)
         except ValueError as error:
-            raise NodeError(f"cannot determine the hierarchy level {name}: {error}") from None
+            raise NodeError(f"cannot determine the hierarchy level {level_name}: {error}") from None
 
-    def _build_facts(self, node: str, fqdn: str | None) -> dict[str, Json]:
-        return {"uid": node, "deployment_id": str(self.environment), **({} if fqdn is None else {"fqdn": fqdn})}
+    def _build_facts(self, node_id: str, fqdn: str | None) -> dict[str, Json]:
+        """Return the facts that are known without asking the node: its ID, its environment and perhaps its FQDN."""
+        return {"uid": node_id, "deployment_id": str(self.environment), **({} if fqdn is None else {"fqdn": fqdn})}
 
-    def resolve_node(self, node: str, fqdn: str | None) -> LevelPath | None:
+    def resolve_node(self, node_id: str, fqdn: str | None) -> LevelPath | None:
         """Return a node's level path from its ID and FQDN, or None if the templates need other facts."""
-        if self.levels == DEFAULT_LEVELS and node.isalnum():
-            return (("nodes", node),)  # fast path for the usual configuration
+        if self.levels == DEFAULT_LEVELS and node_id.isalnum():
+            return (("nodes", node_id),)  # fast path for the usual configuration
         try:
-            return self.resolve_facts(self._build_facts(node, fqdn))
+            return self.resolve_facts(self._build_facts(node_id, fqdn))
         except NodeError:
             return None
 
-    def get_level_value(self, node: str, fqdn: str | None) -> str | None:
+    def get_level_value(self, node_id: str, fqdn: str | None) -> str | None:
         """Return a node's value at the node level, or None if the template needs other facts."""
-        level_path = Addresses(self.environment, self.levels[-1:]).resolve_node(node, fqdn)
+        level_path = Addresses(self.environment, self.levels[-1:]).resolve_node(node_id, fqdn)
         if level_path is None:
             return None
-        [(_, value)] = level_path
-        return value
+        [(_, level_value)] = level_path
+        return level_value
 
-    def is_node_value(self, text: str) -> bool:
-        """Return whether a string could be the result of the node level's template."""
+    def matches_node_template(self, level_value: str) -> bool:
+        """Return whether expanding the node level's template for some node could produce ``level_value``."""
         _, template = self._templates[-1]
         is_single_fact = template.parts[::2] == ("", "")  # the parts alternate between literal text and fact names
         default_pattern = _NON_NUMERIC_PATTERN if is_single_fact else ".+"
@@ -134,7 +135,7 @@ class Addresses:
             fact_patterns.get(part, default_pattern) if index % 2 else re.escape(part)
             for index, part in enumerate(template.parts)
         )
-        return re.fullmatch(pattern, text) is not None
+        return re.fullmatch(pattern, level_value) is not None
 
 
 def _parse_templates(levels: Levels) -> tuple[tuple[str, PathTemplate], ...]:

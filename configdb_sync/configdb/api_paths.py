@@ -12,7 +12,7 @@ from configdb_sync.errors import SettingsError
 
 _NAME_HINT = f"use 1 to {MAX_NAME_LENGTH} characters, excluding / and NUL"
 
-_DOCUMENT_BY_ID = re.compile(r"(?P<head>/environments/\d+/(?:.+/)?resources/)\d+(?P<kind>/values|/overrides)")
+_DOCUMENT_BY_ID = re.compile(r"(?P<prefix>/environments/\d+/(?:.+/)?resources/)\d+(?P<kind>/values|/overrides)")
 
 
 def quote_segment(text: str, label: str) -> str:
@@ -41,16 +41,16 @@ def build_level_path(levels: LevelPath) -> str:
     )
 
 
-def build_environment_path(env: int) -> str:
+def build_environment_path(env_id: int) -> str:
     """Return the path of an environment. Raises ``SettingsError`` for a negative ID."""
-    if env < 0:
-        raise SettingsError(f"{env} is not a valid environment ID", hint="use a non-negative integer")
-    return f"/environments/{env}"
+    if env_id < 0:
+        raise SettingsError(f"{env_id} is not a valid environment ID", hint="use a non-negative integer")
+    return f"/environments/{env_id}"
 
 
-def build_document_path(env: int, levels: LevelPath, definition: int, kind: str) -> str:
+def build_document_path(env_id: int, levels: LevelPath, definition_id: int, kind: str) -> str:
     """Return the path of one document; ``kind`` is ``values`` or ``overrides``."""
-    return f"{build_environment_path(env)}/{build_level_path(levels)}resources/{definition}/{kind}"
+    return f"{build_environment_path(env_id)}/{build_level_path(levels)}resources/{definition_id}/{kind}"
 
 
 def resolve_redirect(path: str, location: str) -> str | None:
@@ -60,18 +60,20 @@ def resolve_redirect(path: str, location: str) -> str | None:
     relative to the base URL, and the query is preserved. The scheme, host and prefix of ``location`` are only the
     server's guess, so they are ignored.
     """
-    source = urlsplit(path)
+    request_url = urlsplit(path)
     try:
         target_path = urlsplit(location).path
     except ValueError:
         return None
-    start = target_path.find("/environments/")
-    match = _DOCUMENT_BY_ID.fullmatch(target_path[start:]) if start >= 0 else None
+    api_path_start = target_path.find("/environments/")
+    match = _DOCUMENT_BY_ID.fullmatch(target_path[api_path_start:]) if api_path_start >= 0 else None
     if match is None:
         return None
-    if not unquote(source.path).startswith(unquote(match["head"])) or not source.path.endswith(match["kind"]):
+    if not unquote(request_url.path).startswith(unquote(match["prefix"])) or not request_url.path.endswith(
+        match["kind"]
+    ):
         return None
-    return urlunsplit(("", "", target_path[start:], source.query, ""))
+    return urlunsplit(("", "", target_path[api_path_start:], request_url.query, ""))
 
 
 def build_author_headers(author: ChangeAuthor) -> Mapping[str, str]:

@@ -29,25 +29,25 @@ Transform: TypeAlias = Callable[[dict[str, Json]], dict[str, Json]]
 """Returns a modified copy of a document. It may be called more than once."""
 
 
-def require_environment(client: ConfigDBClient, env: int) -> StoredEnvironment:
+def require_environment(client: ConfigDBClient, env_id: int) -> StoredEnvironment:
     """Return an environment. Raises ``UnknownNameError`` if it does not exist."""
-    environment = client.get_environment(env)
+    environment = client.get_environment(env_id)
     if environment is None:
         environment_ids = sorted(other.id for other in client.list_environments())
         raise UnknownNameError(
-            f"environment {env} does not exist in ConfigDB {client.base_url.removesuffix(':')}",
+            f"environment {env_id} does not exist in ConfigDB {client.base_url.removesuffix(':')}",
             hint=f"check --env and --configdb; existing environments: {', '.join(map(str, environment_ids)) or 'none'}",
         )
     return environment
 
 
-def resolve_address(client: ConfigDBClient, env: int, levels: LevelPath, data_source: str) -> DocumentAddress:
+def resolve_address(client: ConfigDBClient, env_id: int, levels: LevelPath, data_source: str) -> DocumentAddress:
     """Return the address of a data source at a level.
 
     Raises ``UnknownNameError`` if the environment or data source does not exist, and ``SettingsError`` if ``levels`` is
     not a prefix of the environment's hierarchy. Both errors list the valid choices.
     """
-    environment = require_environment(client, env)
+    environment = require_environment(client, env_id)
     return resolve_address_in(client, environment, client.get_definitions(environment), levels, data_source)
 
 
@@ -59,33 +59,33 @@ def resolve_address_in(
     data_source: str,
 ) -> DocumentAddress:
     """Like ``resolve_address``, for an environment and definitions that have already been read."""
-    env = environment.id
+    env_id = environment.id
     ordered_levels = order_levels(client, environment, levels)
     if data_source not in definitions:
         raise UnknownNameError(
-            f"environment {env} has no data source {data_source}",
+            f"environment {env_id} has no data source {data_source}",
             hint=f"{suggest_names(data_source, definitions)}data sources: {', '.join(sorted(definitions)) or 'none'}",
         )
     is_innermost = len(ordered_levels) == len(environment.levels) > 0
-    return DocumentAddress(env, ordered_levels, data_source, definitions[data_source].id, innermost=is_innermost)
+    return DocumentAddress(env_id, ordered_levels, data_source, definitions[data_source].id, innermost=is_innermost)
 
 
 def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels: LevelPath) -> LevelPath:
     """Return ``levels`` outermost first. Raises ``SettingsError`` unless the hierarchy starts with them."""
-    values = dict(levels)
-    names = environment.levels[: len(values)]
+    values_by_level = dict(levels)
+    expected_names = environment.levels[: len(values_by_level)]
     # tuning-box 0.1.0 lists its levels in any order, so the given order has to be trusted.
-    if not client.get_capabilities().preserves_level_order and values.keys() <= set(environment.levels):
+    if not client.get_capabilities().preserves_level_order and values_by_level.keys() <= set(environment.levels):
         return levels
-    if values.keys() != set(names):
+    if values_by_level.keys() != set(expected_names):
         raise SettingsError(
-            f"environment {environment.id} has no level path {'/'.join(values)}",
+            f"environment {environment.id} has no level path {'/'.join(values_by_level)}",
             hint=f"the environment's levels, outermost first: {', '.join(environment.levels) or 'none'}",
         )
-    return tuple((name, values[name]) for name in names)
+    return tuple((name, values_by_level[name]) for name in expected_names)
 
 
-def read(client: ConfigDBClient, address: DocumentAddress, kind: str) -> dict[str, Json]:
+def read_document(client: ConfigDBClient, address: DocumentAddress, kind: str) -> dict[str, Json]:
     """Return the stored document at an address. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
     document, _ = client.get_with_etag(address.env, address.levels, address.definition, kind)
     return document
@@ -98,10 +98,10 @@ def read_inherited(client: ConfigDBClient, address: DocumentAddress) -> dict[str
 
 def read_without_overrides(client: ConfigDBClient, address: DocumentAddress) -> dict[str, Json]:
     """Return the effective data at an address, ignoring the overrides at that level."""
-    return {**read_inherited(client, address), **read(client, address, VALUES)}
+    return {**read_inherited(client, address), **read_document(client, address, VALUES)}
 
 
-def rewrite(
+def update_document(
     client: ConfigDBClient,
     address: DocumentAddress,
     transform: Transform,
@@ -115,17 +115,17 @@ def rewrite(
     If the server supports ETags and another client writes in between, start again. The history shows ``reason`` if the
     user gave none.
     """
-    put = client.put_values if kind == VALUES else client.put_overrides
+    put_document = client.put_values if kind == VALUES else client.put_overrides
     rejected_change: DocumentEdit | None = None
     for _ in range(_MAX_WRITE_ATTEMPTS):
-        before, etag = client.get_with_etag(address.env, address.levels, address.definition, kind, parse)
-        if rejected_change is not None and is_json_equal(before, rejected_change.after):
+        current_document, etag = client.get_with_etag(address.env, address.levels, address.definition, kind, parse)
+        if rejected_change is not None and is_json_equal(current_document, rejected_change.after):
             return rejected_change  # the write succeeded but its response was lost, so the retry was rejected
-        change = DocumentEdit(address, kind, before, transform(before), reason)
+        change = DocumentEdit(address, kind, current_document, transform(current_document), reason)
         if is_json_equal(change.before, change.after):
             return change
         try:
-            put(address.env, address.levels, address.definition, change.after, if_match=etag, comment=reason)
+            put_document(address.env, address.levels, address.definition, change.after, if_match=etag, comment=reason)
         except PreconditionError:
             rejected_change = change
             continue
@@ -137,7 +137,7 @@ def rewrite(
     )
 
 
-def add_location(error: SettingsError, address: DocumentAddress) -> ConfigDBSyncError:
+def add_location_to_error(error: SettingsError, address: DocumentAddress) -> ConfigDBSyncError:
     """Add the data source and level to an error about a key."""
     return error.with_context(data_source=f"{address.data_source} at {address.level_text}")
 
@@ -147,7 +147,7 @@ def parse_levels(texts: Sequence[str]) -> LevelPath:
 
     Raises ``SettingsError`` for a malformed or duplicate level, and ``UnicodeEncodeError`` for invalid Unicode.
     """
-    levels: dict[str, str] = {}
+    values_by_level: dict[str, str] = {}
     "".join(texts).encode()  # raises UnicodeEncodeError for a lone surrogate
     for assignment in (assignment.strip() for text in texts for assignment in text.split(",")):
         name, equals, value = assignment.partition("=")
@@ -155,7 +155,7 @@ def parse_levels(texts: Sequence[str]) -> LevelPath:
             raise SettingsError(
                 f"level {assignment!r} does not have the form NAME=VALUE", hint="use a value like nodes=46"
             )
-        if name in levels:
-            raise SettingsError(f"level {name} is given twice", hint="give each level only once")
-        levels[name] = value
-    return tuple(levels.items())
+        if name in values_by_level:
+            raise SettingsError(f"level {name!r} is given twice", hint="give each level only once")
+        values_by_level[name] = value
+    return tuple(values_by_level.items())

@@ -95,7 +95,7 @@ class ConfigDBClient:
         ``SettingsError`` for invalid or duplicate names.
         """
         for new_name in (name, *data_sources):
-            _check_name(new_name)
+            _validate_name(new_name)
         if len(set(data_sources)) != len(data_sources):
             raise SettingsError(f"component {name} lists a data source twice", hint="remove the duplicate")
         definitions = [{"name": data_source, "content": None} for data_source in data_sources]
@@ -106,7 +106,7 @@ class ConfigDBClient:
             lambda: next((component for component in self.list_components() if component.name == name), None),
         )
 
-    def delete_empty_component(self, component: int) -> bool:
+    def delete_empty_component(self, component_id: int) -> bool:
         """Delete a component unless it has definitions. Return whether it no longer exists.
 
         Raises ``UnsupportedError`` if the server cannot check this atomically, because it could then delete
@@ -114,11 +114,11 @@ class ConfigDBClient:
         """
         if not self.get_capabilities().supports_empty_component_deletion:
             raise UnsupportedError(
-                f"cannot delete component {component}: {self.base_url} cannot guarantee that the component is empty",
+                f"cannot delete component {component_id}: {self.base_url} cannot guarantee that the component is empty",
                 hint="leave the component in place; an empty one is harmless",
             )
         try:
-            self._delete(f"/components/{component}/empty")
+            self._delete(f"/components/{component_id}/empty")
         except ConflictError:
             return False
         return True
@@ -133,136 +133,138 @@ class ConfigDBClient:
         if components is None:
             components = self.list_components()
         components_by_id = {component.id: component for component in components}
-        definitions: dict[str, Definition] = {}
+        definitions_by_name: dict[str, Definition] = {}
         for component_id in environment.components:
             if component_id not in components_by_id:
                 raise UnexpectedResponseError(
                     f"environment {environment.id} has component {component_id}, which {self.base_url} does not list"
                 )
             for definition in components_by_id[component_id].definitions:
-                first = definitions.setdefault(definition.name, definition)
-                if first.id != definition.id:
+                first_definition = definitions_by_name.setdefault(definition.name, definition)
+                if first_definition.id != definition.id:
                     raise ConfigDBError(
                         f"data source {definition.name} is defined twice in environment {environment.id}: "
-                        f"definitions {first.id} (component {first.component_id}) and "
+                        f"definitions {first_definition.id} (component {first_definition.component_id}) and "
                         f"{definition.id} (component {definition.component_id})",
                         hint="remove one of the two definitions from the environment",
                         data_source=definition.name,
                     )
-        return definitions
+        return definitions_by_name
 
-    def add_definition(self, component: int, name: str) -> Definition:
+    def add_definition(self, component_id: int, name: str) -> Definition:
         """Add a definition to a component unless one with this name exists, and return it.
 
         Requires ``supports_updates``.
         """
-        _check_name(name)
-        self._connection.require_updates(f"add data source {name} to component {component}")
+        _validate_name(name)
+        self._connection.require_updates(f"add data source {name} to component {component_id}")
 
-        def find_oldest() -> Definition | None:
-            owner = next((candidate for candidate in self.list_components() if candidate.id == component), None)
-            if owner is None:
-                raise NotFoundError(f"component {component} does not exist at {self.base_url}")
-            return next((definition for definition in owner.definitions if definition.name == name), None)
+        def find_oldest_definition() -> Definition | None:
+            component = next((candidate for candidate in self.list_components() if candidate.id == component_id), None)
+            if component is None:
+                raise NotFoundError(f"component {component_id} does not exist at {self.base_url}")
+            return next((definition for definition in component.definitions if definition.name == name), None)
 
-        if existing := find_oldest():
-            return existing
+        if existing_definition := find_oldest_definition():
+            return existing_definition
         new_definition = self._connection.create(
             "/resource_definitions",
-            {"name": name, "component_id": component, "content": None},
+            {"name": name, "component_id": component_id, "content": None},
             lambda body: json_bodies.convert(body, Definition),
-            find_oldest,
+            find_oldest_definition,
         )
         # The server allows duplicate names. If another client added the same name at the same time, the older one wins.
-        oldest = find_oldest()
-        if oldest is None or oldest.id == new_definition.id:
+        oldest_definition = find_oldest_definition()
+        if oldest_definition is None or oldest_definition.id == new_definition.id:
             return new_definition
         self._delete(f"/resource_definitions/{new_definition.id}", idempotent=False)
-        return oldest
+        return oldest_definition
 
-    def move_definition(self, definition: int, component: int) -> None:
+    def move_definition(self, definition_id: int, component_id: int) -> None:
         """Move a definition, with its values, to another component. Idempotent; requires ``supports_updates``.
 
         Raises ``NotFoundError`` if the definition does not exist, and ``ConflictError`` if the component already has
         one with the same name.
         """
-        self._connection.require_updates(f"move definition {definition} to component {component}")
-        body = json_bodies.encode({"component_id": component})
-        self._connection.call(ApiCall("PATCH", f"/resource_definitions/{definition}", body, idempotent=True))
+        self._connection.require_updates(f"move definition {definition_id} to component {component_id}")
+        body = json_bodies.encode({"component_id": component_id})
+        self._connection.call(ApiCall("PATCH", f"/resource_definitions/{definition_id}", body, idempotent=True))
 
-    def delete_definition(self, definition: int) -> None:
+    def delete_definition(self, definition_id: int) -> None:
         """Delete a definition, if it exists, and its values in all environments. Requires ``supports_updates``."""
-        self._connection.require_updates(f"delete definition {definition}")
-        self._delete(f"/resource_definitions/{definition}")
+        self._connection.require_updates(f"delete definition {definition_id}")
+        self._delete(f"/resource_definitions/{definition_id}")
 
     def list_environments(self) -> list[StoredEnvironment]:
         """Return all environments."""
         return [body.to_environment() for body in self._connection.get("/environments", list[EnvironmentBody])]
 
-    def get_environment(self, env: int) -> StoredEnvironment | None:
+    def get_environment(self, env_id: int) -> StoredEnvironment | None:
         """Return an environment, or None if it does not exist."""
-        return self._connection.get_environment(env)
+        return self._connection.get_environment(env_id)
 
-    def create_environment(self, env: int, components: Sequence[int], levels: Sequence[str]) -> StoredEnvironment:
+    def create_environment(
+        self, env_id: int, component_ids: Sequence[int], level_names: Sequence[str]
+    ) -> StoredEnvironment:
         """Create an environment and return it.
 
         Raises ``ConflictError`` if it already exists with different components or levels (S04).
         """
-        for level in levels:
+        for level in level_names:
             api_paths.quote_segment(level, "the level")
         environment = self._connection.create(
             "/environments",
-            {"id": env, "components": list(components), "hierarchy_levels": list(levels)},
+            {"id": env_id, "components": list(component_ids), "hierarchy_levels": list(level_names)},
             lambda body: json_bodies.convert(body, EnvironmentBody).to_environment(is_new=True),
-            lambda: self.get_environment(env),
+            lambda: self.get_environment(env_id),
         )
-        has_same_components = set(environment.components) == set(components)
-        if environment.id != env or not has_same_components or not self.has_levels(environment, levels):
+        has_same_components = set(environment.components) == set(component_ids)
+        if environment.id != env_id or not has_same_components or not self.has_levels(environment, level_names):
             raise ConcurrentChangeError(
-                f"environment {env} already exists with components {list(environment.components)} and levels "
-                f"{list(environment.levels)}, not {list(components)} and {list(levels)}",
+                f"environment {env_id} already exists with components {list(environment.components)} and levels "
+                f"{list(environment.levels)}, not {list(component_ids)} and {list(level_names)}",
                 hint="another run created the environment at the same time; try again",
             )
         return environment
 
-    def has_levels(self, environment: StoredEnvironment, levels: Sequence[str]) -> bool:
+    def has_levels(self, environment: StoredEnvironment, level_names: Sequence[str]) -> bool:
         """Return whether an environment has exactly these levels. The order counts only if the server preserves it."""
         if self.get_capabilities().preserves_level_order:
-            return environment.levels == tuple(levels)
-        return sorted(environment.levels) == sorted(levels)
+            return environment.levels == tuple(level_names)
+        return sorted(environment.levels) == sorted(level_names)
 
-    def attach_component(self, environment: StoredEnvironment, component: int) -> StoredEnvironment:
+    def attach_component(self, environment: StoredEnvironment, component_id: int) -> StoredEnvironment:
         """Add a component to an environment and return the updated environment. Requires ``supports_updates``.
 
         Components that other clients add at the same time are preserved.
         """
-        action = f"add component {component} to environment {environment.id}"
+        action = f"add component {component_id} to environment {environment.id}"
         self._connection.require_updates(action)
 
         def build_patch(current: StoredEnvironment) -> dict[str, Json] | None:
-            return None if component in current.components else {"components": [*current.components, component]}
+            return None if component_id in current.components else {"components": [*current.components, component_id]}
 
         return self._patch_environment(environment.id, build_patch, action)
 
-    def extend_levels(self, environment: StoredEnvironment, levels: Sequence[str]) -> StoredEnvironment:
-        """Extend an environment's hierarchy to ``levels`` and return it. Requires ``supports_updates``.
+    def extend_levels(self, environment: StoredEnvironment, level_names: Sequence[str]) -> StoredEnvironment:
+        """Extend an environment's hierarchy to ``level_names`` and return it. Requires ``supports_updates``.
 
-        Raises ``ConflictError`` unless ``levels`` starts with the existing levels, because removing a level would
+        Raises ``ConflictError`` unless ``level_names`` starts with the existing levels, because removing a level would
         delete its documents.
         """
-        action = f"change the levels of environment {environment.id} to {list(levels)}"
+        action = f"change the levels of environment {environment.id} to {list(level_names)}"
         self._connection.require_updates(action)
-        for level in levels:
+        for level in level_names:
             api_paths.quote_segment(level, "the level")
 
         def build_patch(current: StoredEnvironment) -> dict[str, Json] | None:
-            if current.levels != tuple(levels[: len(current.levels)]):
+            if current.levels != tuple(level_names[: len(current.levels)]):
                 raise ConflictError(f"cannot {action}: levels can only be appended to {list(current.levels)}")
-            return None if len(current.levels) == len(levels) else {"hierarchy_levels": list(levels)}
+            return None if len(current.levels) == len(level_names) else {"hierarchy_levels": list(level_names)}
 
         return self._patch_environment(environment.id, build_patch, action)
 
-    def list_level_values(self, environment: int, level: str) -> tuple[str, ...]:
+    def list_level_values(self, env_id: int, level_name: str) -> tuple[str, ...]:
         """Return the values of a hierarchy level, such as the node IDs for ``nodes``.
 
         Raises ``UnsupportedError`` without ``supports_level_listing``.
@@ -270,45 +272,45 @@ class ConfigDBClient:
         capabilities = self.get_capabilities()
         if not capabilities.supports_level_listing:
             raise UnsupportedError(
-                f"cannot list the nodes of environment {environment}: {self.base_url} is {capabilities.server_name}",
+                f"cannot list the nodes of environment {env_id}: {self.base_url} is {capabilities.server_name}",
                 hint="use the embedded server or a newer tuning-box",
             )
-        segment = api_paths.quote_segment(level, "the level")
-        path = f"{api_paths.build_environment_path(environment)}/hierarchy_levels/{segment}"
+        segment = api_paths.quote_segment(level_name, "the level")
+        path = f"{api_paths.build_environment_path(env_id)}/hierarchy_levels/{segment}"
         return self._connection.get(path, HierarchyLevel).values
 
     # Documents: values and overrides
 
-    def get_values(self, env: int, levels: LevelPath, definition: int) -> dict[str, Json]:
+    def get_values(self, env_id: int, levels: LevelPath, definition_id: int) -> dict[str, Json]:
         """Return the values document at a level, or ``{}`` if none was written."""
-        document, _ = self.get_with_etag(env, levels, definition, VALUES)
+        document, _ = self.get_with_etag(env_id, levels, definition_id, VALUES)
         return document
 
-    def get_overrides(self, env: int, levels: LevelPath, definition: int) -> dict[str, Json]:
+    def get_overrides(self, env_id: int, levels: LevelPath, definition_id: int) -> dict[str, Json]:
         """Return the overrides document at a level, or ``{}`` if none was written."""
-        document, _ = self.get_with_etag(env, levels, definition, OVERRIDES)
+        document, _ = self.get_with_etag(env_id, levels, definition_id, OVERRIDES)
         return document
 
     def get_effective(
-        self, env: int, levels: LevelPath, definition: int, loads: Loads = jsonvalues.loads
+        self, env_id: int, levels: LevelPath, definition_id: int, loads: Loads = jsonvalues.loads
     ) -> dict[str, Json]:
         """Return the server's merge of all values and overrides from the root down to a level."""
-        document, _ = self.get_with_etag(env, levels, definition, "values?effective", loads)
+        document, _ = self.get_with_etag(env_id, levels, definition_id, "values?effective", loads)
         return document
 
     def get_with_etag(
-        self, env: int, levels: LevelPath, definition: int, kind: str, loads: Loads = jsonvalues.loads
+        self, env_id: int, levels: LevelPath, definition_id: int, kind: str, loads: Loads = jsonvalues.loads
     ) -> tuple[dict[str, Json], str | None]:
         """Return a document and its ETag, if the server sends one. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
-        path = api_paths.build_document_path(env, levels, definition, kind)
-        with self._connection.access_level(env, levels, definition):
+        path = api_paths.build_document_path(env_id, levels, definition_id, kind)
+        with self._connection.guard_level_request(env_id, levels, definition_id):
             return self._connection.get_document(path, loads)
 
     def put_values(
         self,
-        env: int,
+        env_id: int,
         levels: LevelPath,
-        definition: int,
+        definition_id: int,
         document: dict[str, Json] | bytes,
         *,
         if_match: str | None = None,
@@ -321,42 +323,42 @@ class ConfigDBClient:
             if_match: An ETag. If the stored document has another one, ``PreconditionError`` is raised.
             comment: Recorded in the server's history, unless the client's ``ChangeAuthor`` has a comment.
         """
-        self._put(env, levels, definition, VALUES, document, if_match=if_match, comment=comment)
+        self._put_document(env_id, levels, definition_id, VALUES, document, if_match=if_match, comment=comment)
 
     def put_overrides(
         self,
-        env: int,
+        env_id: int,
         levels: LevelPath,
-        definition: int,
+        definition_id: int,
         document: dict[str, Json] | bytes,
         *,
         if_match: str | None = None,
         comment: str | None = None,
     ) -> None:
         """Replace the overrides document at a level. See ``put_values``."""
-        self._put(env, levels, definition, OVERRIDES, document, if_match=if_match, comment=comment)
+        self._put_document(env_id, levels, definition_id, OVERRIDES, document, if_match=if_match, comment=comment)
 
-    def lookup(self, env: int, levels: LevelPath, definition: int) -> LookupResult:
+    def lookup(self, env_id: int, levels: LevelPath, definition_id: int) -> LookupResult:
         """Return each top-level key's effective value and the level that supplies it (``/`` or ``/nodes/46/``)."""
         if self.get_capabilities().supports_lookup:
-            path = api_paths.build_document_path(env, levels, definition, "values?effective&show_lookup")
-            with self._connection.access_level(env, levels, definition):
+            path = api_paths.build_document_path(env_id, levels, definition_id, "values?effective&show_lookup")
+            with self._connection.guard_level_request(env_id, levels, definition_id):
                 return self._connection.get(path, LookupResult, retry_on_conflict=True)
         return level_merge.merge_with_origins(
             (
                 format_level_path(level_path),
-                self.get_values(env, level_path, definition),
-                self.get_overrides(env, level_path, definition),
+                self.get_values(env_id, level_path, definition_id),
+                self.get_overrides(env_id, level_path, definition_id),
             )
             for level_path in level_merge.list_merged_levels(levels)
         )
 
-    def get_etags(self, env: int, levels: LevelPath) -> dict[int, Etags] | None:
+    def get_etags(self, env_id: int, levels: LevelPath) -> dict[int, Etags] | None:
         """Return the digests of all documents at a level by definition ID, or None without ``supports_etags``."""
         if not self.get_capabilities().supports_etags:
             return None
-        path = f"{api_paths.build_environment_path(env)}/{api_paths.build_level_path(levels)}etags"
-        with self._connection.access_level(env, levels, None):
+        path = f"{api_paths.build_environment_path(env_id)}/{api_paths.build_level_path(levels)}etags"
+        with self._connection.guard_level_request(env_id, levels, None):
             return self._connection.get(path, EtagsByDefinition)
 
     # History. These methods raise UnsupportedError unless the server keeps versions.
@@ -366,33 +368,35 @@ class ConfigDBClient:
         """Shorthand for the ``supports_history`` capability."""
         return self.get_capabilities().supports_history
 
-    def list_versions(self, env: int, levels: LevelPath, definition: int, kind: str) -> list[DocumentVersion]:
+    def list_versions(self, env_id: int, levels: LevelPath, definition_id: int, kind: str) -> list[DocumentVersion]:
         """Return the stored versions of a document, newest first. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
         self._connection.require_history()
-        path = f"{api_paths.build_document_path(env, levels, definition, kind)}/history"
-        with self._connection.access_level(env, levels, definition):
+        path = f"{api_paths.build_document_path(env_id, levels, definition_id, kind)}/history"
+        with self._connection.guard_level_request(env_id, levels, definition_id):
             return self._connection.get(path, list[DocumentVersion])
 
-    def get_version(self, env: int, levels: LevelPath, definition: int, kind: str, number: int) -> dict[str, Json]:
+    def get_version(
+        self, env_id: int, levels: LevelPath, definition_id: int, kind: str, version_number: int
+    ) -> dict[str, Json]:
         """Return one version of a document. Raises ``NotFoundError`` if the server does not have it."""
         self._connection.require_history()
-        path = f"{api_paths.build_document_path(env, levels, definition, kind)}?version={number}"
+        path = f"{api_paths.build_document_path(env_id, levels, definition_id, kind)}?version={version_number}"
         document, _ = self._connection.get_document(path, jsonvalues.loads)
         return document
 
-    def list_overrides(self, env: int) -> list[OverrideSummary]:
+    def list_overrides(self, env_id: int) -> list[OverrideSummary]:
         """Return the level, author and time of every non-empty overrides document of an environment."""
         self._connection.require_history()
         try:
-            return self._connection.get(f"{api_paths.build_environment_path(env)}/overrides", list[OverrideSummary])
+            return self._connection.get(f"{api_paths.build_environment_path(env_id)}/overrides", list[OverrideSummary])
         except NotFoundError as error:
             raise UnknownNameError(
-                f"environment {env} does not exist", hint="check --env and --configdb", request_id=error.request_id
+                f"environment {env_id} does not exist", hint="check --env and --configdb", request_id=error.request_id
             ) from None
 
     # Change notifications, for keeping a local history when the server has none
 
-    def observe(self, observer: ChangeObserver) -> None:
+    def set_observer(self, observer: ChangeObserver) -> None:
         """Pass every later change to ``observer``, unless the server keeps versions itself."""
         self._observer = observer
 
@@ -407,33 +411,36 @@ class ConfigDBClient:
             self._observer(change)
 
     def _delete(self, path: str, *, idempotent: bool = True) -> None:
+        """Send a DELETE request. It is not an error if the object does not exist."""
         self._connection.call(ApiCall("DELETE", path, idempotent=idempotent, accept=frozenset({404})))
 
     def _patch_environment(
-        self, env: int, build_patch: Callable[[StoredEnvironment], dict[str, Json] | None], action: str
+        self, env_id: int, build_patch: Callable[[StoredEnvironment], dict[str, Json] | None], action: str
     ) -> StoredEnvironment:
         """Send the patch that ``build_patch`` returns for the current environment, until it returns None.
 
         PATCH replaces whole lists, so only another read shows whether a concurrent writer has undone our change.
         """
         for _ in range(_MAX_PATCH_ATTEMPTS):
-            current = self.get_environment(env)
+            current = self.get_environment(env_id)
             if current is None:
-                raise NotFoundError(f"environment {env} no longer exists at {self.base_url}")
+                raise NotFoundError(f"environment {env_id} no longer exists at {self.base_url}")
             body = build_patch(current)
             if body is None:
                 return current
             try:
-                self._connection.call(ApiCall("PATCH", api_paths.build_environment_path(env), json_bodies.encode(body)))
+                self._connection.call(
+                    ApiCall("PATCH", api_paths.build_environment_path(env_id), json_bodies.encode(body))
+                )
             except (ConnectionLostError, ConflictError):
                 continue
         raise ConcurrentChangeError(f"cannot {action}: other clients keep changing the environment")
 
-    def _put(
+    def _put_document(
         self,
-        env: int,
+        env_id: int,
         levels: LevelPath,
-        definition: int,
+        definition_id: int,
         kind: str,
         document: dict[str, Json] | bytes,
         *,
@@ -447,7 +454,7 @@ class ConfigDBClient:
         def is_stored() -> bool:
             # The write may have succeeded even though its response was lost (S07).
             try:
-                stored_document, _ = self.get_with_etag(env, levels, definition, kind)
+                stored_document, _ = self.get_with_etag(env_id, levels, definition_id, kind)
                 return jsonvalues.is_json_equal(stored_document, jsonvalues.loads(body))
             except (ConfigDBError, ValueError):
                 return False
@@ -455,7 +462,7 @@ class ConfigDBClient:
         headers = {} if if_match is None else {"If-Match": if_match}
         call = ApiCall(
             "PUT",
-            api_paths.build_document_path(env, levels, definition, kind),
+            api_paths.build_document_path(env_id, levels, definition_id, kind),
             body,
             headers={**headers, **api_paths.build_author_headers(ChangeAuthor(comment=comment))},
             idempotent=True,
@@ -463,11 +470,11 @@ class ConfigDBClient:
             is_applied=is_stored,
             confidential=True,
         )
-        with self._connection.access_level(env, levels, definition):
+        with self._connection.guard_level_request(env_id, levels, definition_id):
             self._connection.call(call)
 
 
-def _check_name(name: str) -> None:
+def _validate_name(name: str) -> None:
     if not name or len(name) > MAX_NAME_LENGTH or "\0" in name:
         raise SettingsError(
             f"{name[:60]!r} is not a valid name", hint=f"use 1 to {MAX_NAME_LENGTH} characters, excluding NUL"

@@ -112,7 +112,7 @@ def connect(
     )
     client = open_client(transport, token_source, author, policy, timing, load_login=load_login if environ else None)
     if catalog_error is not None:
-        _verify_fallback(client, catalog_error)
+        _verify_fallback_url(client, catalog_error)
     return client
 
 
@@ -167,8 +167,8 @@ def _discover_endpoint(
     return endpoint, catalog_error
 
 
-def _verify_fallback(client: ConfigDBClient, catalog_error: NotFoundError) -> None:
-    """Raise ``catalog_error`` unless the fallback URL really serves a ConfigDB."""
+def _verify_fallback_url(client: ConfigDBClient, catalog_error: NotFoundError) -> None:
+    """Close the client and raise ``catalog_error`` unless the fallback URL really serves a ConfigDB."""
     try:
         client.get_capabilities()
     except (NotFoundError, UnexpectedResponseError):

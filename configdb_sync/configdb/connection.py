@@ -88,7 +88,7 @@ class ServerConnection:
             )
 
     def call(self, call: ApiCall) -> HttpResponse:
-        """Send a request. See ``ApiSession.call``."""
+        """Send a request (see ``ApiSession.call``), and remember if the response identifies the embedded server."""
         response = self._session.call(call)
         if _is_embedded_server(response):
             self._capabilities = EMBEDDED
@@ -113,25 +113,25 @@ class ServerConnection:
         If the request fails or its outcome is unknown, the result of ``find_existing`` is returned instead, unless
         that is None (S04).
         """
-        existing: T | None = None
+        existing_object: T | None = None
 
-        def exists() -> bool:
-            nonlocal existing
-            existing = find_existing()
-            return existing is not None
+        def object_exists() -> bool:
+            nonlocal existing_object
+            existing_object = find_existing()
+            return existing_object is not None
 
-        call = ApiCall("POST", path, json_bodies.encode(body), creates=True, is_applied=exists)
+        call = ApiCall("POST", path, json_bodies.encode(body), creates=True, is_applied=object_exists)
         response = self.call(call)
-        return self._session.parse_response(call, response, parse) if existing is None else existing
+        return self._session.parse_response(call, response, parse) if existing_object is None else existing_object
 
-    def get_environment(self, env: int) -> StoredEnvironment | None:
+    def get_environment(self, env_id: int) -> StoredEnvironment | None:
         """Return an environment, or None if it does not exist."""
-        path = api_paths.build_environment_path(env)
+        path = api_paths.build_environment_path(env_id)
         try:
             body = self.get(path, EnvironmentBody)
         except NotFoundError:
             return None
-        if body.id != env:
+        if body.id != env_id:
             raise UnexpectedResponseError(
                 f"GET {self.base_url}{path} returned environment {body.id}",
                 hint=f"check that {self.base_url} is a ConfigDB",
@@ -139,36 +139,37 @@ class ServerConnection:
         return body.to_environment()
 
     @contextmanager
-    def access_level(self, env: int, levels: LevelPath, definition: int | None) -> Iterator[None]:
+    def guard_level_request(self, env_id: int, levels: LevelPath, definition_id: int | None) -> Iterator[None]:
         """Wrap a request for the documents at a level.
 
         Until one request for the level has succeeded, requests are sent one at a time, unless the server is known to
         handle them concurrently. A 404 becomes an ``UnknownNameError`` that names the missing object.
         """
         allows_concurrency = self._capabilities is not None and self._capabilities.supports_concurrent_first_requests
-        lock_key = (env, levels) if levels else (env, levels, definition)
+        lock_key = (env_id, levels) if levels else (env_id, levels, definition_id)
         try:
             with nullcontext() if allows_concurrency else self._first_request_lock.hold(lock_key):
                 yield
         except NotFoundError as error:
-            raise self._explain_not_found(error, env, levels, definition) from None
+            raise self._explain_not_found(error, env_id, levels, definition_id) from None
 
     def _convert_response(self, call: ApiCall, response: HttpResponse, response_type: type[T]) -> T:
         return self._session.parse_response(call, response, lambda body: json_bodies.convert(body, response_type))
 
     def _explain_not_found(
-        self, error: NotFoundError, env: int, levels: LevelPath, definition: int | None
+        self, error: NotFoundError, env_id: int, levels: LevelPath, definition_id: int | None
     ) -> ConfigDBError:
+        """Return an error that names the missing environment, level or data source, or ``error`` if that fails."""
         try:
-            environment = self.get_environment(env)
+            environment = self.get_environment(env_id)
         except ConfigDBError:
             return error
         if environment is None:
-            reason = f"environment {env} does not exist"
+            reason = f"environment {env_id} does not exist"
         elif [name for name, _ in levels] != list(environment.levels)[: len(levels)]:
-            reason = f"environment {env} has the levels {list(environment.levels)}"
+            reason = f"environment {env_id} has the levels {list(environment.levels)}"
         else:
-            reason = f"environment {env} has no data source with ID {definition}"
+            reason = f"environment {env_id} has no data source with ID {definition_id}"
         request_line = error.message.partition(" returned ")[0]
         return UnknownNameError(f"{request_line}: {reason}", request_id=error.request_id)
 

@@ -13,7 +13,7 @@ from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Etags
 
-_MAX_VARIANTS = 8
+_MAX_DOCUMENTS_PER_SOURCE = 8
 """Documents cached per data source. Nodes with the same roles often have the same document."""
 
 
@@ -30,7 +30,7 @@ class DocumentCache:
     def read(
         self,
         levels: LevelPath,
-        definition: int,
+        definition_id: int,
         kind: Literal["values", "overrides", "effective"],
         etags: Mapping[int, Etags] | None,
     ) -> Document:
@@ -38,20 +38,22 @@ class DocumentCache:
 
         ``etags`` are the digests at ``levels``, or None if the server provides none.
         """
-        digest = getattr(etags[definition], kind) if etags and definition in etags else None
+        digest = getattr(etags[definition_id], kind) if etags and definition_id in etags else None
         if digest == EMPTY_DIGEST:
             return {}
         with self._lock:
-            if (definition, kind) not in self._documents:
-                self._documents[definition, kind] = LRUCache(_MAX_VARIANTS)
-                self._readers[definition, kind] = ObjectReader()
-            variants, reader = self._documents[definition, kind], self._readers[definition, kind]
-            if digest is not None and digest in variants:
-                return variants[digest]
-        resource = "values?effective" if kind == "effective" else kind
-        document, etag = self._client.get_with_etag(self._environment_id, levels, definition, resource, reader.loads)
+            if (definition_id, kind) not in self._documents:
+                self._documents[definition_id, kind] = LRUCache(_MAX_DOCUMENTS_PER_SOURCE)
+                self._readers[definition_id, kind] = ObjectReader()
+            documents_by_digest, reader = self._documents[definition_id, kind], self._readers[definition_id, kind]
+            if digest is not None and digest in documents_by_digest:
+                return documents_by_digest[digest]
+        url_suffix = "values?effective" if kind == "effective" else kind
+        document, etag = self._client.get_with_etag(
+            self._environment_id, levels, definition_id, url_suffix, reader.loads
+        )
         # A document that changed after its digest was listed must not be served for other nodes.
         if digest is not None and etag is not None and digest in etag:
             with self._lock:
-                variants[digest] = document
+                documents_by_digest[digest] = document
         return document

@@ -153,7 +153,7 @@ class EnvironmentImport:
         """
         environment = self._client.get_environment(self._manifest.env)
         if environment is not None:
-            self._check_levels(environment)
+            self._check_levels_match(environment)
             if not replace:
                 self._check_no_conflicts(environment, documents)
         definitions = self._client.get_definitions(self._ensure_environment(environment))
@@ -171,15 +171,16 @@ class EnvironmentImport:
         return LoadResult(written, unchanged)
 
     def _write_if_different(self, address: DocumentAddress, kind: str, document: dict[str, Json]) -> bool:
-        current, _ = self._client.get_with_etag(address.env, address.levels, address.definition, kind)
-        if is_json_equal(current, document):
+        """Write a document and notify the observer, unless it is already stored. Return whether it was written."""
+        stored_document, _ = self._client.get_with_etag(address.env, address.levels, address.definition, kind)
+        if is_json_equal(stored_document, document):
             return False
-        put = self._client.put_values if kind == VALUES else self._client.put_overrides
-        put(address.env, address.levels, address.definition, document)
-        self._client.notify_observer(DocumentEdit(address, kind, current, document))
+        put_document = self._client.put_values if kind == VALUES else self._client.put_overrides
+        put_document(address.env, address.levels, address.definition, document)
+        self._client.notify_observer(DocumentEdit(address, kind, stored_document, document))
         return True
 
-    def _check_levels(self, environment: StoredEnvironment) -> None:
+    def _check_levels_match(self, environment: StoredEnvironment) -> None:
         if not self._client.has_levels(environment, self._manifest.levels):
             raise EnvironmentMismatchError(
                 f"environment {environment.id} at {self._client.base_url} has the levels {list(environment.levels)},"
@@ -194,8 +195,8 @@ class EnvironmentImport:
             if definition is None:
                 continue
             for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
-                current, _ = self._client.get_with_etag(environment.id, entry.levels, definition.id, kind)
-                if current and not is_json_equal(current, document):
+                stored_document, _ = self._client.get_with_etag(environment.id, entry.levels, definition.id, kind)
+                if stored_document and not is_json_equal(stored_document, document):
                     raise LoadConflictError(
                         f"{entry.data_source} at {format_level_path(entry.levels)} in environment {environment.id}"
                         f" already has different {kind}; nothing was written",
@@ -203,6 +204,7 @@ class EnvironmentImport:
                     )
 
     def _ensure_environment(self, environment: StoredEnvironment | None) -> StoredEnvironment:
+        """Create the environment and its components, or add the components that it lacks, and return it."""
         components_by_name = {component.name: component for component in self._client.list_components()}
         component_ids = [
             self._ensure_component(component, components_by_name) for component in self._manifest.components
@@ -225,24 +227,24 @@ class EnvironmentImport:
         return component.id
 
 
-def renumber(manifest: Manifest, env: int) -> Manifest:
+def renumber_manifest(manifest: Manifest, new_env_id: int) -> Manifest:
     """Return the manifest for another environment ID, renaming the components whose names end with the old ID."""
     components = tuple(
-        DumpComponent(re.sub(rf"/{manifest.env}\Z", f"/{env}", component.name), component.data_sources)
+        DumpComponent(re.sub(rf"/{manifest.env}\Z", f"/{new_env_id}", component.name), component.data_sources)
         for component in manifest.components
     )
-    return msgspec.structs.replace(manifest, env=env, components=components)
+    return msgspec.structs.replace(manifest, env=new_env_id, components=components)
 
 
 def _iter_level_paths(client: ConfigDBClient, environment: StoredEnvironment) -> Iterator[LevelPath]:
     """Yield one path to each value of each level. A document belongs to its innermost level, so any path will do."""
     values_by_level = {level: client.list_level_values(environment.id, level) for level in environment.levels}
     parent_path: LevelPath = ()
-    for level, values in values_by_level.items():
-        for value in values:
+    for level, level_values in values_by_level.items():
+        for value in level_values:
             yield (*parent_path, (level, value))
-        if values:
-            parent_path = (*parent_path, (level, values[0]))
+        if level_values:
+            parent_path = (*parent_path, (level, level_values[0]))
         elif level != environment.levels[-1] and any(values_by_level.values()):
             raise ConfigDBError(
                 f"environment {environment.id} has no value for level {level}, so the levels below it cannot be read"
@@ -279,10 +281,10 @@ class DumpWriter:
 
     def _write_file(self, name: str, content: msgspec.Struct) -> None:
         path = self._directory / name
-        text = f"{json.dumps(msgspec.to_builtins(content), indent=1, allow_nan=False)}\n".encode("ascii")
+        json_bytes = f"{json.dumps(msgspec.to_builtins(content), indent=1, allow_nan=False)}\n".encode("ascii")
         try:
             with os.fdopen(os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "wb") as file:
-                file.write(text if self._keyring is None else self._keyring.encrypt(text))
+                file.write(json_bytes if self._keyring is None else self._keyring.encrypt(json_bytes))
         except OSError as error:
             raise SettingsError(f"cannot write {path}: {error.strerror}", hint="choose a new directory") from error
 
@@ -298,7 +300,7 @@ class DumpFiles:
         return (_read_file(path, self._cipher, DumpEntry) for path in self._paths)
 
 
-def read(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest, DumpFiles]:
+def open_dump(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest, DumpFiles]:
     """Open a dump and validate all its files, so that a broken one is detected before anything is loaded.
 
     Raises ``SettingsError`` if the directory has no dump, ``InvalidDumpError`` for a missing or invalid file, and

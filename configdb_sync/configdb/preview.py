@@ -32,33 +32,36 @@ class PreviewClient(ConfigDBClient):
         }
 
     def get_with_etag(
-        self, env: int, levels: LevelPath, definition: int, kind: str, loads: Loads = jsonvalues.loads
+        self, env_id: int, levels: LevelPath, definition_id: int, kind: str, loads: Loads = jsonvalues.loads
     ) -> tuple[dict[str, Json], str | None]:
         """Return the replacement or the recomputed effective data, without an ETag, or else the stored document."""
-        if (kind, env, levels, definition) in self._replacements:
-            return dict(self._replacements[kind, env, levels, definition]), None
-        if kind == "values?effective" and self._is_affected(env, levels, definition):
+        if (kind, env_id, levels, definition_id) in self._replacements:
+            return dict(self._replacements[kind, env_id, levels, definition_id]), None
+        if kind == "values?effective" and self._depends_on_replacement(env_id, levels, definition_id):
             documents = (
-                (self.get_values(env, level_path, definition), self.get_overrides(env, level_path, definition))
+                (
+                    self.get_values(env_id, level_path, definition_id),
+                    self.get_overrides(env_id, level_path, definition_id),
+                )
                 for level_path in list_merged_levels(levels)
             )
             return merge_levels(documents), None
-        return super().get_with_etag(env, levels, definition, kind, loads)
+        return super().get_with_etag(env_id, levels, definition_id, kind, loads)
 
-    def get_etags(self, env: int, levels: LevelPath) -> dict[int, Etags] | None:
+    def get_etags(self, env_id: int, levels: LevelPath) -> dict[int, Etags] | None:
         """Return the server's digests, except those that a replacement invalidates."""
-        server_etags = super().get_etags(env, levels)
+        server_etags = super().get_etags(env_id, levels)
         if server_etags is None:
             return None
         return {
-            definition: etags
-            for definition, etags in server_etags.items()
-            if not self._is_affected(env, levels, definition)
+            definition_id: etags
+            for definition_id, etags in server_etags.items()
+            if not self._depends_on_replacement(env_id, levels, definition_id)
         }
 
-    def _is_affected(self, env: int, levels: LevelPath, definition: int) -> bool:
+    def _depends_on_replacement(self, env_id: int, levels: LevelPath, definition_id: int) -> bool:
         return any(
-            (kind, env, level_path, definition) in self._replacements
+            (kind, env_id, level_path, definition_id) in self._replacements
             for kind in (OVERRIDES, VALUES)
             for level_path in list_merged_levels(levels)
         )

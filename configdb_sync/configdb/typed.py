@@ -41,7 +41,7 @@ def _parse_bool(text: str) -> bool:
 
 def _parse_null(text: str) -> None:
     if text.strip() not in {"", "null"}:
-        raise ValueError("null takes no value")
+        raise ValueError("expected 'null' or nothing")
 
 
 class _UniqueKeyLoader(yaml.CSafeLoader):
@@ -96,7 +96,7 @@ def load_yaml_as_strings(text: str) -> Json:
 def check_json(value: Any) -> None:
     """Raise ``ValueError`` if a value cannot be represented in JSON or is nested too deeply."""
     jsonvalues.check_depth(value)
-    if not all(map(_is_json, _walk(value))):
+    if not all(map(_has_json_type, _iter_nested_values(value))):
         raise ValueError("JSON does not support dates, binary data, non-string keys, NaN or infinity")
 
 
@@ -119,16 +119,16 @@ TYPES = tuple(_PARSERS)
 
 
 _TYPE_HINTS = {
-    "null": "null takes no value",
-    "int": "int takes digits, such as 5",
-    "float": "float takes digits, such as 0.5",
-    "bool": "bool takes true or false",
-    "json": 'json needs quotes around strings: "x"',
-    "yaml": 'yaml takes any value of a Hiera file, such as [1, "x"]',
+    "null": "the type 'null' takes no value",
+    "int": "the type 'int' takes digits, such as 5",
+    "float": "the type 'float' takes digits, such as 0.5",
+    "bool": "the type 'bool' takes true or false",
+    "json": "the type 'json' needs quotes around strings: \"x\"",
+    "yaml": "the type 'yaml' takes any value of a Hiera file, such as [1, \"x\"]",
 }
 
 
-def parse(text: str, type_name: str, label: str = "the value") -> Json:
+def parse_value(text: str, type_name: str, label: str = "the value") -> Json:
     """Parse ``text`` as ``type_name``, which is one of ``TYPES``.
 
     Raises a ``SettingsError`` that refers to the input by ``label`` and does not show it.
@@ -144,10 +144,10 @@ def parse(text: str, type_name: str, label: str = "the value") -> Json:
     )
 
 
-def check_strings(value: Json) -> None:
+def check_storable_strings(value: Json) -> None:
     """Raise ``SettingsError`` if a string or key contains characters that files and databases cannot store."""
-    for node in _walk(value):
-        for element in (*node, node) if isinstance(node, dict) else (node,):
+    for nested_value in _iter_nested_values(value):
+        for element in (*nested_value, nested_value) if isinstance(nested_value, dict) else (nested_value,):
             if isinstance(element, str) and ("\0" in element or not is_valid_unicode(element)):
                 raise SettingsError(
                     "the value or key contains NUL or a lone surrogate",
@@ -155,11 +155,11 @@ def check_strings(value: Json) -> None:
                 )
 
 
-def render(value: Json, output_format: str) -> str:
+def render_value(value: Json, output_format: str) -> str:
     """Render a value in one of ``FORMATS``. ``plain`` prints strings unquoted, and everything else as JSON."""
     if output_format == "yaml":
         return (
-            yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True, default_flow_style=False)
+            yaml.dump(value, Dumper=_NoAliasDumper, sort_keys=False, allow_unicode=True, default_flow_style=False)
             .removesuffix("...\n")
             .removesuffix("\n")
         )
@@ -168,11 +168,13 @@ def render(value: Json, output_format: str) -> str:
     return _dump_json(value, indent=2)
 
 
-def render_lookup(entries: Mapping[str, tuple[Json, str]], output_format: str) -> str:
+def render_lookup(lookup_result: Mapping[str, tuple[Json, str]], output_format: str) -> str:
     """Render keys with their values and the levels that supply them. ``plain`` prints one line per key."""
     if output_format != "plain":
-        return render({key: list(pair) for key, pair in entries.items()}, output_format)
-    return "\n".join(f"{level}\t{key}\t{_dump_json(value)}" for key, (value, level) in entries.items())
+        return render_value(
+            {key: list(value_and_level) for key, value_and_level in lookup_result.items()}, output_format
+        )
+    return "\n".join(f"{level_path}\t{key}\t{_dump_json(value)}" for key, (value, level_path) in lookup_result.items())
 
 
 def iter_leaves(value: Json, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Json]]:
@@ -187,7 +189,7 @@ def iter_leaves(value: Json, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple
         yield path, value
 
 
-class _Dumper(yaml.SafeDumper):
+class _NoAliasDumper(yaml.SafeDumper):
     """Writes a repeated value in full each time, without anchors."""
 
     def represent_scalar(self, tag: str, value: str, style: str | None = None) -> yaml.ScalarNode:
@@ -206,19 +208,20 @@ def _dump_json(value: Json, indent: int | None = None) -> str:
     return text if is_valid_unicode(text) else json.dumps(value, indent=indent)
 
 
-def _walk(value: Json) -> Iterator[Json]:
+def _iter_nested_values(value: Json) -> Iterator[Json]:
+    """Yield ``value`` and every value nested in it, including the mappings and lists themselves."""
     yield value
     if isinstance(value, dict):
         for key, child in value.items():
             if not isinstance(key, str):
                 yield {key}  # a set, so that check_json rejects the non-string key
-            yield from _walk(child)
+            yield from _iter_nested_values(child)
     elif isinstance(value, list):
         for child in value:
-            yield from _walk(child)
+            yield from _iter_nested_values(child)
 
 
-def _is_json(value: Json) -> bool:
+def _has_json_type(value: Json) -> bool:
     if isinstance(value, float):
         return math.isfinite(value)
     return value is None or isinstance(value, (bool, int, str, list, dict))

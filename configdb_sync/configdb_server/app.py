@@ -94,7 +94,7 @@ class ConfigDBApplication:
     limits: ServerLimits
     clock: Callable[[], datetime]
     behind_proxy: bool = field(kw_only=True)
-    gauges: MetricsSource | None = field(default=None, kw_only=True)
+    metrics_source: MetricsSource | None = field(default=None, kw_only=True)
     content_reader: ContentReader = field(default_factory=ContentReader, init=False)
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
@@ -104,7 +104,7 @@ class ConfigDBApplication:
         try:
             response = self._dispatch(Request(environ, populate_request=False))
         except Exception as error:
-            response = render_error(_translate_error(error))
+            response = render_error(_log_and_convert_error(error))
         response.headers[PRODUCT_HEADER] = PRODUCT
         return response(environ, start_response)
 
@@ -114,21 +114,21 @@ class ConfigDBApplication:
 
     def _dispatch(self, http_request: Request) -> Response:
         # Authorize before routing, so that a client without access cannot probe URLs.
-        author = self._authorize(http_request) if self._needs_authorization(http_request) else ""
-        handler, arguments = match_route(http_request.method, _decode_path(http_request))
-        render_metrics = self.gauges.render if self.gauges else None
+        author = self._authorize_and_get_author(http_request) if self._needs_authorization(http_request) else ""
+        handler, path_arguments = match_route(http_request.method, _decode_path(http_request))
+        render_metrics = self.metrics_source.render if self.metrics_source else None
         request = ConfigDBRequest(
             http_request, self.database, self.limits, author, self.clock, self.content_reader, render_metrics
         )
-        return handler(request, **arguments)
+        return handler(request, **path_arguments)
 
     def _needs_authorization(self, request: Request) -> bool:
         path = request.environ.get("PATH_INFO")
         if path == METRICS_PATH:
-            return self.gauges is not None and not has_token(request.environ, self.gauges.token)
+            return self.metrics_source is not None and not has_token(request.environ, self.metrics_source.token)
         return path != HEALTH_PATH
 
-    def _authorize(self, request: Request) -> str:
+    def _authorize_and_get_author(self, request: Request) -> str:
         """Check the caller's access, and return the author to record in the history.
 
         With Keystone, the author is the user. Otherwise the client may name one in a header.
@@ -140,7 +140,7 @@ class ConfigDBApplication:
         return caller.name
 
 
-def _translate_error(error: Exception) -> HTTPError:
+def _log_and_convert_error(error: Exception) -> HTTPError:
     """Map an exception to the HTTP error that the client gets, and log it if the server is at fault."""
     match error:
         case HTTPError():
@@ -183,7 +183,7 @@ def create_app(
     clock: Callable[[], datetime] = _get_current_time,
     connections: int = 8,
     behind_proxy: bool = False,
-    gauges: MetricsSource | None = None,
+    metrics_source: MetricsSource | None = None,
 ) -> ConfigDBApplication:
     """Migrate the database and return the WSGI application. Raises ``StateError`` if the database cannot be used.
 
@@ -195,15 +195,17 @@ def create_app(
         clock: Returns the timezone-aware time to record for a change.
         connections: The size of the database connection pool.
         behind_proxy: Whether to take the client's address from X-Forwarded-For.
-        gauges: The source of ``/metrics``, or None to disable it.
+        metrics_source: The source of ``/metrics``, or None to disable it.
     """
     database = open_configdb(database_url, connections=connections)
-    return ConfigDBApplication(database, access, roles, limits, clock, behind_proxy=behind_proxy, gauges=gauges)
+    return ConfigDBApplication(
+        database, access, roles, limits, clock, behind_proxy=behind_proxy, metrics_source=metrics_source
+    )
 
 
 @dataclass(frozen=True)
 class ServerSettings:
-    """The settings of a server process. ``access`` and ``gauges`` are factories that are called in each worker."""
+    """The settings of a server process. Each worker calls the factories ``access`` and ``metrics_source``."""
 
     listen: ListenAddress
     transport: GunicornOptions
@@ -212,7 +214,7 @@ class ServerSettings:
     roles: KeystoneRoles | None = None
     unauthenticated: bool = False
     limits: ServerLimits = field(default_factory=ServerLimits)
-    gauges: Callable[[], MetricsSource] | None = None
+    metrics_source: Callable[[], MetricsSource] | None = None
 
 
 def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
@@ -224,8 +226,8 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
     # Imported here because the in-process server does not need gunicorn.
     from configdb_sync.web.service import Gunicorn, check_bindable, check_exposure
 
-    listen, transport = settings.listen, settings.transport
-    check_exposure(listen, transport, unauthenticated=settings.unauthenticated)
+    listen, options = settings.listen, settings.transport
+    check_exposure(listen, options, unauthenticated=settings.unauthenticated)
     check_bindable(listen)
     open_configdb(settings.database_url, connections=1).close()  # connections must not be inherited by the workers
 
@@ -235,9 +237,9 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
             access=settings.access(),
             roles=settings.roles,
             limits=settings.limits,
-            connections=transport.threads,
-            behind_proxy=transport.behind_proxy,
-            gauges=None if settings.gauges is None else settings.gauges(),
+            connections=options.threads,
+            behind_proxy=options.behind_proxy,
+            metrics_source=None if settings.metrics_source is None else settings.metrics_source(),
         )
         closeable = wsgi_app = application
         return closeable, wsgi_app
@@ -245,9 +247,9 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
     Gunicorn(
         "configdb",
         [listen],
-        transport,
+        options,
         create_worker_app,
         render_error=render_error,
         body_limit=settings.limits.max_body_bytes,
-        on_ready=lambda ports: announce(f"{transport.scheme}://{listen.format(ports[0])}"),
+        on_ready=lambda ports: announce(f"{options.scheme}://{listen.format(ports[0])}"),
     ).run()

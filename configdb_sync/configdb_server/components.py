@@ -23,11 +23,11 @@ from configdb_sync.configdb_server.api_types import (
     DefinitionUpdate,
     NestedDefinitionCreate,
 )
-from configdb_sync.configdb_server.contents import serialize_value, sweep_all_contents
+from configdb_sync.configdb_server.contents import delete_all_unused_contents, serialize_value
 from configdb_sync.configdb_server.document_paths import UNUSED_ID, is_valid_id, parse_id_or_name
 from configdb_sync.configdb_server.errors import DataConflictError, build_not_found_error, quote_name
-from configdb_sync.configdb_server.key_operations import KEY_OPERATIONS, KeyPaths, serialize_result
-from configdb_sync.configdb_server.locks import change_catalog
+from configdb_sync.configdb_server.key_operations import KEY_OPERATIONS, KeyPaths, serialize_within_limits
+from configdb_sync.configdb_server.locks import run_catalog_transaction
 from configdb_sync.configdb_server.messages import (
     ConfigDBRequest,
     conditional_json_response,
@@ -62,7 +62,7 @@ def create_component(request: ConfigDBRequest) -> ApiResponse:
         return _get_component(connection, component_id)
 
     try:
-        return json_response(change_catalog(request.database, create), 201)
+        return json_response(run_catalog_transaction(request.database, create), 201)
     except IntegrityError:
         raise DataConflictError(f"component {quote_name(name)} already exists") from None
 
@@ -89,19 +89,19 @@ def update_component(request: ConfigDBRequest, component_id: int) -> ApiResponse
             _replace_definitions(connection, component_id, [definition.id for definition in body.resource_definitions])
 
     try:
-        change_catalog(request.database, apply_changes)
+        run_catalog_transaction(request.database, apply_changes)
     except IntegrityError:
         raise DataConflictError(
             "another component has this name, or two of the resource definitions have the same name"
         ) from None
     if body.resource_definitions is not None:
-        sweep_all_contents(request.database)
+        delete_all_unused_contents(request.database)
     return no_content_response()
 
 
 def delete_component(request: ConfigDBRequest, component_id: int) -> ApiResponse:
     """Delete a component with its definitions and their documents in all environments."""
-    return _delete_row(request, _COMPONENTS, component_id, "component")
+    return _delete_object(request, _COMPONENTS, component_id, "component")
 
 
 def delete_empty_component(request: ConfigDBRequest, component_id: int) -> ApiResponse:
@@ -114,11 +114,12 @@ def delete_empty_component(request: ConfigDBRequest, component_id: int) -> ApiRe
             raise DataConflictError(f"component {component_id} still has resource definitions")
         connection.execute(delete(_COMPONENTS).where(_COMPONENTS.c.id == component_id))
 
-    change_catalog(request.database, delete_if_empty)
+    run_catalog_transaction(request.database, delete_if_empty)
     return no_content_response()
 
 
 def _replace_definitions(connection: Connection, component_id: int, definition_ids: list[int]) -> None:
+    """Move the listed definitions into a component, and delete the component's other definitions."""
     is_listed = _DEFINITIONS.c.id.in_(definition_ids)
     existing_ids = set(connection.scalars(select(_DEFINITIONS.c.id).where(is_listed)))
     for definition_id in definition_ids:
@@ -129,16 +130,17 @@ def _replace_definitions(connection: Connection, component_id: int, definition_i
 
 
 def _fetch_components(connection: Connection, component_id: int | None = None) -> list[ComponentResponse]:
+    """Return all components, or only the one with ``component_id``, with their definitions."""
     component_query = select(_COMPONENTS).order_by(_COMPONENTS.c.id)
     definition_query = _SELECT_DEFINITIONS.where(_DEFINITIONS.c.component_id.is_not(None))
     if component_id is not None:
         component_query = component_query.where(_COMPONENTS.c.id == component_id)
         definition_query = definition_query.where(_DEFINITIONS.c.component_id == component_id)
-    components = {row.id: ComponentResponse(row.id, row.name, []) for row in connection.execute(component_query)}
+    components_by_id = {row.id: ComponentResponse(row.id, row.name, []) for row in connection.execute(component_query)}
     for row in connection.execute(definition_query):
-        if row.component_id in components:
-            components[row.component_id].resource_definitions.append(_load_definition(row))
-    return list(components.values())
+        if row.component_id in components_by_id:
+            components_by_id[row.component_id].resource_definitions.append(_build_definition_response(row))
+    return list(components_by_id.values())
 
 
 def _get_component(connection: Connection, component_id: int) -> ComponentResponse:
@@ -163,7 +165,7 @@ def list_definitions(request: ConfigDBRequest) -> ApiResponse:
     elif component_filter is not None:
         query = query.where(_DEFINITIONS.c.component_id.is_(None))
     rows = request.query(lambda connection: connection.execute(query).all())
-    return json_response([_load_definition(row) for row in rows])
+    return json_response([_build_definition_response(row) for row in rows])
 
 
 def create_definition(request: ConfigDBRequest) -> ApiResponse:
@@ -172,12 +174,12 @@ def create_definition(request: ConfigDBRequest) -> ApiResponse:
     statement = insert(_DEFINITIONS).values(component_id=body.component_id, **_build_definition_row(body))
 
     def create(connection: Connection) -> DefinitionResponse:
-        return _load_definition(connection.execute(statement.returning(_DEFINITIONS)).one())
+        return _build_definition_response(connection.execute(statement.returning(_DEFINITIONS)).one())
 
     try:
-        return json_response(change_catalog(request.database, create), 201)
+        return json_response(run_catalog_transaction(request.database, create), 201)
     except IntegrityError:
-        raise _build_definition_conflict(body.component_id, str(body.name)) from None
+        raise _build_definition_conflict_error(body.component_id, str(body.name)) from None
 
 
 def show_definition(request: ConfigDBRequest, definition_id: int) -> ApiResponse:
@@ -187,31 +189,31 @@ def show_definition(request: ConfigDBRequest, definition_id: int) -> ApiResponse
 
 def update_definition(request: ConfigDBRequest, definition_id: int) -> ApiResponse:
     """Change a definition's name, content or component. Its documents are not affected."""
-    changes: dict[str, Any] = {}
+    column_values: dict[str, Any] = {}
     with request.prefer_not_found(lambda connection: _get_definition(connection, definition_id)):
         body = convert_body(request.read_json(), DefinitionUpdate)
         if body.name is not UNSET:
-            changes["name"] = str(body.name)
+            column_values["name"] = str(body.name)
         if body.content is not UNSET:
-            changes["content"] = serialize_value(body.content)
+            column_values["content"] = serialize_value(body.content)
         if body.component_id is not UNSET:
-            changes["component_id"] = body.component_id
+            column_values["component_id"] = body.component_id
 
     def apply_changes(connection: Connection) -> None:
         _get_definition(connection, definition_id)
-        if changes:
-            connection.execute(update(_DEFINITIONS).where(_DEFINITIONS.c.id == definition_id).values(**changes))
+        if column_values:
+            connection.execute(update(_DEFINITIONS).where(_DEFINITIONS.c.id == definition_id).values(**column_values))
 
     try:
-        change_catalog(request.database, apply_changes)
+        run_catalog_transaction(request.database, apply_changes)
     except IntegrityError:
-        raise _build_definition_conflict(changes.get("component_id"), changes.get("name")) from None
+        raise _build_definition_conflict_error(column_values.get("component_id"), column_values.get("name")) from None
     return no_content_response()
 
 
 def delete_definition(request: ConfigDBRequest, definition_id: int) -> ApiResponse:
     """Delete a definition with its documents in all environments."""
-    return _delete_row(request, _DEFINITIONS, definition_id, "resource definition")
+    return _delete_object(request, _DEFINITIONS, definition_id, "resource definition")
 
 
 def run_key_operation(request: ConfigDBRequest, definition_id: int, operation: str) -> ApiResponse:
@@ -223,16 +225,16 @@ def run_key_operation(request: ConfigDBRequest, definition_id: int, operation: s
         return KEY_OPERATIONS[operation](_get_definition(connection, definition_id).content, key_paths)
 
     def update_content(connection: Connection) -> None:
-        content = serialize_result(run_operation(connection), request.limits.max_body_bytes)
+        content = serialize_within_limits(run_operation(connection), request.limits.max_body_bytes)
         connection.execute(update(_DEFINITIONS).where(_DEFINITIONS.c.id == definition_id).values(content=content))
 
     if operation == "get":
         return json_response(request.query(run_operation))
-    change_catalog(request.database, update_content)
+    run_catalog_transaction(request.database, update_content)
     return no_content_response()
 
 
-def _load_definition(row: Row[Any]) -> DefinitionResponse:
+def _build_definition_response(row: Row[Any]) -> DefinitionResponse:
     return DefinitionResponse(row.id, row.name, row.component_id, loads(row.content))
 
 
@@ -241,7 +243,7 @@ def _get_definition(connection: Connection, definition_id: int) -> DefinitionRes
     row = connection.execute(query).first() if is_valid_id(definition_id) else None
     if row is None:
         raise build_not_found_error("resource definition", definition_id)
-    return _load_definition(row)
+    return _build_definition_response(row)
 
 
 def _build_definition_row(definition: NestedDefinitionCreate) -> dict[str, str]:
@@ -249,25 +251,26 @@ def _build_definition_row(definition: NestedDefinitionCreate) -> dict[str, str]:
 
 
 def _parse_component_id(text: str) -> int:
+    """Parse the ``component_id`` parameter. An ID that is out of range becomes one that matches no row."""
     component_id = parse_id_or_name(text)
     if isinstance(component_id, str):
-        raise http_error(400, f"component_id must be a number, not {quote_name(text)}")
+        raise http_error(400, f"the parameter 'component_id' must be a number, not {quote_name(text)}")
     return component_id if is_valid_id(component_id) else UNUSED_ID
 
 
-def _build_definition_conflict(component_id: int | None, name: str | None) -> DataConflictError:
+def _build_definition_conflict_error(component_id: int | None, name: str | None) -> DataConflictError:
     component = "the component" if component_id is None else f"component {component_id}"
     name_text = "the same name" if name is None else f"the name {quote_name(name)}"
     return DataConflictError(f"{component} does not exist, or already has a resource definition with {name_text}")
 
 
-def _delete_row(request: ConfigDBRequest, table: Table, row_id: int, object_type: str) -> ApiResponse:
+def _delete_object(request: ConfigDBRequest, table: Table, row_id: int, object_type: str) -> ApiResponse:
     """Delete a row, the rows that depend on it, and any contents that become unused."""
     statement = delete(table).where(table.c.id == row_id)
-    is_deleted = is_valid_id(row_id) and change_catalog(
+    is_deleted = is_valid_id(row_id) and run_catalog_transaction(
         request.database, lambda connection: connection.execute(statement).rowcount > 0
     )
     if not is_deleted:
         raise build_not_found_error(object_type, row_id)
-    sweep_all_contents(request.database)
+    delete_all_unused_contents(request.database)
     return no_content_response()

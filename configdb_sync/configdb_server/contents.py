@@ -103,12 +103,12 @@ class ContentReader:
             members[key] = member, value_text
             _check_key_count(len(members))
         stored_text = join_members(member.text for member, _ in members.values())
-        size = sum(map(sys.getsizeof, (data_source, text, stored_text, *members)))
-        size += _CACHE_OVERHEAD_PER_KEY * (len(members) + 1)
-        if size <= self._cache.maxsize:
+        cached_bytes = sum(map(sys.getsizeof, (data_source, text, stored_text, *members)))
+        cached_bytes += _CACHE_OVERHEAD_PER_KEY * (len(members) + 1)
+        if cached_bytes <= self._cache.maxsize:
             with self._lock:
-                self._cache[data_source] = _CachedDocument(members, size)
-        return _hash_content(stored_text, {key: member.digest for key, (member, _) in members.items()})
+                self._cache[data_source] = _CachedDocument(members, cached_bytes)
+        return _build_content_from_text(stored_text, {key: member.digest for key, (member, _) in members.items()})
 
 
 def _build_member(key: str, value: Json) -> _Member:
@@ -124,10 +124,12 @@ def build_content(document: Json) -> DocumentContent:
     if not isinstance(document, dict):
         raise InvalidDataError(f"a document must be a JSON object, not {describe_type(document)}")
     _check_key_count(len(document))
-    return _hash_content(serialize_value(document), {key: hash_value(value) for key, value in document.items()})
+    return _build_content_from_text(
+        serialize_value(document), {key: hash_value(value) for key, value in document.items()}
+    )
 
 
-def _hash_content(text: str, key_digests: Mapping[str, str]) -> DocumentContent:
+def _build_content_from_text(text: str, key_digests: Mapping[str, str]) -> DocumentContent:
     address = hashlib.sha256(text.encode("ascii")).hexdigest()
     return DocumentContent(text, address, combine_digests(key_digests.items()), key_digests)
 
@@ -148,13 +150,13 @@ def check_value_count(text: str, description: str) -> None:
     # The first two tests are cheap upper bounds. Only the last one ignores punctuation inside strings.
     if (
         len(text) > MAX_VALUES
-        and _count_values(text) > MAX_VALUES
-        and _count_values(_JSON_STRING.sub("", text)) > MAX_VALUES
+        and _estimate_value_count(text) > MAX_VALUES
+        and _estimate_value_count(_JSON_STRING.sub("", text)) > MAX_VALUES
     ):
         raise TooLargeError(f"{description} contains more than {MAX_VALUES} values")
 
 
-def _count_values(text: str) -> int:
+def _estimate_value_count(text: str) -> int:
     """Estimate the number of values in a JSON text by counting commas and opening brackets."""
     return sum(map(text.count, ",[{"))
 
@@ -187,8 +189,8 @@ def load_body(body: bytes | None) -> dict[str, Any]:
 
 def _pack_digests(digests: Mapping[str, str]) -> bytes:
     """Encode digests as their count, the raw digests, and the compressed keys. Digests do not compress."""
-    keys = zlib.compress(dumps(list(digests)).encode("ascii"), _COMPRESSION_LEVEL)
-    return len(digests).to_bytes(_COUNT_BYTES, "big") + bytes.fromhex("".join(digests.values())) + keys
+    compressed_keys = zlib.compress(dumps(list(digests)).encode("ascii"), _COMPRESSION_LEVEL)
+    return len(digests).to_bytes(_COUNT_BYTES, "big") + bytes.fromhex("".join(digests.values())) + compressed_keys
 
 
 def unpack_digests(data: bytes) -> dict[str, str]:
@@ -204,12 +206,12 @@ _DELETE_ALL_UNUSED = delete(contents).where(~exists().where(versions.c.content =
 _DELETE_UNUSED = _DELETE_ALL_UNUSED.where(contents.c.address.in_(bindparam("addresses")))
 
 
-def sweep_contents(connection: Connection, addresses: list[str]) -> None:
+def delete_unused_contents(connection: Connection, addresses: list[str]) -> None:
     """Delete the contents at ``addresses`` that no version refers to."""
     connection.execute(_DELETE_UNUSED, {"addresses": addresses})
 
 
-def sweep_all_contents(database: Database) -> None:
+def delete_all_unused_contents(database: Database) -> None:
     """Delete all contents that no version refers to."""
     # A concurrent write may reuse one of them. The foreign key then aborts this sweep, and a later one cleans up.
     with contextlib.suppress(IntegrityError):

@@ -92,9 +92,9 @@ def parse_document_path(path: str) -> DocumentPath:
     """Parse a document path that the router has matched."""
     *segments, kind = path.split("/")
     # A level value may be "resources" too, so look only at the positions of level names.
-    separator = 2 * segments[::2].index("resources")
-    resource = parse_id_or_name("/".join(segments[separator + 1 :]))
-    return DocumentPath(parse_levels(segments[:separator]), resource, cast(Kind, kind))
+    resources_index = 2 * segments[::2].index("resources")
+    resource = parse_id_or_name("/".join(segments[resources_index + 1 :]))
+    return DocumentPath(parse_levels(segments[:resources_index]), resource, cast(Kind, kind))
 
 
 @functools.cache
@@ -108,23 +108,27 @@ def _build_resolve_query(locked_kind: Kind | None, *, by_name: bool) -> Select[A
         if by_name
         else _DEFINITIONS.c.id == bindparam("resource", type_=BigInteger)
     )
-    definitions = _LINKS.join(_DEFINITIONS, (_LINKS.c.component_id == _DEFINITIONS.c.component_id) & is_requested)
+    linked_definitions = _LINKS.join(
+        _DEFINITIONS, (_LINKS.c.component_id == _DEFINITIONS.c.component_id) & is_requested
+    )
     environment_id = bindparam("environment", type_=BigInteger)
     query = (
         select(_LEVELS.c.name.label("level"), _DEFINITIONS.c.id.label("definition_id"))
         .select_from(_ENVIRONMENTS)
         .outerjoin(_LEVELS, _LEVELS.c.environment_id == _ENVIRONMENTS.c.id)
-        .outerjoin(definitions, _LINKS.c.environment_id == _ENVIRONMENTS.c.id)
+        .outerjoin(linked_definitions, _LINKS.c.environment_id == _ENVIRONMENTS.c.id)
         .where(_ENVIRONMENTS.c.id == environment_id)
         .order_by(_LEVELS.c.position, _DEFINITIONS.c.id)
     )
     if locked_kind is None:
         return query
     definition_id = (
-        select(func.min(_DEFINITIONS.c.id)).select_from(definitions).where(_LINKS.c.environment_id == environment_id)
+        select(func.min(_DEFINITIONS.c.id))
+        .select_from(linked_definitions)
+        .where(_LINKS.c.environment_id == environment_id)
     )
     columns = (_DOCUMENTS.c[f"{locked_kind}_{name}"].label(name) for name in ("version", "digest", "content"))
-    document = (
+    locked_document = (
         select(_DOCUMENTS.c.id, *columns)
         .where(
             _DOCUMENTS.c.environment_id == environment_id,
@@ -135,7 +139,7 @@ def _build_resolve_query(locked_kind: Kind | None, *, by_name: bool) -> Select[A
         .with_for_update()
         .subquery()
     )
-    return query.outerjoin_from(_ENVIRONMENTS, document, true()).add_columns(*document.c)
+    return query.outerjoin_from(_ENVIRONMENTS, locked_document, true()).add_columns(*locked_document.c)
 
 
 _SELECT_LEVELS = (
@@ -167,6 +171,7 @@ def lock_document(connection: Connection, environment_id: int, path: DocumentPat
 def _resolve_path(
     connection: Connection, environment_id: int, path: DocumentPath, locked_kind: Kind | None
 ) -> tuple[DocumentLocation, Row[Any]]:
+    """Return a document's location and the first row of ``_build_resolve_query``. See ``locate_document``."""
     levels, resource = path.levels, path.resource
     rows: Sequence[Row[Any]] = ()
     if is_valid_id(environment_id):
@@ -205,16 +210,16 @@ def _check_level_rows(environment_id: int, rows: Sequence[Row[Any]], levels: Lev
     """
     if not rows:
         raise build_not_found_error("environment", environment_id)
-    hierarchy = list(dict.fromkeys(row.level for row in rows if row.level is not None))
+    level_names = list(dict.fromkeys(row.level for row in rows if row.level is not None))
     for depth, (name, _) in enumerate(levels):
-        if depth >= len(hierarchy):
+        if depth >= len(level_names):
             raise MissingObjectError(
-                f"level {quote_name(name)} not found: environment {environment_id} has {_describe_levels(hierarchy)}"
+                f"level {quote_name(name)} not found: environment {environment_id} has {_describe_levels(level_names)}"
             )
-        if name != hierarchy[depth]:
+        if name != level_names[depth]:
             raise MissingObjectError(
-                f"unexpected level {quote_name(name)}, expected {quote_name(hierarchy[depth])}: "
-                f"environment {environment_id} has {_describe_levels(hierarchy)}"
+                f"unexpected level {quote_name(name)}, expected {quote_name(level_names[depth])}: "
+                f"environment {environment_id} has {_describe_levels(level_names)}"
             )
 
 

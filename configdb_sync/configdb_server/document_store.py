@@ -17,7 +17,12 @@ from configdb_sync.common.jsonvalues import EMPTY_DIGEST, combine_digests
 from configdb_sync.common.names import PURGE_COMMENT, RECORDS_DATA_SOURCE, format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
-from configdb_sync.configdb_server.contents import DocumentContent, build_content_row, sweep_contents, unpack_digests
+from configdb_sync.configdb_server.contents import (
+    DocumentContent,
+    build_content_row,
+    delete_unused_contents,
+    unpack_digests,
+)
 from configdb_sync.configdb_server.document_paths import ROOT, DocumentLocation, DocumentPath, Kind, lock_document
 from configdb_sync.configdb_server.errors import MissingObjectError, StaleETagError
 from configdb_sync.configdb_server.messages import Authorship, ConfigDBRequest
@@ -109,8 +114,8 @@ def build_chain_parameters(environment_id: int, levels: Sequence[tuple[str, str]
 
 
 @functools.lru_cache(64)
-def _build_chain_query(length: int, *, with_bodies: bool) -> sa.CompoundSelect[Any]:
-    """Return a query for one data source's documents at ``length`` levels, from the root down."""
+def _build_chain_query(level_count: int, *, with_bodies: bool) -> sa.CompoundSelect[Any]:
+    """Return a query for one data source's documents at ``level_count`` levels, from the root down."""
     query = sa.select(*(column for column in _DOCUMENTS.c if column.name != "environment_id"))
     if with_bodies:
         query = query.add_columns(
@@ -123,7 +128,7 @@ def _build_chain_query(length: int, *, with_bodies: bool) -> sa.CompoundSelect[A
     has_definition = _DOCUMENTS.c.definition_id == sa.bindparam("definition", type_=sa.BigInteger)
     # A union forces one index lookup per level. With IN lists, a database without statistics scans all documents of
     # the data source.
-    return sa.union_all(*(query.where(*build_level_conditions(depth), has_definition) for depth in range(length)))
+    return sa.union_all(*(query.where(*build_level_conditions(depth), has_definition) for depth in range(level_count)))
 
 
 def read_chain(connection: Connection, location: DocumentLocation, *, with_bodies: bool) -> list[DocumentPair]:
@@ -142,8 +147,8 @@ def _read_pairs(
 ) -> list[DocumentPair]:
     parameters = {**build_chain_parameters(location.environment_id, levels), "definition": location.definition_id}
     rows = connection.execute(_build_chain_query(len(levels), with_bodies=with_bodies), parameters).all()
-    pairs = {(row.level, row.level_value): DocumentPair.from_row(row) for row in rows}
-    return [pairs.get(level, DocumentPair()) for level in levels]
+    pairs_by_level = {(row.level, row.level_value): DocumentPair.from_row(row) for row in rows}
+    return [pairs_by_level.get(level, DocumentPair()) for level in levels]
 
 
 def compute_effective_digest(connection: Connection, chain: Sequence[DocumentPair]) -> str:
@@ -171,12 +176,12 @@ def merge_digests(documents: Sequence[StoredDocument], key_digests: Mapping[str 
 def read_key_digests(connection: Connection, addresses: Iterable[str | None]) -> dict[str | None, dict[str, str]]:
     """Return the digests of top-level keys, by content address and key. The address None maps to an empty dict."""
     unique_addresses = sorted({address for address in addresses if address is not None})
-    digests: dict[str | None, dict[str, str]] = {None: {}}
+    digests_by_address: dict[str | None, dict[str, str]] = {None: {}}
     for start in range(0, len(unique_addresses), _DIGEST_BATCH_SIZE):
         batch = unique_addresses[start : start + _DIGEST_BATCH_SIZE]
         rows = connection.execute(_SELECT_KEY_DIGESTS, {"addresses": batch}).all()
-        digests.update((row.address, unpack_digests(row.key_digests)) for row in rows)
-    return digests
+        digests_by_address.update((row.address, unpack_digests(row.key_digests)) for row in rows)
+    return digests_by_address
 
 
 def write_document(
@@ -216,14 +221,14 @@ def write_document(
     content = transform(current)
     if current.version > 0 and content.digest == current.digest:
         return current
-    version = current.version + 1
+    new_version = current.version + 1
     address = request.database.cipher.derive_address(content.address)
     parameters = {
         **build_content_row(content),
         "address": address,
         "document_id": row.id,
         "kind": kind,
-        "number": version,
+        "number": new_version,
         "content": address,
         "time": authorship.time,
         "author": authorship.author,
@@ -233,14 +238,15 @@ def write_document(
     for statement in _build_write_statements(request.database.dialect, kind):
         connection.execute(statement, parameters)
     if authorship.comment == PURGE_COMMENT and _is_records_document(connection, location):
-        _prune_versions(connection, row.id, kind, version - 1)
-    elif version > request.limits.max_versions and version % _PRUNE_INTERVAL == 0:
-        _prune_versions(connection, row.id, kind, version - request.limits.max_versions)
-    return StoredDocument(version, content.digest, address)
+        _prune_versions(connection, row.id, kind, new_version - 1)
+    elif new_version > request.limits.max_versions and new_version % _PRUNE_INTERVAL == 0:
+        _prune_versions(connection, row.id, kind, new_version - request.limits.max_versions)
+    return StoredDocument(new_version, content.digest, address)
 
 
 @functools.cache
 def _build_write_statements(dialect: str, kind: str) -> Sequence[Any]:
+    """Return the statements that store a content, add a version and point the document at it."""
     insert_content = (
         get_dialect_insert(dialect)(_CONTENTS)
         .values({column.name: sa.bindparam(column.name) for column in _CONTENTS.c})
@@ -270,6 +276,7 @@ def _build_document_insert(dialect: str) -> Any:
 
 
 def _insert_document_row(connection: Connection, location: DocumentLocation) -> None:
+    """Insert a row with empty values and overrides, unless a concurrent writer already has."""
     level, value = location.last_level
     connection.execute(
         _build_document_insert(connection.dialect.name),
@@ -294,6 +301,7 @@ def _is_records_document(connection: Connection, location: DocumentLocation) -> 
 
 
 def _prune_versions(connection: Connection, document_id: int, kind: Kind, last_version: int) -> None:
+    """Delete the versions up to and including ``last_version``, and the contents that only they used."""
     parameters = {"document": document_id, "kind": kind, "last_version": last_version}
     addresses = connection.scalars(_DELETE_OLD_VERSIONS, parameters).all()
-    sweep_contents(connection, sorted(set(addresses)))
+    delete_unused_contents(connection, sorted(set(addresses)))

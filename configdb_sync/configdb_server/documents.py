@@ -41,8 +41,8 @@ from configdb_sync.configdb_server.document_store import (
     write_document,
 )
 from configdb_sync.configdb_server.errors import DataConflictError, MissingObjectError, StaleETagError, quote_name
-from configdb_sync.configdb_server.key_operations import KEY_OPERATIONS, KeyPaths, get_keys, serialize_result
-from configdb_sync.configdb_server.locks import change_contents
+from configdb_sync.configdb_server.key_operations import KEY_OPERATIONS, KeyPaths, get_keys, serialize_within_limits
+from configdb_sync.configdb_server.locks import run_document_transaction
 from configdb_sync.configdb_server.messages import (
     ConfigDBRequest,
     ServerLimits,
@@ -71,9 +71,9 @@ def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
     args = request.args
     is_effective = "effective" in args and path.kind == "values"
     if "show_lookup" in args and not is_effective:
-        raise DataConflictError("show_lookup requires effective values; request values?effective&show_lookup")
+        raise DataConflictError("the parameter 'show_lookup' is only valid with 'values?effective'")
     if "version" in args and is_effective:
-        raise DataConflictError("effective values have no versions; omit either version or effective")
+        raise DataConflictError("effective values have no versions; omit the parameter 'version' or 'effective'")
 
     def build_response(connection: Connection) -> ApiResponse:
         location = locate_document(connection, environment_id, path)
@@ -81,7 +81,7 @@ def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
             return _render_effective_values(request, connection, location)
         if "version" in args:
             return _render_document(
-                request, _get_version(connection, location, path.kind, args["version"], request.limits)
+                request, _fetch_version(connection, location, path.kind, args["version"], request.limits)
             )
         return _render_document(request, read_pair(connection, location).get(path.kind))
 
@@ -105,12 +105,12 @@ def run_key_operation(request: ConfigDBRequest, environment_id: int, path: Docum
         )
         return json_response(get_keys(load_body(pair.get(path.kind).body), key_paths))
 
-    def transform(current: StoredDocument) -> DocumentContent:
-        document = KEY_OPERATIONS[operation](load_body(current.body), key_paths)
-        serialize_result(document, request.limits.max_body_bytes)  # enforces the limits
+    def apply_operation(current_document: StoredDocument) -> DocumentContent:
+        document = KEY_OPERATIONS[operation](load_body(current_document.body), key_paths)
+        serialize_within_limits(document, request.limits.max_body_bytes)  # enforces the limits
         return build_content(document)
 
-    return _update_document(request, environment_id, path, transform, must_exist=True)
+    return _update_document(request, environment_id, path, apply_operation, must_exist=True)
 
 
 def _update_document(
@@ -121,6 +121,7 @@ def _update_document(
     *,
     must_exist: bool = False,
 ) -> ApiResponse:
+    """Replace a document with the result of ``transform``, and return a 204 with its new ETag and version."""
     preconditions, authorship = request.read_preconditions(), request.read_authorship()
 
     def write(connection: Connection) -> StoredDocument:
@@ -135,12 +136,12 @@ def _update_document(
             must_exist=must_exist,
         )
 
-    document = change_contents(request.database, environment_id, write)
+    document = run_document_transaction(request.database, environment_id, write)
     return no_content_response(document.digest, document.version)
 
 
 def _render_document(request: ConfigDBRequest, document: StoredDocument) -> ApiResponse:
-    if (not_modified := _evaluate_preconditions(request, document.digest)) is not None:
+    if (not_modified := _build_304_if_unchanged(request, document.digest)) is not None:
         return not_modified
     if "key" in request.args:
         return json_response(_get_requested_key(request, load_body(document.body)))
@@ -153,7 +154,7 @@ def _render_effective_values(
     show_lookup = "show_lookup" in request.args
     if is_conditional(request.environ) and not show_lookup:
         digest = compute_effective_digest(connection, read_chain(connection, location, with_bodies=False))
-        if (not_modified := _evaluate_preconditions(request, digest)) is not None:
+        if (not_modified := _build_304_if_unchanged(request, digest)) is not None:
             return not_modified
     chain = read_chain(connection, location, with_bodies=True)
     if show_lookup:
@@ -186,11 +187,12 @@ def _render_lookup(request: ConfigDBRequest, location: DocumentLocation, chain: 
 
 
 def _get_requested_key(request: ConfigDBRequest, document: Json) -> Json:
+    """Return the nested value that the query parameter ``key`` selects. Raises ``KeyPathError``."""
     [value] = get_keys(document, [request.args["key"].split(".")])
     return value
 
 
-def _evaluate_preconditions(request: ConfigDBRequest, etag: str) -> ApiResponse | None:
+def _build_304_if_unchanged(request: ConfigDBRequest, etag: str) -> ApiResponse | None:
     """Return a 304 if the client's copy is current. Raises ``StaleETagError`` if If-Match fails."""
     preconditions = request.read_preconditions()
     if not preconditions.passes_if_match(etag):
@@ -223,7 +225,7 @@ def revert_document(request: ConfigDBRequest, environment_id: int, path: Documen
 
     def revert(connection: Connection) -> StoredDocument:
         location = locate_document(connection, environment_id, path)
-        old_document = _get_version(connection, location, path.kind, version, request.limits)
+        old_document = _fetch_version(connection, location, path.kind, version, request.limits)
         address = old_document.address or ""
         key_digests = read_key_digests(connection, [address])[address]
         content = DocumentContent(decompress_body(old_document.body), address, old_document.digest, key_digests)
@@ -238,16 +240,16 @@ def revert_document(request: ConfigDBRequest, environment_id: int, path: Documen
             transform=lambda _: content,
         )
 
-    document = change_contents(request.database, environment_id, revert)
+    document = run_document_transaction(request.database, environment_id, revert)
     return no_content_response(document.digest, document.version)
 
 
-def _get_version(
-    connection: Connection, location: DocumentLocation, kind: Kind, version: str, limits: ServerLimits
+def _fetch_version(
+    connection: Connection, location: DocumentLocation, kind: Kind, version_text: str, limits: ServerLimits
 ) -> StoredDocument:
-    if not (version.isascii() and version.isdigit()):
-        raise http_error(400, f"the version must be a number, not {quote_name(version)}")
-    number = int(version) if len(version) < 10 else UNUSED_ID  # a longer number could overflow the column
+    if not (version_text.isascii() and version_text.isdigit()):
+        raise http_error(400, f"the version must be a number, not {quote_name(version_text)}")
+    number = int(version_text) if len(version_text) < 10 else UNUSED_ID  # a longer number could overflow the column
     row = connection.execute(
         select(_VERSIONS.c.number, _CONTENTS.c.digest, _CONTENTS.c.address, _CONTENTS.c.body)
         .select_from(_DOCUMENT_VERSIONS)
@@ -255,7 +257,7 @@ def _get_version(
     ).first()
     if row is None:
         raise MissingObjectError(
-            f"version {quote_name(version, limit=20)} not found; {kind}/history lists the available versions"
+            f"version {quote_name(version_text, limit=20)} not found; '{kind}/history' lists the available versions"
         )
     return StoredDocument(row.number, row.digest, row.address, row.body)
 
@@ -305,11 +307,11 @@ def list_etags(request: ConfigDBRequest, environment_id: int, levels: LevelPath 
 
 
 @functools.lru_cache(64)
-def _build_all_chains_query(length: int) -> Select[Any]:
+def _build_all_chains_query(level_count: int) -> Select[Any]:
     # A union forces one index lookup per level, as in ``document_store``.
     columns = [column for column in _DOCUMENTS.c if column.name != "id"]
     documents = union_all(
-        *(select(*columns).where(*build_level_conditions(depth)) for depth in range(length))
+        *(select(*columns).where(*build_level_conditions(depth)) for depth in range(level_count))
     ).subquery("chain")
     return (
         select(_DEFINITIONS.c.id.label("definition"), *documents.c)

@@ -14,7 +14,7 @@ from configdb_sync.configdb_server.api_types import (
     LevelResponse,
     LevelUpdate,
 )
-from configdb_sync.configdb_server.contents import sweep_all_contents
+from configdb_sync.configdb_server.contents import delete_all_unused_contents
 from configdb_sync.configdb_server.document_paths import MAX_ID, is_valid_id
 from configdb_sync.configdb_server.errors import (
     DataConflictError,
@@ -22,7 +22,7 @@ from configdb_sync.configdb_server.errors import (
     build_not_found_error,
     quote_name,
 )
-from configdb_sync.configdb_server.locks import change_catalog, change_structure
+from configdb_sync.configdb_server.locks import run_catalog_transaction, run_environment_transaction
 from configdb_sync.configdb_server.messages import ConfigDBRequest, convert_body, no_content_response
 from configdb_sync.web.responses import ApiResponse, json_response
 
@@ -40,14 +40,14 @@ def list_environments(request: ConfigDBRequest) -> ApiResponse:
 
 def create_environment(request: ConfigDBRequest) -> ApiResponse:
     """Create an environment."""
-    fields = request.read_json()
-    components = convert_body(fields, ComponentList).components
+    json_body = request.read_json()
+    components = convert_body(json_body, ComponentList).components
     with request.prefer_not_found(lambda connection: _resolve_components(connection, components)):
-        body = convert_body(fields, EnvironmentCreate)
+        body = convert_body(json_body, EnvironmentCreate)
 
     def create(connection: Connection) -> EnvironmentResponse:
         component_ids = _resolve_components(connection, components)
-        environment_id = _get_next_id(connection) if body.id is None else int(body.id)
+        environment_id = _get_next_environment_id(connection) if body.id is None else int(body.id)
         if _fetch_environments(connection, environment_id):
             raise DataConflictError(f"environment {environment_id} already exists")
         connection.execute(insert(_ENVIRONMENTS).values(id=environment_id))
@@ -56,7 +56,7 @@ def create_environment(request: ConfigDBRequest) -> ApiResponse:
             connection.execute(insert(_LEVELS).values(environment_id=environment_id, name=name, position=position))
         return get_environment(connection, environment_id)
 
-    return json_response(change_catalog(request.database, create), 201)
+    return json_response(run_catalog_transaction(request.database, create), 201)
 
 
 def show_environment(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
@@ -82,9 +82,9 @@ def update_environment(request: ConfigDBRequest, environment_id: int) -> ApiResp
         if body.hierarchy_levels is not None:
             _replace_levels(connection, environment, body.hierarchy_levels)
 
-    change_structure(request.database, environment_id, apply_changes)
+    run_environment_transaction(request.database, environment_id, apply_changes)
     if body.hierarchy_levels is not None:
-        sweep_all_contents(request.database)
+        delete_all_unused_contents(request.database)
     return no_content_response()
 
 
@@ -95,9 +95,9 @@ def delete_environment(request: ConfigDBRequest, environment_id: int) -> ApiResp
         statement = delete(_ENVIRONMENTS).where(_ENVIRONMENTS.c.id == environment_id)
         return is_valid_id(environment_id) and connection.execute(statement).rowcount == 1
 
-    if not change_structure(request.database, environment_id, delete_row):
+    if not run_environment_transaction(request.database, environment_id, delete_row):
         raise build_not_found_error("environment", environment_id)
-    sweep_all_contents(request.database)
+    delete_all_unused_contents(request.database)
     return no_content_response()
 
 
@@ -128,7 +128,7 @@ def update_level(request: ConfigDBRequest, environment_id: int, level: int | str
         is_at_level = (_DOCUMENTS.c.environment_id == environment_id) & (_DOCUMENTS.c.level == old_level.name)
         connection.execute(update(_DOCUMENTS).where(is_at_level).values(level=new_name))
 
-    change_structure(request.database, environment_id, rename)
+    run_environment_transaction(request.database, environment_id, rename)
     return no_content_response()
 
 
@@ -148,31 +148,32 @@ def _fetch_environments(connection: Connection, environment_id: int | None = Non
         id_query = id_query.where(_ENVIRONMENTS.c.id == environment_id)
         link_query = link_query.where(_LINKS.c.environment_id == environment_id)
         level_query = level_query.where(_LEVELS.c.environment_id == environment_id)
-    environments = {row.id: EnvironmentResponse(row.id, [], []) for row in connection.execute(id_query)}
+    environments_by_id = {row.id: EnvironmentResponse(row.id, [], []) for row in connection.execute(id_query)}
     for link in connection.execute(link_query):
-        if link.environment_id in environments:
-            environments[link.environment_id].components.append(link.component_id)
+        if link.environment_id in environments_by_id:
+            environments_by_id[link.environment_id].components.append(link.component_id)
     for level in connection.execute(level_query):
-        if level.environment_id in environments:
-            environments[level.environment_id].hierarchy_levels.append(level.name)
-    return list(environments.values())
+        if level.environment_id in environments_by_id:
+            environments_by_id[level.environment_id].hierarchy_levels.append(level.name)
+    return list(environments_by_id.values())
 
 
-def _get_next_id(connection: Connection) -> int:
+def _get_next_environment_id(connection: Connection) -> int:
     highest_id: int | None = connection.scalar(select(func.max(_ENVIRONMENTS.c.id)))
     if highest_id == MAX_ID:
-        raise DataConflictError(f"cannot allocate an environment ID above {highest_id}; set the id field")
+        raise DataConflictError(f"cannot allocate an environment ID above {highest_id}; set the field 'id'")
     return 1 if highest_id is None else highest_id + 1
 
 
-def _replace_levels(connection: Connection, environment: EnvironmentResponse, names: list[str]) -> None:
-    removed_names = set(environment.hierarchy_levels) - set(names)
+def _replace_levels(connection: Connection, environment: EnvironmentResponse, level_names: list[str]) -> None:
+    """Set an environment's levels and their order. The documents of removed levels are deleted."""
+    removed_names = set(environment.hierarchy_levels) - set(level_names)
     in_environment = _LEVELS.c.environment_id == environment.id
     connection.execute(delete(_LEVELS).where(in_environment, _LEVELS.c.name.in_(removed_names)))
     connection.execute(
         delete(_DOCUMENTS).where(_DOCUMENTS.c.environment_id == environment.id, _DOCUMENTS.c.level.in_(removed_names))
     )
-    for position, name in enumerate(names):
+    for position, name in enumerate(level_names):
         if name in environment.hierarchy_levels:
             connection.execute(update(_LEVELS).where(in_environment, _LEVELS.c.name == name).values(position=position))
         else:

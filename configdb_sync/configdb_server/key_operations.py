@@ -28,11 +28,11 @@ def set_keys(document: Json, paths: Sequence[Sequence[Json]]) -> Json:
     document = copy.deepcopy(document)
     for path in paths:
         if len(path) < 2:
-            raise KeyPathError(f"each path of a set operation needs a key and a value, but one has {len(path)} items")
+            raise KeyPathError(f"each path of a 'set' operation needs a key and a value, but one has {len(path)} items")
         *keys, value = path
         parent = _get_nested(document, keys[:-1], keys)
         try:
-            parent[_convert_key(parent, keys[-1], keys)] = copy.deepcopy(value)
+            parent[_to_key_or_index(parent, keys[-1], keys)] = copy.deepcopy(value)
         except IndexError:
             raise _build_missing_key_error(keys[-1], keys) from None
     return document
@@ -44,7 +44,7 @@ def delete_keys(document: Json, paths: Sequence[Sequence[Json]]) -> Json:
     for path in filter(None, paths):
         parent = _get_nested(document, path[:-1], path)
         try:
-            del parent[_convert_key(parent, path[-1], path)]
+            del parent[_to_key_or_index(parent, path[-1], path)]
         except LookupError:
             raise _build_missing_key_error(path[-1], path) from None
     return document
@@ -61,13 +61,13 @@ KEY_OPERATIONS: dict[str, Callable[[Json, KeyPaths], Json]] = {"set": set_keys, 
 def _get_nested(value: Json, keys: Sequence[Json], full_path: Sequence[Json]) -> Json:
     for key in keys:
         try:
-            value = value[_convert_key(value, key, full_path)]
+            value = value[_to_key_or_index(value, key, full_path)]
         except LookupError:
             raise _build_missing_key_error(key, full_path) from None
     return value
 
 
-def _convert_key(parent: Json, key: Json, path: Sequence[Json]) -> str | int:
+def _to_key_or_index(parent: Json, key: Json, path: Sequence[Json]) -> str | int:
     """Return ``key`` as a dict key or list index of ``parent``."""
     if isinstance(parent, dict):
         if isinstance(key, str):
@@ -103,7 +103,7 @@ def _format_key(key: Json) -> str:
     return key if isinstance(key, str) else f"<{type(key).__name__}>"
 
 
-def serialize_result(document: Json, max_bytes: int) -> str:
+def serialize_within_limits(document: Json, max_bytes: int) -> str:
     """Serialize the result of a key operation, applying the same limits as to a request body."""
     try:
         check_depth(document)

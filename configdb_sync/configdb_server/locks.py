@@ -27,7 +27,7 @@ from sqlalchemy import Connection, Integer, bindparam, func, select
 from configdb_sync.store.database import Database
 
 Result = TypeVar("Result")
-Work = Callable[[Connection], Result]
+Callback = Callable[[Connection], Result]
 
 _CATALOG_KEY, _ENVIRONMENT_KEY = 0x636F6E66, 0x636F6E67
 """The first key of each PostgreSQL advisory lock. The values are arbitrary but must match in all processes."""
@@ -39,22 +39,22 @@ _STRUCTURE_LOCKS = select(_SHARED(_CATALOG_KEY, 0), _EXCLUSIVE(_ENVIRONMENT_KEY,
 _CATALOG_LOCK = select(_EXCLUSIVE(_CATALOG_KEY, 0))
 
 
-def change_contents(database: Database, environment_id: int, work: Work[Result]) -> Result:
-    """Run ``work`` in a transaction that changes documents, while the environment's structure is locked."""
+def run_document_transaction(database: Database, environment_id: int, callback: Callback[Result]) -> Result:
+    """Run ``callback`` in a transaction that changes documents, while the environment's structure is locked."""
     # Retry because a concurrent sweep may delete a content row that the new version refers to.
     return database.write(
-        work, retry_on_conflict=True, locks=(_CONTENTS_LOCKS, {"number": _get_lock_number(environment_id)})
+        callback, retry_on_conflict=True, locks=(_CONTENTS_LOCKS, {"number": _get_lock_number(environment_id)})
     )
 
 
-def change_structure(database: Database, environment_id: int, work: Work[Result]) -> Result:
-    """Run ``work`` in a transaction that has exclusive access to one environment."""
-    return database.write(work, locks=(_STRUCTURE_LOCKS, {"number": _get_lock_number(environment_id)}))
+def run_environment_transaction(database: Database, environment_id: int, callback: Callback[Result]) -> Result:
+    """Run ``callback`` in a transaction that has exclusive access to one environment."""
+    return database.write(callback, locks=(_STRUCTURE_LOCKS, {"number": _get_lock_number(environment_id)}))
 
 
-def change_catalog(database: Database, work: Work[Result]) -> Result:
-    """Run ``work`` in a transaction that excludes all other writers."""
-    return database.write(work, locks=(_CATALOG_LOCK, {}))
+def run_catalog_transaction(database: Database, callback: Callback[Result]) -> Result:
+    """Run ``callback`` in a transaction that excludes all other writers."""
+    return database.write(callback, locks=(_CATALOG_LOCK, {}))
 
 
 def _get_lock_number(environment_id: int) -> int:

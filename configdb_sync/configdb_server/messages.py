@@ -102,14 +102,14 @@ class ConfigDBRequest:
         return self._parse_body(lambda text: self.content_reader.read(data_source, text))
 
     def _parse_body(self, parse: Callable[[str], Result]) -> Result:
-        text = self._read_text()
+        text = self._read_body_text()
         check_value_count(text, "the body")
         try:
             return parse(text)
         except ValueError as error:
             raise http_error(400, f"the body is not valid JSON: {describe_json_error(error)}") from None
 
-    def _read_text(self) -> str:
+    def _read_body_text(self) -> str:
         media_type, encoding = get_media_type(self.environ), get_content_encoding(self.environ)
         if not media_type:
             raise http_error(415, "the Content-Type header is missing; use application/json")
@@ -127,9 +127,9 @@ class ConfigDBRequest:
         except UnicodeDecodeError as error:
             raise http_error(400, f"the body is not valid UTF-8 at byte {error.start + 1}") from None
 
-    def query(self, work: Callable[[Connection], Result]) -> Result:
-        """Run ``work`` on a consistent snapshot of the database."""
-        return self.database.read(work, snapshot=True)
+    def query(self, callback: Callable[[Connection], Result]) -> Result:
+        """Run ``callback`` on a consistent snapshot of the database."""
+        return self.database.read(callback, snapshot=True)
 
     @contextlib.contextmanager
     def prefer_not_found(self, check_exists: Callable[[Connection], object]) -> Iterator[None]:
@@ -164,40 +164,40 @@ def convert_body(body: Json, body_type: type[Result]) -> Result:
         raise InvalidDataError("invalid request body: a field contains an unpaired surrogate") from None
 
 
-def decode_header(headers: Headers, name: str, max_length: int = 255) -> str | None:
+def decode_header(headers: Headers, header_name: str, max_length: int = 255) -> str | None:
     """Decode a percent-encoded header, or return None if it is missing or empty.
 
     Raises ``HTTPError`` 400 if it is malformed, contains control characters or is longer than ``max_length``.
     """
-    encoded_text = headers.get(name)
+    encoded_text = headers.get(header_name)
     if not encoded_text:
         return None
     if INVALID_ESCAPE.search(encoded_text):
-        raise http_error(400, f"{name} must be percent-encoded UTF-8")
+        raise http_error(400, f"the header {header_name} must be percent-encoded UTF-8")
     try:
         text = unquote_to_bytes(encoded_text.encode("latin-1")).decode("utf-8")
     except UnicodeError:
-        raise http_error(400, f"{name} must be percent-encoded UTF-8") from None
+        raise http_error(400, f"the header {header_name} must be percent-encoded UTF-8") from None
     if len(text) > max_length:
-        raise http_error(400, f"{name} has {len(text)} characters; the limit is {max_length}")
+        raise http_error(400, f"the header {header_name} has {len(text)} characters; the limit is {max_length}")
     if any(ord(character) < 32 and character not in "\n\t" for character in text):
-        raise http_error(400, f"{name} must not contain control characters")
+        raise http_error(400, f"the header {header_name} must not contain control characters")
     return text.strip() or None
 
 
 def document_response(text: str, etag: str, version: int | None = None) -> ApiResponse:
     """Return a document's JSON text with its ETag and version number."""
-    return ApiResponse(200, f"{text}\n".encode("ascii"), _build_headers(etag, version))
+    return ApiResponse(200, f"{text}\n".encode("ascii"), _build_version_headers(etag, version))
 
 
 def no_content_response(etag: str | None = None, version: int | None = None) -> ApiResponse:
     """Return a 204, with the new ETag and version number if a document was written."""
-    return ApiResponse(204, headers=_build_headers(etag, version))
+    return ApiResponse(204, headers=_build_version_headers(etag, version))
 
 
 def not_modified_response(etag: str) -> ApiResponse:
     """Return a 304."""
-    return ApiResponse(304, headers=_build_headers(etag))
+    return ApiResponse(304, headers=_build_version_headers(etag))
 
 
 def conditional_json_response(value: object, preconditions: Preconditions) -> ApiResponse:
@@ -206,10 +206,10 @@ def conditional_json_response(value: object, preconditions: Preconditions) -> Ap
     etag = hashlib.sha256(body.rstrip()).hexdigest()
     if not preconditions.passes_if_none_match(etag):
         return not_modified_response(etag)
-    return ApiResponse(200, body, _build_headers(etag))
+    return ApiResponse(200, body, _build_version_headers(etag))
 
 
-def _build_headers(etag: str | None, version: int | None = None) -> HeaderLines:
+def _build_version_headers(etag: str | None, version: int | None = None) -> HeaderLines:
     headers = () if etag is None else (("ETag", f'"{etag}"'),)
     return headers if version is None else (*headers, (VERSION_HEADER, str(version)))
 

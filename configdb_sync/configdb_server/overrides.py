@@ -50,29 +50,31 @@ class _DocumentRow:
 
 def _fetch_overrides(connection: Connection, environment_id: int) -> list[OverridesResponse]:
     level_names = get_environment(connection, environment_id).hierarchy_levels
-    depths = {name: depth for depth, name in enumerate(["", *level_names])}
+    depths_by_level = {name: depth for depth, name in enumerate(["", *level_names])}
     documents_by_definition: dict[int, list[_DocumentRow]] = defaultdict(list)
     for row in _fetch_document_rows(connection, environment_id):
-        documents_by_definition[row.definition_id].append(_DocumentRow(row, depths.get(row.level, len(depths))))
+        documents_by_definition[row.definition_id].append(
+            _DocumentRow(row, depths_by_level.get(row.level, len(depths_by_level)))
+        )
     overrides = []
     # Handle one data source at a time, so that the digests of the whole environment are never in memory together.
     for documents in documents_by_definition.values():
         if any(document.has_overrides for document in documents):
             documents.sort(key=lambda document: (document.depth, document.row.level_value))
-            overrides.extend(_describe_overrides(connection, documents))
+            overrides.extend(_build_overrides_responses(connection, documents))
     return overrides
 
 
-def _describe_overrides(connection: Connection, documents: Sequence[_DocumentRow]) -> list[OverridesResponse]:
-    """Describe the overrides among the documents of one data source."""
+def _build_overrides_responses(connection: Connection, documents: Sequence[_DocumentRow]) -> list[OverridesResponse]:
+    """Return a response for each document of one data source that has overrides."""
     # Documents at the same depth do not affect each other, so most siblings of the topmost override can be skipped.
     min_depth = min(document.depth for document in documents if document.has_overrides)
     relevant_documents = [document for document in documents if document.has_overrides or document.depth != min_depth]
-    digests = read_key_digests(
+    digests_by_address = read_key_digests(
         connection, (address for document in relevant_documents for address in document.addresses)
     )
-    layers = {
-        document.row.id: LevelDigests(document.depth, *(digests[address] for address in document.addresses))
+    layers_by_row_id = {
+        document.row.id: LevelDigests(document.depth, *(digests_by_address[address] for address in document.addresses))
         for document in relevant_documents
     }
     return [
@@ -87,7 +89,9 @@ def _describe_overrides(connection: Connection, documents: Sequence[_DocumentRow
             run=row.run,
             comment=row.comment,
             time=None if row.time is None else format_timestamp(row.time),
-            keys=compute_key_effects(layers[row.id], [layer for row_id, layer in layers.items() if row_id != row.id]),
+            keys=compute_key_effects(
+                layers_by_row_id[row.id], [layer for row_id, layer in layers_by_row_id.items() if row_id != row.id]
+            ),
         )
         for row in (document.row for document in documents if document.has_overrides)
     ]

@@ -120,7 +120,8 @@ versions = sa.Table(
 )
 
 
-def _update_address(connection: Connection, old_address: str, new_address: str) -> None:
+def _update_content_references(connection: Connection, old_address: str, new_address: str) -> None:
+    """Make the documents and versions that refer to the content at ``old_address`` refer to ``new_address``."""
     document_ids = sa.select(versions.c.document_id).where(versions.c.content == old_address)
     for column in (documents.c.values_content, documents.c.overrides_content):
         conditions = documents.c.id.in_(document_ids), column == old_address
@@ -132,7 +133,7 @@ SCHEMA = TableSet(
     migrations_directory=Path(__file__).parent / "migrations",
     head="v0001",
     version_table="configdb_schema",
-    encrypted_tables=(EncryptedTable(contents, _update_address), EncryptedTable(documents)),
+    encrypted_tables=(EncryptedTable(contents, _update_content_references), EncryptedTable(documents)),
 )
 
 

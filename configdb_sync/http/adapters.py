@@ -27,9 +27,9 @@ if TYPE_CHECKING:
 class _DeadlineReader(io.RawIOBase):
     """Reads from a socket, but never waits beyond a deadline."""
 
-    def __init__(self, sock: socket.socket, raw: Any, deadline: float, clock: Callable[[], float]) -> None:
+    def __init__(self, sock: socket.socket, raw_stream: Any, deadline: float, clock: Callable[[], float]) -> None:
         self._sock = sock
-        self._raw = raw
+        self._raw_stream = raw_stream
         self._deadline = deadline
         self._clock = clock
 
@@ -37,18 +37,18 @@ class _DeadlineReader(io.RawIOBase):
         return True
 
     def readinto(self, buffer: Any) -> int | None:
-        remaining = self._deadline - self._clock()
-        if remaining <= 0:
+        remaining_seconds = self._deadline - self._clock()
+        if remaining_seconds <= 0:
             raise TimeoutError("the response did not arrive before the deadline")
         timeout = self._sock.gettimeout()
-        if timeout is None or timeout > remaining:
-            self._sock.settimeout(remaining)
-        count: int | None = self._raw.readinto(buffer)
-        return count
+        if timeout is None or timeout > remaining_seconds:
+            self._sock.settimeout(remaining_seconds)
+        bytes_read: int | None = self._raw_stream.readinto(buffer)
+        return bytes_read
 
     def close(self) -> None:
         if not self.closed:
-            self._raw.close()
+            self._raw_stream.close()
         super().close()
 
 
@@ -75,8 +75,8 @@ class _DeadlineConnection:
 
     def response_class(self, sock: socket.socket, **options: Any) -> HTTPResponse:
         response = HTTPResponse(sock, **options)
-        raw = response.fp.detach()
-        response.fp = io.BufferedReader(_DeadlineReader(sock, raw, self._deadline, self.clock), 64 * 1024)
+        raw_stream = response.fp.detach()
+        response.fp = io.BufferedReader(_DeadlineReader(sock, raw_stream, self._deadline, self.clock), 64 * 1024)
         return response
 
 
@@ -94,7 +94,7 @@ class DeadlineAdapter(HTTPAdapter):
         *,
         ignore_hostname: bool = False,
     ) -> None:
-        self._total = total
+        self._total_timeout = total
         self._clock = clock
         self._tls_options: dict[str, Any] = {"assert_hostname": False} if ignore_hostname else {}
         super().__init__(pool_connections=1, pool_maxsize=connections, pool_block=False, max_retries=0)
@@ -112,7 +112,7 @@ class DeadlineAdapter(HTTPAdapter):
         return manager
 
     def _build_pool_classes(self) -> dict[str, type[HTTPConnectionPool]]:
-        attributes = {"total": self._total, "clock": staticmethod(self._clock)}
+        attributes = {"total": self._total_timeout, "clock": staticmethod(self._clock)}
         http_connection = type("DeadlineHTTPConnection", (_DeadlineConnection, HTTPConnection), attributes)
         https_connection = type("DeadlineHTTPSConnection", (_DeadlineConnection, HTTPSConnection), attributes)
         return {
@@ -158,6 +158,7 @@ class TlsRedirectAdapter(DeadlineAdapter):
 
 
 def _split_origin(url: str) -> tuple[str, str]:
+    """Split a URL into its origin (``scheme://host:port``) and the rest."""
     parts = urlsplit(url)
     origin = f"{parts.scheme}://{parts.netloc}"
     return origin, url[len(origin) :]
@@ -173,6 +174,7 @@ def _differs_from_probe(request: requests.PreparedRequest) -> bool:
 
 
 def _build_probe(request: requests.PreparedRequest) -> requests.PreparedRequest:
+    """Return a GET request for the same URL, without the body or any header that could hold a secret."""
     headers = {name: value for name, value in request.headers.items() if name.lower() in _HARMLESS_HEADERS}
     return requests.Request("GET", request.url, headers=headers).prepare()
 

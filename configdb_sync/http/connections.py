@@ -58,11 +58,11 @@ class HttpTransport:
         self._session.mount("http://", adapter)
         self._session.mount("https://", adapter)
         verify: bool | str = str(ca_file) if ca_file is not None else not insecure
-        self._options = self._session.merge_environment_settings(self._base_url, {}, True, verify, None)
+        self._send_options = self._session.merge_environment_settings(self._base_url, {}, True, verify, None)
         if urls.is_loopback(self._base_url):
-            self._options["proxies"] = {}
+            self._send_options["proxies"] = {}
         if insecure and ca_file is None:
-            self._options["verify"] = False
+            self._send_options["verify"] = False
             urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
 
     @property
@@ -82,7 +82,7 @@ class HttpTransport:
         try:
             prepared_request = outgoing_request.prepare()
             with self._session.send(
-                prepared_request, timeout=timeout, allow_redirects=False, **self._options
+                prepared_request, timeout=timeout, allow_redirects=False, **self._send_options
             ) as response:
                 headers = {name.lower(): value for name, value in response.headers.items()}
                 return HttpResponse(response.status_code, headers, self._read_body(response))
@@ -104,10 +104,10 @@ class HttpTransport:
         if response.headers.get("Content-Encoding", "identity").lower() != "identity":
             raise UnexpectedResponseError(f"{self._base_url} sent a response with an unrequested content encoding")
         chunks: list[bytes] = []
-        size = 0
+        received_bytes = 0
         for chunk in response.iter_content(_CHUNK_BYTES):
-            size += len(chunk)
-            if size > self._limits.max_response_bytes:
+            received_bytes += len(chunk)
+            if received_bytes > self._limits.max_response_bytes:
                 raise UnexpectedResponseError(
                     f"{self._base_url} sent a response larger than {self._limits.max_response_bytes} bytes"
                 )

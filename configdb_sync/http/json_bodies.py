@@ -76,7 +76,7 @@ def extract_error_message(response: HttpResponse, *, secrets: bytes | None = Non
     The server may echo the request, so words that occur in ``secrets`` (the request body) or in ``token`` are masked.
     """
     try:
-        text = _find_message(decode(response))
+        text = _find_error_message(decode(response))
     except ValueError:
         return ""
     text, *_ = re.split(r"\[(?:SQL|parameters)\b", text)  # SQLAlchemy appends the statement and its secret values
@@ -85,12 +85,12 @@ def extract_error_message(response: HttpResponse, *, secrets: bytes | None = Non
     if text.rstrip(".").lower() == "internal server error":
         return ""
     if secrets or token:
-        secret_text = _join_leaves(secrets or b"") + (token or "")
+        secret_text = _join_leaf_values(secrets or b"") + (token or "")
         text = _WORD.sub(lambda word: "***" if word.group() in secret_text else word.group(), text)
     return text if len(text) <= MAX_MESSAGE_LENGTH else f"{text[: MAX_MESSAGE_LENGTH - 3]}..."
 
 
-def _find_message(body: Json) -> str:
+def _find_error_message(body: Json) -> str:
     if not isinstance(body, dict):
         return ""
     error = body.get("error")
@@ -101,18 +101,18 @@ def _find_message(body: Json) -> str:
     return ""
 
 
-def _join_leaves(body: bytes) -> str:
+def _join_leaf_values(body: bytes) -> str:
     """Return the leaves of a JSON body, one per line. Keys are left out, because they are not secret."""
     text = body.decode("utf-8", "replace")
     try:
-        return "\n".join(str(leaf) for leaf in _iter_leaves(json.loads(text)))
+        return "\n".join(str(leaf) for leaf in _iter_leaf_values(json.loads(text)))
     except (ValueError, RecursionError):
         return text
 
 
-def _iter_leaves(value: Json) -> Iterator[Json]:
+def _iter_leaf_values(value: Json) -> Iterator[Json]:
     if isinstance(value, (dict, list)):
         for child in value.values() if isinstance(value, dict) else value:
-            yield from _iter_leaves(child)
+            yield from _iter_leaf_values(child)
     else:
         yield value

@@ -47,36 +47,36 @@ _PROBES = (
 def check_service_url(url: str) -> None:
     """Raise ``SettingsError`` if the service at ``url`` is unreachable, or behind a proxy that changes messages."""
     try:
-        parts = urlsplit(url)
-        port = parts.port
+        url_parts = urlsplit(url)
+        port = url_parts.port
     except ValueError:
-        parts, port = urlsplit(""), None
-    if parts.scheme not in {"http", "https"} or not parts.hostname or parts.path.strip("/"):
+        url_parts, port = urlsplit(""), None
+    if url_parts.scheme not in {"http", "https"} or not url_parts.hostname or url_parts.path.strip("/"):
         raise SettingsError(f"{url!r} is not the URL of a service", hint="use the form http(s)://HOST[:PORT]")
-    tls = parts.scheme == "https"
+    tls = url_parts.scheme == "https"
     try:
-        problem = probe(parts.hostname, port or (443 if tls else 80), tls=tls)
+        problem = find_proxy_problem(url_parts.hostname, port or (443 if tls else 80), tls=tls)
     except OSError as error:
         raise SettingsError(f"cannot connect to {url}: {error}", hint="check the address") from None
     if problem is not None:
         raise SettingsError(problem, hint="see docs/how-to/services.md for working proxy settings")
 
 
-def probe(host: str, port: int, *, tls: bool, check_proxy: bool = True) -> str | None:
+def find_proxy_problem(host: str, port: int, *, tls: bool, check_proxy: bool = True) -> str | None:
     """Return the first problem found, or None. Raises ``OSError`` if the service is unreachable.
 
     Without ``check_proxy``, only check that the server itself passes raw targets through.
     """
-    for check in _PROBES if check_proxy else _PROBES[:1]:
-        status_line, headers, body = _send_request(host, port, check.target, tls=tls)
+    for probe in _PROBES if check_proxy else _PROBES[:1]:
+        status_line, headers, body = _send_request(host, port, probe.target, tls=tls)
         if b"content-encoding:" in headers:
             return _COMPRESSION_PROBLEM
-        has_expected_status = any(status_line.startswith(f"HTTP/1.1 {status}") for status in check.statuses)
+        has_expected_status = any(status_line.startswith(f"HTTP/1.1 {status}") for status in probe.statuses)
         if has_expected_status and b'"request_id"' in body and b"x-openstack-request-id:" in headers:
             continue
-        expected_statuses = "/".join(map(str, sorted(check.statuses)))
-        target = check.target if len(check.target) < 80 else f"{check.target[:40]}... ({len(check.target)} characters)"
-        return f"GET {target} returned {status_line!r} instead of the service's {expected_statuses}: {check.diagnosis}"
+        expected_statuses = "/".join(map(str, sorted(probe.statuses)))
+        target = probe.target if len(probe.target) < 80 else f"{probe.target[:40]}... ({len(probe.target)} characters)"
+        return f"GET {target} returned {status_line!r} instead of the service's {expected_statuses}: {probe.diagnosis}"
     if not check_proxy:
         return None
     _, headers, _ = _send_request(host, port, "/openapi.json", tls=tls)  # large enough for a proxy to compress
@@ -89,19 +89,19 @@ def _send_request(host: str, port: int, target: str, *, tls: bool) -> tuple[str,
     request = "\r\n".join(lines).encode("ascii")
     with socket.create_connection((host, port), _TIMEOUT_SECONDS) as plain_socket:
         if not tls:
-            response = _exchange(plain_socket, request)
+            response = _send_and_receive(plain_socket, request)
         else:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.check_hostname = False
             context.verify_mode = ssl.CERT_NONE  # No secrets are sent.
             with context.wrap_socket(plain_socket, server_hostname=host) as connection:
-                response = _exchange(connection, request)
+                response = _send_and_receive(connection, request)
     head, _, body = response.partition(b"\r\n\r\n")
     status_line, _, headers = head.partition(b"\r\n")
     return status_line.decode("latin-1")[:80], headers.lower(), body
 
 
-def _exchange(connection: socket.socket, request: bytes) -> bytes:
+def _send_and_receive(connection: socket.socket, request: bytes) -> bytes:
     connection.sendall(request)
     response = b""
     # Some peers close TLS without a notification; use what has arrived.

@@ -113,7 +113,7 @@ def _is_transient(status: int | None, *, retry_on_conflict: bool) -> bool:
     return 500 <= status <= 599 and status not in {501, 505}  # these two mean "not supported"
 
 
-def is_ambiguous(status: int | None) -> bool:
+def may_have_taken_effect(status: int | None) -> bool:
     """Return whether a failed request may have taken effect: a lost connection or a gateway error (S07)."""
     return status in {None, 502, 504}
 
@@ -162,7 +162,7 @@ class ApiSession:
     ) -> None:
         self._transport = transport
         self._peer = peer
-        self._token = token
+        self._token_source = token
         self._load_login = load_login
         self._write_headers = {"Content-Type": "application/json", **(write_headers or {})}
         self._resolve_redirect = resolve_redirect
@@ -200,9 +200,9 @@ class ApiSession:
                 error = connection_error
                 error.message = f"{self.describe_call(call)}: {error.message.removeprefix(self.base_url).lstrip(': ')}"
                 error.hint = "check that the server is running and that the URL is correct"
-            is_outcome_unknown = is_ambiguous(status)
-            may_exist = call.creates and isinstance(error, _POSSIBLY_CREATED_ERRORS)
-            if (is_outcome_unknown or may_exist) and _is_applied(call, error):
+            is_outcome_unknown = may_have_taken_effect(status)
+            may_have_created = call.creates and isinstance(error, _POSSIBLY_CREATED_ERRORS)
+            if (is_outcome_unknown or may_have_created) and _was_call_applied(call, error):
                 return HttpResponse(204)
             elapsed, jitter = self._timing.monotonic() - started_at, self._timing.jitter()
             delay = self._policy.compute_delay(
@@ -237,16 +237,16 @@ class ApiSession:
 
     def _send_authenticated(self, call: ApiCall) -> tuple[HttpResponse, str | None]:
         """Return the response and the token that was used. A rejected token is renewed once (S06)."""
-        if self._token is None:
+        if self._token_source is None:
             response = self._send_following_redirects(call, None)
             if self._load_login is None or response.status != 401 or get_auth_scheme(response) != "keystone":
                 return response, None
-            self._token = self._load_login()
-        token = self._token.get_token()
+            self._token_source = self._load_login()
+        token = self._token_source.get_token()
         response = self._send_following_redirects(call, token)
         if response.status != 401:
             return response, token
-        new_token = self._token.renew(token)
+        new_token = self._token_source.renew(token)
         return (response, token) if new_token is None else (self._send_following_redirects(call, new_token), new_token)
 
     def _send_following_redirects(self, call: ApiCall, token: str | None) -> HttpResponse:
@@ -260,10 +260,10 @@ class ApiSession:
             response = self._send(HttpRequest(call.method, path, headers, call.body))
             if response.status != 308:
                 return response
-            target = self._resolve_redirect(path, response.headers.get("location", ""))
-            if target is None:
+            redirect_path = self._resolve_redirect(path, response.headers.get("location", ""))
+            if redirect_path is None:
                 return response
-            path = target
+            path = redirect_path
         raise self._build_unexpected_error(call, response, f"redirected more than {_MAX_REDIRECTS} times")
 
     def _send(self, request: HttpRequest) -> HttpResponse:
@@ -292,6 +292,7 @@ class ApiSession:
     def _build_error(
         self, call: ApiCall, response: HttpResponse, retry_after: float | None, token: str | None
     ) -> errors.ConfigDBError:
+        """Return the error, with a hint, that corresponds to a response's status."""
         status = response.status
         if status == 404 and not json_bodies.is_json(response):
             return self._build_unexpected_error(call, response, f"not in the JSON format that {self._peer.name} uses")
@@ -328,7 +329,8 @@ _ERRORS_BY_STATUS: dict[int, tuple[type[errors.ConfigDBError], str | None]] = {
 _POSSIBLY_CREATED_ERRORS = (errors.ConflictError, errors.UnavailableError)
 
 
-def _is_applied(call: ApiCall, error: errors.ConfigDBError) -> bool:
+def _was_call_applied(call: ApiCall, error: errors.ConfigDBError) -> bool:
+    """Return whether a failed call took effect anyway. Raises the call's ``error`` if that cannot be checked."""
     if call.is_applied is None:
         return False
     try:

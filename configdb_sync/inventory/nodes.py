@@ -184,7 +184,9 @@ class Inventory:
     def _locate_new_node(self, name: str, levels: LevelPath) -> LevelPath:
         """Return the full level path of a node that has not been synced, filling in the levels that are constant."""
         addresses = self.addresses
-        node_value = name if addresses.is_node_value(name) else addresses.get_level_value(self.resolve_id(name), None)
+        node_value = (
+            name if addresses.matches_node_template(name) else addresses.get_level_value(self.resolve_id(name), None)
+        )
         values = {**addresses.constant_levels, **dict(levels), addresses.node_level: node_value}
         level_names = [level for level, _ in addresses.levels]
         path = tuple((level, value) for level in level_names if (value := values.get(level)))

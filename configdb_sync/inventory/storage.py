@@ -114,7 +114,7 @@ def remove_from_index(client: ConfigDBClient, address: DocumentAddress, node_ids
         missing_ids = tuple(node_id for node_id in index.missing_ids if node_id not in node_ids)
         return _replace_index(records, _Index(remaining, index.data_sources, missing_ids))
 
-    changes.rewrite(client, address, remove)
+    changes.update_document(client, address, remove)
 
 
 def _read_records(client: ConfigDBClient, environment_id: int, definitions: Mapping[str, Definition]) -> Document:

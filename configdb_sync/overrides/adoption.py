@@ -143,7 +143,9 @@ class Adoption:
             address = changes.resolve_address(
                 storage.client, storage.environment_id, raw.address.levels, raw.address.data_source
             )
-            changes.rewrite(storage.client, address, partial(_remove_block, raw), kind=OVERRIDES, reason=_ACTION)
+            changes.update_document(
+                storage.client, address, partial(_remove_block, raw), kind=OVERRIDES, reason=_ACTION
+            )
 
     def _apply(self, request: ChangeRequest, obsolete: Sequence[Entry]) -> ChangeResult:
         """Store the rules, check that the raw overrides are gone, and delete the obsolete legacy entries."""

@@ -125,7 +125,7 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
 
 def format_file(content: FileContent) -> str:
     """Return the YAML text that ``parse_file`` reads back."""
-    return typed.render(msgspec.to_builtins(content), "yaml") + "\n"
+    return typed.render_value(msgspec.to_builtins(content), "yaml") + "\n"
 
 
 def check_name(name: str) -> None:

@@ -131,7 +131,7 @@ class LegacyStore:
             connection.execute(statement.where(self._row_filter))
 
         client = self.storage.client
-        changes.rewrite(
+        changes.update_document(
             client, changes.resolve_address(client, self.storage.environment_id, (), RECORDS_DATA_SOURCE), prune
         )
         self.database.write(prune_row)
@@ -156,4 +156,4 @@ def _parse(document: Document, name: str) -> Iterator[tuple[Entry, Json]]:
 
 def _look_up(override: RawOverride, key: KeyPath) -> JsonOrAbsent:
     """Return a value of a raw override. Unlike the keys of rules, these keys may contain list indexes."""
-    return edits.get(override.value, key[1:]) if edits.has_key(override.value, key[1:]) else ABSENT
+    return edits.get_value(override.value, key[1:]) if edits.has_key(override.value, key[1:]) else ABSENT

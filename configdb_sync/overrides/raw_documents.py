@@ -89,7 +89,7 @@ class RawDocuments:
             is_complete = len(levels) == len(self._environment.levels)
             is_created_by_other_tool = RECORDS_DATA_SOURCE not in self._definitions
             name = dict(levels)[node_level]
-            if is_complete and ((node_level, name) in vacant_levels or inventory.addresses.is_node_value(name)):
+            if is_complete and ((node_level, name) in vacant_levels or inventory.addresses.matches_node_template(name)):
                 resolved_levels = levels
             else:
                 resolved_levels = inventory.resolve_levels(levels, allow_new=True)
@@ -115,7 +115,7 @@ class RawDocuments:
 
     def read(self, address: DocumentAddress, kind: str) -> tuple[dict[str, Json], dict[str, Json]]:
         """Return the raw blocks and the rendered blocks of a document."""
-        return self._split(address, kind, changes.read(self.manager.storage.client, address, kind))
+        return self._split(address, kind, changes.read_document(self.manager.storage.client, address, kind))
 
     def write(self, edits: Sequence[RawEdit], request: ChangeRequest, *, dry_run: bool = False) -> RawResult:
         """Change documents, at most one edit each, and the rules in ``request``, in one history entry.
@@ -171,7 +171,7 @@ class RawDocuments:
             attempts.append(_apply(edit, raw))
             return rendered | attempts[-1].after
 
-        changes.rewrite(storage.client, address, update, kind=edit.kind, reason=reason)
+        changes.update_document(storage.client, address, update, kind=edit.kind, reason=reason)
         # A raw block may equal the rendered one that it replaces, and must not be mistaken for it.
         final_edit = attempts[-1]
         ledger, keys = self._read_ledger(address, edit.kind), final_edit.after
@@ -295,7 +295,7 @@ def _apply(edit: RawEdit, document: dict[str, Json]) -> DocumentEdit:
     try:
         return DocumentEdit(edit.address, edit.kind, document, edit.update(document))
     except SettingsError as error:
-        raise changes.add_location(error, edit.address) from None
+        raise changes.add_location_to_error(error, edit.address) from None
 
 
 def _collect_keys(edits: Iterable[RawEdit], documents: Iterable[DocumentEdit]) -> set[str]:

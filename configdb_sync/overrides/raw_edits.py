@@ -116,7 +116,7 @@ def set_keys(
 
     def update(address: DocumentAddress, document: dict[str, Json]) -> dict[str, Json]:
         for key, value in values[address].items():
-            document = edits.put(document, _read_base(documents, address, key), key, value)
+            document = edits.set_value(document, _read_base(documents, address, key), key, value)
         return document
 
     raw_edits = [
@@ -135,7 +135,7 @@ def delete_value(
     dry_run: bool = False,
 ) -> RawResult:
     """Delete a key from a level's values, or all of them for None. Raises ``NoSuchKeyError``."""
-    edit = RawEdit(address, VALUES, lambda document: {} if key is None else edits.drop(document, key))
+    edit = RawEdit(address, VALUES, lambda document: {} if key is None else edits.remove_key(document, key))
     return documents.write([edit], build_request("config del", reason), dry_run=dry_run)
 
 
@@ -181,7 +181,7 @@ def _find_overridden(
             _remove_override(documents, address, raw, key)
             addresses.append(address)
         except edits.NotOverriddenError as error:
-            errors.append(changes.add_location(error, address))
+            errors.append(changes.add_location_to_error(error, address))
     name, sources = format_key(key), sorted({address.data_source for address in addresses})
     if len(sources) > 1:
         raise SettingsError(f"{name} is overridden in {' and '.join(sources)}", hint="choose one with `data_source`")
@@ -236,7 +236,7 @@ def _find_values(data: NodeData, key: KeyPath) -> dict[str, Json]:
     for source in (*data.hierarchy, *data.values):
         for layer in layers:
             if edits.has_key(layer.get(source, {}), key):
-                values.setdefault(source, edits.get(layer[source], key))
+                values.setdefault(source, edits.get_value(layer[source], key))
     return values
 
 

@@ -233,7 +233,7 @@ class OverrideStorage:
 
     def _rewrite(self, levels: LevelPath, source: str, update: changes.Transform) -> None:
         address, reader = self._locate(levels, source), self._readers.setdefault(source, ObjectReader())
-        changes.rewrite(self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, parse=reader.loads)
+        changes.update_document(self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, parse=reader.loads)
 
     def list_raw_addresses(self, inventory: Inventory) -> list[RawAddress]:
         """Return the addresses of all raw overrides, without reading any node's values."""

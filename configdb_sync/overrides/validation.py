@@ -117,7 +117,7 @@ def check_value(key: KeyPath, value: Json, *, sensitive: bool = False) -> None:
         typed.check_json(value)
     except ValueError as error:
         raise InvalidRuleError(f"the value of {name} is invalid: {error}", hint="use JSON types only") from None
-    typed.check_strings(value)
+    typed.check_storable_strings(value)
     # The rules document nests values further, and must stay readable.
     if _measure_depth(value) > _MAX_DEPTH:
         raise InvalidRuleError(f"the value of {name} is nested too deeply", hint=f"use at most {_MAX_DEPTH} levels")
@@ -141,7 +141,7 @@ def check_reason(reason: object) -> None:
     """Raise ``SettingsError`` for a reason that cannot be stored."""
     if reason is not None and not isinstance(reason, str):
         raise InvalidRuleError(f"the reason must be a string, not {type(reason).__name__}", hint="pass a string")
-    typed.check_strings(reason)
+    typed.check_storable_strings(reason)
     if len(reason or "") > _MAX_REASON_LENGTH:
         raise InvalidRuleError("the reason is too long", hint=f"use at most {_MAX_REASON_LENGTH} characters")
 

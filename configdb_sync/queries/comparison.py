@@ -144,4 +144,4 @@ def _iter_leaves(path: KeyPath, value: Json) -> Iterator[tuple[KeyPath, Json]]:
 
 
 def _get_value(document: Document | None, path: KeyPath) -> JsonOrAbsent:
-    return edits.get(document, path) if document is not None and edits.has_key(document, path) else ABSENT
+    return edits.get_value(document, path) if document is not None and edits.has_key(document, path) else ABSENT

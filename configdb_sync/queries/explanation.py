@@ -65,7 +65,7 @@ def look_up(settings: NodeSettings, path: KeyPath, merge: MergeStrategy) -> Hier
     hiera_result = lookup(path[:1], settings.layers, merge, settings.variables)
     block = {path[0]: hiera_result.value}
     if hiera_result.exists and edits.has_key(block, path):
-        return replace(hiera_result, value=edits.get(block, path))
+        return replace(hiera_result, value=edits.get_value(block, path))
     return replace(hiera_result, exists=False, value=None)
 
 
@@ -96,7 +96,7 @@ def explain(
         for level, kind, document in documents:
             if path[0] not in document:
                 continue
-            value = masker.mask(path, edits.get(document, path)) if edits.has_key(document, path) else UNSET
+            value = masker.mask(path, edits.get_value(document, path)) if edits.has_key(document, path) else UNSET
             layers.append(ExplainedLayer(layer.name, level, kind, outcome, value))
             if outcome is not LayerOutcome.HIDDEN:
                 outcome = LayerOutcome.COVERED

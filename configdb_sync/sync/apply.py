@@ -374,12 +374,12 @@ def move_override(client: ConfigDBClient, remote: RemoteEnvironment, environment
     with remote.move_lock:
         source = _get_move_address(remote, environment, move.directory, move.source, move)
         target = _get_move_address(remote, environment, move.data_source, move.target, move)
-        source_overrides = changes.read(client, source, OVERRIDES)
+        source_overrides = changes.read_document(client, source, OVERRIDES)
         if not _is_move_pending(source_overrides, move):
             return
         reason = _build_move_comment(client, source, move)
         if source == target:
-            changes.rewrite(
+            changes.update_document(
                 client,
                 source,
                 lambda overrides: _add_override(_remove_override(overrides, move), move),
@@ -388,9 +388,11 @@ def move_override(client: ConfigDBClient, remote: RemoteEnvironment, environment
             )
             failpoints.hit("override-replaced")
             return
-        changes.rewrite(client, target, lambda overrides: _add_override(overrides, move), kind=OVERRIDES, reason=reason)
+        changes.update_document(
+            client, target, lambda overrides: _add_override(overrides, move), kind=OVERRIDES, reason=reason
+        )
         failpoints.hit("override-copied")
-        target_overrides = changes.read(client, target, OVERRIDES)
+        target_overrides = changes.read_document(client, target, OVERRIDES)
         if any(
             key not in target_overrides or not is_json_equal(target_overrides[key], value)
             for key, value in move.content.items()
@@ -401,7 +403,7 @@ def move_override(client: ConfigDBClient, remote: RemoteEnvironment, environment
             )
         failpoints.hit("override-confirmed")
         removal_reason = f"moved to {move.data_source}"
-        changes.rewrite(
+        changes.update_document(
             client, source, lambda overrides: _remove_override(overrides, move), kind=OVERRIDES, reason=removal_reason
         )
         failpoints.hit("override-moved")

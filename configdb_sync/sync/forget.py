@@ -323,7 +323,9 @@ class NodeCollector:
             return _keep_keys(stored, document.retained_keys if kind == VALUES else ())
 
         self._manager.check_writable(document.data_source)
-        changes.rewrite(self._client, self._locate(levels, document.data_source), clear, kind=kind, reason=_REASON)
+        changes.update_document(
+            self._client, self._locate(levels, document.data_source), clear, kind=kind, reason=_REASON
+        )
 
     def _remove_records(self, removed_node: RemovedNode) -> None:
         """Remove a node's ledger, its records in ConfigDB, its index entry and its local records, in that order.
@@ -339,7 +341,7 @@ class NodeCollector:
                     document.data_source for document in removed_node.documents if document.retained_keys
                 ]
                 address = self._locate(node.levels, RECORDS_DATA_SOURCE)
-                changes.rewrite(self._client, address, lambda records: _keep_keys(records, retained_sources))
+                changes.update_document(self._client, address, lambda records: _keep_keys(records, retained_sources))
             remove_from_index(self._client, self._locate((), RECORDS_DATA_SOURCE), [node.id])
         names = [document.data_source for document in removed_node.documents if document.has_record]
         delete_node_records(self._database, self._environment_id, node.id, removed_node.sources, names)

@@ -100,7 +100,7 @@ class RemoteEnvironment:
         if self._records_id is None or is_recorded:
             return
         root = DocumentAddress(self._environment_id, (), RECORDS_DATA_SOURCE, self._records_id, innermost=False)
-        changes.rewrite(self._client, root, lambda records: addresses.record_levels(records, levels))
+        changes.update_document(self._client, root, lambda records: addresses.with_recorded_levels(records, levels))
         self._recorded_levels = levels
 
     def _load_definitions(self, environment: StoredEnvironment, components: Sequence[Component] | None = None) -> None:
@@ -160,7 +160,7 @@ class RemoteEnvironment:
         update = partial(add_to_index, nodes=nodes, data_sources=data_sources, existing_ids=existing_ids)
         if self._records_id is not None and nodes and not is_json_equal(update(self._root_records), self._root_records):
             address = DocumentAddress(self._environment_id, (), RECORDS_DATA_SOURCE, self._records_id, innermost=False)
-            changes.rewrite(self._client, address, update)
+            changes.update_document(self._client, address, update)
 
     @property
     def exists(self) -> bool:
@@ -284,7 +284,7 @@ class RemoteEnvironment:
         self._is_newly_created = self._environment.is_new
         self._load_definitions(self._environment, [component, records])
         if self._records_id is not None:
-            document = addresses.record_levels({"tenant": self._tenant}, self._addresses.levels)
+            document = addresses.with_recorded_levels({"tenant": self._tenant}, self._addresses.levels)
             self._client.put_values(self._environment_id, (), self._records_id, document)
             self._recorded_levels = self._addresses.levels
 

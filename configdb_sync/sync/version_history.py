@@ -78,7 +78,7 @@ class LocalHistory:
             raise UnsupportedError(
                 f"{RECORDS_DATA_SOURCE} is an internal data source and has no history on this server"
             )
-        content = changes.read(self.client, address, kind)
+        content = changes.read_document(self.client, address, kind)
         rows = self.store.list_versions(build_document_key(self.client.base_url, address, kind))
         versions = [DocumentVersion(**row._asdict()) for row in rows]
         return include_current_version(versions, hash_document(content), self.store.now()), content

@@ -35,7 +35,7 @@ from configdb_sync.web.errors import (
 from configdb_sync.web.requests import (
     Preconditions,
     RequestTarget,
-    drain,
+    discard_body,
     get_client_address,
     get_target,
     parse_query,
@@ -90,7 +90,7 @@ class TenantsApplication:
             response, match = self._handle(environ, logged_request)
             _finalize_response(response, logged_request.request_id)
             if response.status_code >= 400 and environ["REQUEST_METHOD"] != "GET":
-                drain(environ, 2 * self.context.limits.max_body_bytes)
+                discard_body(environ, 2 * self.context.limits.max_body_bytes)
             seconds = self.context.clock.monotonic() - started_at
             self._record_usage(environ["REQUEST_METHOD"], match, response, logged_request.request_id, seconds)
             return response(environ, start_response)

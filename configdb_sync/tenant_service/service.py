@@ -16,7 +16,7 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.common.clock import SystemClock, generate_request_id
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import SettingsError
-from configdb_sync.http.proxy_check import probe
+from configdb_sync.http.proxy_check import find_proxy_problem
 from configdb_sync.policy.enforcer import Policy
 from configdb_sync.policy.tenant_rules import build_default_rules
 from configdb_sync.tenant_service import metrics
@@ -28,7 +28,7 @@ from configdb_sync.tenants.outbox_worker import LazyClient, OutboxWorker
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.usage import open_usage_log
-from configdb_sync.web.access import Access, create_buckets
+from configdb_sync.web.access import Access, create_rate_limiter
 from configdb_sync.web.service import Gunicorn, GunicornOptions, ListenAddress, check_bindable, check_exposure
 
 log = logging.getLogger(__name__)
@@ -131,7 +131,7 @@ def _create_application(
         endpoint_context = context
         if status_page is not None:
             endpoint_context = status_page.add_to(context, access, public=public, workers=service.transport.workers)
-        buckets = create_buckets(context.clock, service.rate if public else service.admin_rate)
+        buckets = create_rate_limiter(context.clock, service.rate if public else service.admin_rate)
         return TenantsApplication(endpoint_context, access, policy, public, buckets, service.transport.behind_proxy)
 
     admin = create_endpoint(service.access(), public=False)
@@ -178,7 +178,7 @@ def _run_self_check(
     """Announce the URLs if the server passes raw request targets through; otherwise stop the service (T1)."""
     for address, port in listeners:
         try:
-            problem = probe(address.host, port, tls=transport.certificate is not None, check_proxy=False)
+            problem = find_proxy_problem(address.host, port, tls=transport.certificate is not None, check_proxy=False)
         except OSError as error:
             problem = f"cannot connect to {address.format(port)}: {error}"
         if problem is not None:

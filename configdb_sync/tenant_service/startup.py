@@ -131,7 +131,7 @@ class _Authentication:
         access = self._create_operator_access()
         if self.options.metrics_token_file is not None:
             access = MetricsAccess(access, read_token(self.options.metrics_token_file))
-        return access if self.options.auth == "none" else self.options.limit_failures(access, self.session)
+        return access if self.options.auth == "none" else self.options.limit_invalid_tokens(access, self.session)
 
     def create_public_access(self) -> Access:
         access: Access
@@ -140,7 +140,7 @@ class _Authentication:
             access = KeystoneAccess(cloud, None, self.session.clock, name="configdb-sync-tenants-public")
         else:
             access = TenantTokenAccess(self.session.state.read_tenants_key())
-        return self.options.limit_failures(access, self.session)
+        return self.options.limit_invalid_tokens(access, self.session)
 
     def create_admin_sessions(self, access: Access) -> Sessions | None:
         """Return the sign-in for operators, or None if the pages need none."""

@@ -104,7 +104,7 @@ def _record_home(client: ConfigDBClient, owners: DesiredOwners, components: list
         return []
     home = owners.home
     address = DocumentAddress(owners.environment, (), RECORDS_DATA_SOURCE, records_id, innermost=False)
-    change = changes.rewrite(client, address, lambda document: {**document, "tenant": home})
+    change = changes.update_document(client, address, lambda document: {**document, "tenant": home})
     return [f"recorded {home!r} as the home tenant"] if change.changed_keys else []
 
 

@@ -145,14 +145,14 @@ class TokenBuckets:
             if token_count >= 1.0:
                 self._buckets[name] = (now, token_count - 1.0)
                 return
-        raise self._build_error(token_count)
+        raise self._build_rate_limit_error(token_count)
 
     def check(self, name: str) -> None:
         """Raise ``HTTPError`` 429 if a bucket is empty, without taking a token."""
         with self._lock:
             _, token_count = self._refill(name)
         if token_count < 1.0:
-            raise self._build_error(token_count)
+            raise self._build_rate_limit_error(token_count)
 
     def _refill(self, name: str) -> tuple[float, float]:
         """Add the tokens earned since the bucket's last use. Return the current time and the number of tokens."""
@@ -162,12 +162,12 @@ class TokenBuckets:
         self._buckets[name] = (now, token_count)
         return now, token_count
 
-    def _build_error(self, token_count: float) -> HTTPError:
+    def _build_rate_limit_error(self, token_count: float) -> HTTPError:
         retry_after = max(1, math.ceil((1.0 - token_count) / self.rate))
         return http_error(429, "too many requests; try again later", ("Retry-After", str(retry_after)))
 
 
-def create_buckets(clock: Clock, rate: float, burst_seconds: float = 2) -> TokenBuckets | None:
+def create_rate_limiter(clock: Clock, rate: float, burst_seconds: float = 2) -> TokenBuckets | None:
     """Return a limiter for ``rate`` requests per second, or None (no limit) if ``rate`` is 0.
 
     A burst may use up ``burst_seconds`` worth of requests.
@@ -184,38 +184,38 @@ class RateLimitedAccess:
 
     def __init__(self, inner: Access, failures: TokenBuckets) -> None:
         self.inner = inner
-        self._failures = failures
+        self._failure_buckets = failures
         self._lock = threading.Lock()
         self._accepted_tokens: LRUCache[tuple[str, bytes], bool] = LRUCache(_MAX_CACHE_ENTRIES)
 
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
         """Return the caller. Raises ``HTTPError`` 429 in addition to the errors of the wrapped method."""
         address, token = str(environ.get("REMOTE_ADDR") or ""), get_request_token(environ)
-        key = (address, _hash_token(token or ""))
+        cache_key = (address, _hash_token(token or ""))
         with self._lock:
-            was_accepted = key in self._accepted_tokens
+            was_accepted = cache_key in self._accepted_tokens
         if not was_accepted:
-            self._failures.check(address)
+            self._failure_buckets.check(address)
         try:
             caller = self.inner.authenticate(environ, resource)
         except HTTPError as error:
             if error.status == 401 and token is not None:
                 with self._lock:
-                    self._accepted_tokens.pop(key, None)
-                self._failures.take(address)
+                    self._accepted_tokens.pop(cache_key, None)
+                self._failure_buckets.take(address)
             raise
         with self._lock:
-            self._accepted_tokens[key] = True
+            self._accepted_tokens[cache_key] = True
         return caller
 
 
-def limit_failures(inner: Access, clock: Clock, rate: float, *, keystone: bool = False) -> Access:
+def limit_invalid_tokens(inner: Access, clock: Clock, rate: float, *, keystone: bool = False) -> Access:
     """Limit each address to ``rate`` invalid tokens per second in this process. A rate of 0 means no limit.
 
     Processes do not share their counts, so ``rate`` is one process's share. Bursts are shorter with Keystone, where
     every invalid token costs a request. A local comparison is free, and many clients may share an address.
     """
-    buckets = create_buckets(clock, rate, burst_seconds=2 if keystone else 8)
+    buckets = create_rate_limiter(clock, rate, burst_seconds=2 if keystone else 8)
     return inner if buckets is None else RateLimitedAccess(inner, buckets)
 
 
@@ -249,20 +249,20 @@ class KeystoneAccess:
         token = environ.get("HTTP_X_AUTH_TOKEN")
         if not token or len(token) > _MAX_TOKEN_LENGTH:
             raise self._build_unauthorized_error("the token is too long" if token else "authentication required")
-        key = _hash_token(token)
+        token_hash = _hash_token(token)
         with self._lock:
-            entry = self._cache.get(key)
-        if entry is None:
-            entry = self._fetch_caller(token)
+            cached_caller = self._cache.get(token_hash)
+        if cached_caller is None:
+            cached_caller = self._fetch_caller(token)
             with self._lock:
-                self._cache[key] = entry
-        return entry.caller
+                self._cache[token_hash] = cached_caller
+        return cached_caller.caller
 
     def _fetch_caller(self, token: str) -> _CachedCaller:
         started_at, now = self._clock.monotonic(), self._clock.now().timestamp()
-        environ = self._validate(token)
-        lifetime = min(TOKEN_CACHE_SECONDS, _get_token_expiry(environ) - now)
-        return _CachedCaller(self._build_caller(environ), started_at + lifetime)
+        environ = self._validate_with_keystone(token)
+        cache_seconds = min(TOKEN_CACHE_SECONDS, _get_token_expiry(environ) - now)
+        return _CachedCaller(self._build_caller(environ), started_at + cache_seconds)
 
     def _build_caller(self, environ: WSGIEnvironment) -> Caller:
         role_names = (_decode_header(environ, "HTTP_X_ROLES") or "").split(",")
@@ -271,7 +271,7 @@ class KeystoneAccess:
         is_admin = self._role is not None and self._role in roles
         return Caller(name, admin=is_admin, project=_decode_header(environ, "HTTP_X_PROJECT_ID"), roles=roles)
 
-    def _validate(self, token: str) -> WSGIEnvironment:
+    def _validate_with_keystone(self, token: str) -> WSGIEnvironment:
         """Return a WSGI environment with the token's identity headers, or raise ``HTTPError`` 401 or 503."""
         forwarded_environs: list[WSGIEnvironment] = []
         statuses: list[int] = []

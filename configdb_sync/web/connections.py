@@ -106,21 +106,21 @@ class Connection:
     timeouts: ClientTimeouts
     phase: Phase
     deadline: float
-    received: bytearray = field(default_factory=bytearray)
-    unsent: memoryview = field(default_factory=lambda: memoryview(b""))
+    input_buffer: bytearray = field(default_factory=bytearray)
+    output_buffer: memoryview = field(default_factory=lambda: memoryview(b""))
     body_bytes: int = 0
     request: Any = None
     at_eof: bool = False
     keep_alive: bool = True
     awaited_event: int = 0
-    _source: _RequestBuffer | None = None
-    _body: BodyScanner | None = None
+    _request_buffer: _RequestBuffer | None = None
+    _body_scanner: BodyScanner | None = None
     _scanned_bytes: int = 0
 
     @property
     def buffered_bytes(self) -> int:
         """The number of bytes buffered for this connection."""
-        return len(self.received) + self.body_bytes + len(self.unsent)
+        return len(self.input_buffer) + self.body_bytes + len(self.output_buffer)
 
     def handshake(self) -> None:
         """Continue the TLS handshake. Raises ``WouldBlock`` or ``OSError``."""
@@ -141,30 +141,30 @@ class Connection:
         except ssl.SSLWantWriteError:
             raise WouldBlock(selectors.EVENT_WRITE) from None
         if data and self.phase is not Phase.LINGERING:
-            self.received += data
+            self.input_buffer += data
         self.at_eof = not data
         return len(data)
 
     def send(self) -> None:
         """Send the pending output. Raises ``WouldBlock`` or ``OSError``."""
-        while self.unsent:
+        while self.output_buffer:
             try:
-                sent_bytes = self.sock.send(self.unsent[:_CHUNK_BYTES])
+                sent_bytes = self.sock.send(self.output_buffer[:_CHUNK_BYTES])
             except (BlockingIOError, ssl.SSLWantWriteError):
                 raise WouldBlock(selectors.EVENT_WRITE) from None
             except ssl.SSLWantReadError:
                 raise WouldBlock(selectors.EVENT_READ) from None
-            self.unsent = self.unsent[sent_bytes:]
+            self.output_buffer = self.output_buffer[sent_bytes:]
             self.extend_deadline(sent_bytes)
 
     def set_timeout(self, seconds: float) -> None:
         """Set the deadline of the current phase."""
         self.deadline = time.monotonic() + seconds
 
-    def extend_deadline(self, size: int) -> None:
-        """Extend the deadline for ``size`` transferred bytes, to at most the grace period from now."""
+    def extend_deadline(self, byte_count: int) -> None:
+        """Extend the deadline for ``byte_count`` transferred bytes, to at most the grace period from now."""
         self.deadline = min(
-            self.deadline + size / self.timeouts.min_bytes_per_second, time.monotonic() + self.timeouts.grace
+            self.deadline + byte_count / self.timeouts.min_bytes_per_second, time.monotonic() + self.timeouts.grace
         )
 
     def parse_request(self, cfg: Any) -> BodyState:
@@ -174,63 +174,65 @@ class Connection:
         """
         if self.request is None and not self._parse_head(cfg):
             return BodyState.INCOMPLETE
-        assert self._body is not None
-        assert self._source is not None
-        state = self._body.scan(self.received)
-        if state is BodyState.COMPLETE or (self.at_eof and state is BodyState.INCOMPLETE):
-            end = self._body.end if state is BodyState.COMPLETE else len(self.received)
-            self._source.reset(bytes(memoryview(self.received)[:end]))
-            del self.received[:end]
-            self.body_bytes = end
-            self.keep_alive = state is BodyState.COMPLETE
+        assert self._body_scanner is not None
+        assert self._request_buffer is not None
+        body_state = self._body_scanner.scan(self.input_buffer)
+        if body_state is BodyState.COMPLETE or (self.at_eof and body_state is BodyState.INCOMPLETE):
+            body_end = self._body_scanner.end if body_state is BodyState.COMPLETE else len(self.input_buffer)
+            self._request_buffer.reset(bytes(memoryview(self.input_buffer)[:body_end]))
+            del self.input_buffer[:body_end]
+            self.body_bytes = body_end
+            self.keep_alive = body_state is BodyState.COMPLETE
             return BodyState.COMPLETE
-        return state
+        return body_state
 
     def _parse_head(self, cfg: Any) -> bool:
         """Set ``request`` from the buffered request line and headers. Return False if they are still incomplete."""
-        end = self.received.find(HEAD_END, max(0, self._scanned_bytes - len(HEAD_END)))
-        is_complete = end >= 0
-        self._scanned_bytes = len(self.received)
-        if not is_complete and not is_invalid_head(self.received, MAX_HEAD_BYTES):
+        head_end = self.input_buffer.find(HEAD_END, max(0, self._scanned_bytes - len(HEAD_END)))
+        is_complete = head_end >= 0
+        self._scanned_bytes = len(self.input_buffer)
+        if not is_complete and not is_invalid_head(self.input_buffer, MAX_HEAD_BYTES):
             return False
-        if (end if is_complete else len(self.received)) > MAX_HEAD_BYTES:
+        if (head_end if is_complete else len(self.input_buffer)) > MAX_HEAD_BYTES:
             raise LimitRequestHeaders("the request head is too long")
         # An incomplete head is known to be invalid here. Parse it anyway, so that gunicorn raises the specific error.
-        size = end + len(HEAD_END) if is_complete else len(self.received)
-        source = _RequestBuffer(bytes(self.received[:size]))
-        del self.received[:size]
+        head_size = head_end + len(HEAD_END) if is_complete else len(self.input_buffer)
+        request_buffer = _RequestBuffer(bytes(self.input_buffer[:head_size]))
+        del self.input_buffer[:head_size]
         self._scanned_bytes = 0
-        request = Request(cfg, SocketUnreader(source), self.client, req_number=1)
+        request = Request(cfg, SocketUnreader(request_buffer), self.client, req_number=1)
         if request.unreader.take_buffered():
             raise NoMoreData
         reader = request.body.reader
         is_chunked = isinstance(reader, ChunkedReader)
-        self._body = ChunkedBody(self.body_limit) if is_chunked else FixedLengthBody(reader.length, self.body_limit)
-        self._source, self.request = source, request
+        self._body_scanner = (
+            ChunkedBody(self.body_limit) if is_chunked else FixedLengthBody(reader.length, self.body_limit)
+        )
+        self._request_buffer, self.request = request_buffer, request
         return True
 
     @property
     def is_chunked(self) -> bool:
         """Whether the request uses chunked transfer encoding."""
-        return isinstance(self._body, ChunkedBody)
+        return isinstance(self._body_scanner, ChunkedBody)
 
     def decode_body(self) -> None:
         """Prepare the body for reading. Raises ``ParseException`` or ``NoMoreData`` for malformed chunks."""
-        assert self._source is not None
+        assert self._request_buffer is not None
         # gunicorn's reader copies one kilobyte at a time, so use it only for chunked bodies.
         self.request.body = io.BytesIO(
-            self.request.body.read() if self.is_chunked else self._source.recv(self.body_bytes)
+            self.request.body.read() if self.is_chunked else self._request_buffer.recv(self.body_bytes)
         )
 
     def pop_expect_continue(self) -> bool:
         """Return whether the client is waiting for 100 Continue (RFC 9110 10.1.1), and clear that flag."""
-        is_waiting = bool(self.request._expected_100_continue) and not self.received  # noqa: SLF001
+        is_waiting = bool(self.request._expected_100_continue) and not self.input_buffer  # noqa: SLF001
         self.request._expected_100_continue = False  # noqa: SLF001
         return is_waiting
 
     def clear_request(self) -> None:
         """Discard the finished request."""
-        self.request = self._source = self._body = None
+        self.request = self._request_buffer = self._body_scanner = None
         self.body_bytes = 0
 
     def finish_sending(self) -> None:
@@ -244,7 +246,7 @@ class Connection:
     def close(self) -> None:
         """Close the socket and release the buffers."""
         self.phase = Phase.CLOSED
-        self.received = bytearray()
-        self.unsent = memoryview(b"")
+        self.input_buffer = bytearray()
+        self.output_buffer = memoryview(b"")
         self.clear_request()
         self.sock.close()

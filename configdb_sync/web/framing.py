@@ -25,15 +25,15 @@ class BodyState(Enum):
     MALFORMED = "malformed"
 
 
-def is_invalid_head(data: bytes | bytearray, limit: int) -> bool:
+def is_invalid_head(partial_head: bytes | bytearray, limit: int) -> bool:
     """Return whether an incomplete request head is already too long or malformed."""
-    line_end = data.find(_CRLF, len(_CRLF))  # One empty line may precede the request line.
-    request_line = bytes(data if line_end < 0 else data[:line_end])
+    line_end = partial_head.find(_CRLF, len(_CRLF))  # One empty line may precede the request line.
+    request_line = bytes(partial_head if line_end < 0 else partial_head[:line_end])
     return (
-        len(data) > limit
-        or (line_end < 0 and len(data) > _MAX_LINE_BYTES + 2 * len(_CRLF))
+        len(partial_head) > limit
+        or (line_end < 0 and len(partial_head) > _MAX_LINE_BYTES + 2 * len(_CRLF))
         or _NON_PRINTABLE.search(request_line) is not None
-        or _BARE_LINE_END.search(data) is not None
+        or _BARE_LINE_END.search(partial_head) is not None
     )
 
 
@@ -59,7 +59,7 @@ class ChunkedBody:
 
     limit: int
     end: int = 0
-    _size: int = 0
+    _decoded_bytes: int = 0
     _chunk_count: int = 0
     _in_trailers: bool = False
 
@@ -73,18 +73,18 @@ class ChunkedBody:
             size_field = size_field.rstrip(b" \t")
             if not _CHUNK_SIZE.fullmatch(size_field):
                 return BodyState.MALFORMED
-            length = int(size_field, 16)
-            if self._size + length > self.limit or self._chunk_count >= _MAX_CHUNKS:
+            chunk_size = int(size_field, 16)
+            if self._decoded_bytes + chunk_size > self.limit or self._chunk_count >= _MAX_CHUNKS:
                 return BodyState.TOO_LARGE
             data_start = line_end + len(_CRLF)
-            if length:
-                data_end = data_start + length
+            if chunk_size:
+                data_end = data_start + chunk_size
                 if len(body) < data_end + len(_CRLF):
                     return BodyState.INCOMPLETE
                 if not body.startswith(_CRLF, data_end):
                     return BodyState.MALFORMED
                 self.end = data_end + len(_CRLF)
-                self._size += length
+                self._decoded_bytes += chunk_size
                 self._chunk_count += 1
             else:
                 self.end, self._in_trailers = data_start, True

@@ -50,23 +50,25 @@ def get_client_address(environ: Environ, *, behind_proxy: bool) -> str:
 
 
 @lru_cache(maxsize=1024)
-def parse_target(raw: str) -> RequestTarget:
+def parse_target(raw_target: str) -> RequestTarget:
     """Parse a request target in origin-form or absolute-form.
 
     Raises ``HTTPError`` 400 for unencoded spaces, control characters, non-ASCII bytes or ``#``, and for anything that
     ``percent_decode`` rejects.
     """
-    if not _VALID_TARGET.fullmatch(raw):
+    if not _VALID_TARGET.fullmatch(raw_target):
         raise http_error(400, "the request target contains a character that must be percent-encoded")
-    if not raw.startswith("/"):
-        origin_match = _ABSOLUTE_FORM.match(raw)
+    if not raw_target.startswith("/"):
+        origin_match = _ABSOLUTE_FORM.match(raw_target)
         if origin_match is None:
             raise http_error(400, "the request target must be a path or an absolute URL")
-        raw = raw[origin_match.end() :]
-        raw = raw if raw.startswith("/") else f"/{raw}"
-    path, separator, query = raw.partition("?")
-    parts = path.removeprefix("/").split("/")
-    segments = tuple([percent_decode(part, "the path") for part in parts] if "%" in path else parts)
+        raw_target = raw_target[origin_match.end() :]
+        raw_target = raw_target if raw_target.startswith("/") else f"/{raw_target}"
+    path, separator, query = raw_target.partition("?")
+    encoded_segments = path.removeprefix("/").split("/")
+    segments = tuple(
+        [percent_decode(segment, "the path") for segment in encoded_segments] if "%" in path else encoded_segments
+    )
     return RequestTarget(segments, query if separator else None)
 
 
@@ -94,10 +96,10 @@ def parse_query(query: str | None, allowed_names: frozenset[str]) -> dict[str, s
     parameters: dict[str, str] = {}
     if not query:
         return parameters
-    for part in query.split("&"):
-        if not part:
+    for assignment in query.split("&"):
+        if not assignment:
             continue
-        name, _, value = part.partition("=")
+        name, _, value = assignment.partition("=")
         name = percent_decode(name, "the query")
         if name not in allowed_names:
             raise http_error(
@@ -163,8 +165,8 @@ class Preconditions:
 def read_preconditions(environ: Environ) -> Preconditions:
     """Parse the preconditions of a request. Raises ``HTTPError`` 400 for a malformed header."""
     return Preconditions(
-        _read_condition(environ, "If-Match", "HTTP_IF_MATCH"),
-        _read_condition(environ, "If-None-Match", "HTTP_IF_NONE_MATCH"),
+        _read_entity_tags(environ, "If-Match", "HTTP_IF_MATCH"),
+        _read_entity_tags(environ, "If-None-Match", "HTTP_IF_NONE_MATCH"),
     )
 
 
@@ -173,23 +175,23 @@ def is_conditional(environ: Environ) -> bool:
     return "HTTP_IF_MATCH" in environ or "HTTP_IF_NONE_MATCH" in environ
 
 
-def _read_condition(environ: Environ, name: str, key: str) -> EntityTags | None:
+def _read_entity_tags(environ: Environ, header_name: str, environ_key: str) -> EntityTags | None:
     # Test for presence, because an empty header is malformed rather than missing.
-    if key not in environ:
+    if environ_key not in environ:
         return None
     try:
-        return parse_entity_tags(name, environ[key])
+        return parse_entity_tags(header_name, environ[environ_key])
     except ValueError as error:
         raise http_error(400, str(error)) from None
 
 
-def parse_entity_tags(name: str, text: str) -> EntityTags:
-    """Parse the value of the header ``name``. Raises ``ValueError`` if it is malformed.
+def parse_entity_tags(header_name: str, text: str) -> EntityTags:
+    """Parse the value of the header ``header_name``. Raises ``ValueError`` if it is malformed.
 
     Werkzeug's ``parse_etags`` treats a malformed header as missing, which would make a conditional write unconditional.
     """
     if len(text) > _MAX_CONDITION_LENGTH:
-        raise ValueError(f"{name} is longer than {_MAX_CONDITION_LENGTH} characters")
+        raise ValueError(f"{header_name} is longer than {_MAX_CONDITION_LENGTH} characters")
     text = text.strip(" \t")
     if text == "*":
         return EntityTags(any=True)
@@ -210,9 +212,9 @@ def parse_entity_tags(name: str, text: str) -> EntityTags:
             expects_tag = False
             position = match.end()
         else:
-            raise ValueError(f"{name} is malformed at character {position + 1}")
+            raise ValueError(f"{header_name} is malformed at character {position + 1}")
     if not strong_tags and not weak_tags:
-        raise ValueError(f"{name} contains no entity tag")
+        raise ValueError(f"{header_name} contains no entity tag")
     return EntityTags(strong=frozenset(strong_tags), weak=frozenset(weak_tags))
 
 
@@ -249,7 +251,7 @@ def read_body(environ: Environ, limit: int) -> bytes:
     return content
 
 
-def drain(environ: Environ, limit: int) -> None:
+def discard_body(environ: Environ, limit: int) -> None:
     """Discard the body of a rejected request, unless it is larger than ``limit`` bytes.
 
     Closing a connection with unread input resets it, and the client might never see the response.
@@ -261,14 +263,15 @@ def drain(environ: Environ, limit: int) -> None:
 
 
 def _read_input(environ: Environ, remaining_bytes: int) -> bytes:
-    parts = []
+    """Read up to ``remaining_bytes`` of the request body. Raises ``HTTPError`` 400 if reading fails."""
+    chunks = []
     try:
-        while remaining_bytes > 0 and (part := environ["wsgi.input"].read(remaining_bytes)):
-            parts.append(part)
-            remaining_bytes -= len(part)
+        while remaining_bytes > 0 and (chunk := environ["wsgi.input"].read(remaining_bytes)):
+            chunks.append(chunk)
+            remaining_bytes -= len(chunk)
     except (OSError, ValueError):
         raise http_error(400, "the body is truncated") from None
-    return b"".join(parts)
+    return b"".join(chunks)
 
 
 def get_media_type(environ: Environ) -> str:

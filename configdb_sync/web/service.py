@@ -113,13 +113,13 @@ def check_bindable(listen: ListenAddress, flag: str = "--listen") -> None:
     """Raise ``SettingsError`` if the address cannot be bound."""
     # gunicorn would retry five times and then exit with only a log line.
     try:
-        first_result, *_ = socket.getaddrinfo(
+        address_info, *_ = socket.getaddrinfo(
             listen.host, listen.port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
         )
-        family, socket_type, protocol, _, address = first_result
-        with socket.socket(family, socket_type, protocol) as probe:
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            probe.bind(address)
+        family, socket_type, protocol, _, address = address_info
+        with socket.socket(family, socket_type, protocol) as test_socket:
+            test_socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            test_socket.bind(address)
     except OSError as error:
         raise SettingsError(
             f"cannot listen on {listen.format()}: {error.strerror}", hint=f"pass a different address to {flag}"
@@ -138,13 +138,13 @@ class WorkerLoads:
         self._loads = mmap.mmap(-1, self._SLOTS)
         self._loads[:] = bytes([self._NO_WORKER]) * self._SLOTS
 
-    def record(self, age: int, load: int) -> None:
+    def record(self, worker_age: int, connection_count: int) -> None:
         """Record a worker's connection count."""
-        self._loads[age % self._SLOTS] = min(load, self._NO_WORKER)
+        self._loads[worker_age % self._SLOTS] = min(connection_count, self._NO_WORKER)
 
-    def forget(self, age: int) -> None:
+    def clear_slot(self, worker_age: int) -> None:
         """Clear the slot of a worker that has exited."""
-        self.record(age, self._NO_WORKER)
+        self.record(worker_age, self._NO_WORKER)
 
     def get_minimum(self) -> int:
         """Return the lowest connection count of any worker."""
@@ -216,10 +216,10 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
             "loglevel": "warning",
             "proc_name": self._name,
             "umask": 0o077,
-            "when_ready": self._handle_ready,
-            "post_worker_init": self._handle_worker_start,
-            "worker_exit": self._handle_worker_exit,
-            "child_exit": lambda _arbiter, worker: self.loads.forget(worker.age),
+            "when_ready": self._record_ports_and_announce,
+            "post_worker_init": self._announce_worker_start,
+            "worker_exit": self._close_application,
+            "child_exit": lambda _arbiter, worker: self.loads.clear_slot(worker.age),
         }
         if options.certificate is not None:
             settings.update(certfile=str(options.certificate), keyfile=str(options.key))
@@ -240,16 +240,16 @@ class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
         self._closeable, application = self._app_factory(self._ports)
         return application
 
-    def _handle_ready(self, arbiter: Any) -> None:
+    def _record_ports_and_announce(self, arbiter: Any) -> None:
         self._ports = [listener.sock.getsockname()[1] for listener in arbiter.LISTENERS]
         if self._on_ready is not None:
             self._on_ready(self._ports)
 
-    def _handle_worker_start(self, worker: Any) -> None:
+    def _announce_worker_start(self, worker: Any) -> None:
         if self._on_started is not None:
             self._on_started(worker.age, self._ports)
 
-    def _handle_worker_exit(self, _arbiter: Any, _worker: Any) -> None:
+    def _close_application(self, _arbiter: Any, _worker: Any) -> None:
         if self._closeable is not None:
             self._closeable.close()
 

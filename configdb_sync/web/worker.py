@@ -47,7 +47,7 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
         self._connections: set[Connection] = set()
         self._last_sweep = self._last_heartbeat = 0.0
         self._timeouts = connections.TIMEOUTS
-        self._rejections = RejectionLog(self.log.warning)
+        self._rejection_log = RejectionLog(self.log.warning)
 
     # Hooks called by gunicorn's event loop.
 
@@ -81,7 +81,7 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
             self._log_rejection(connection, f"TLS setup failed: {type(error).__name__}")
             self._close(connection)
             return
-        self._service_connection(connection)
+        self._serve_connection(connection)
 
     def murder_keepalived(self, force: bool = False) -> None:
         """Close connections that have timed out, or all connections if ``force`` is set."""
@@ -89,7 +89,7 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
         if force:
             for connection in list(self._connections):
                 self._close(connection)
-            self._rejections.tick(now, final=True)
+            self._rejection_log.flush_if_due(now, final=True)
             return
         if now - self._last_sweep < _SWEEP_INTERVAL_SECONDS:
             return
@@ -98,9 +98,9 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
             if not self.alive and connection.phase in {Phase.HANDSHAKE, Phase.HEAD, Phase.BODY}:
                 connection.deadline = min(connection.deadline, now + self._timeouts.linger)
             if connection.phase is not Phase.BUSY and now >= connection.deadline:
-                self._handle_timeout(connection)
+                self._reject_or_close_timed_out(connection)
         self._enforce_memory_limit()
-        self._rejections.tick(now)
+        self._rejection_log.flush_if_due(now)
 
     def notify(self) -> None:
         """Publish this worker's connection count and send gunicorn a heartbeat."""
@@ -123,8 +123,8 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
         if fs.result():
             conn.phase = Phase.SENDING
         else:
-            self._reject(conn, 400, "malformed chunks")
-        self._service_connection(conn)
+            self._reject_request(conn, 400, "malformed chunks")
+        self._serve_connection(conn)
 
     def handle(self, conn: Connection) -> bool:
         """Handle a request in a pool thread. Return False if its body is malformed."""
@@ -144,7 +144,7 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
             self.log.error("unhandled error in request: %s\n%s", type(error).__name__, stack)
             response.content[:] = self.app.serialize_error(500)
         conn.keep_alive = conn.keep_alive and keep_alive
-        conn.unsent = memoryview(bytes(response.content))
+        conn.output_buffer = memoryview(bytes(response.content))
         conn.set_timeout(self._timeouts.grace)
         with contextlib.suppress(WouldBlock, OSError):
             conn.send()
@@ -152,15 +152,15 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
 
     # The connection state machine.
 
-    def _service_connection(self, connection: Connection, _fileobj: object = None) -> None:
+    def _serve_connection(self, connection: Connection, _fileobj: object = None) -> None:
         """Advance a connection until its socket would block."""
         if connection.phase in {Phase.CLOSED, Phase.BUSY}:
             return
         try:
             try:
-                self._advance(connection)
+                self._run_state_machine(connection)
             except WouldBlock as would_block:
-                self._register(connection, would_block.event)
+                self._watch_socket(connection, would_block.event)
         except OSError:
             self._close(connection)
         except Exception as error:
@@ -168,7 +168,7 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
             self.log.error("unhandled error in connection: %s\n%s", type(error).__name__, stack)
             self._close(connection)
 
-    def _advance(self, connection: Connection) -> None:
+    def _run_state_machine(self, connection: Connection) -> None:
         """Move a connection through its phases until it is closed, is handed to a thread, or has had its turn.
 
         Raises ``WouldBlock`` if the socket is not ready.
@@ -184,44 +184,44 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
             elif connection.phase is Phase.LINGERING:
                 if not connection.receive():
                     self._close(connection)
-            elif not self._process_input(connection):
+            elif not self._dispatch_or_reject_request(connection):
                 if received_bytes >= _BYTES_PER_TURN:
                     self._enforce_memory_limit()
-                    self._unregister(connection)
-                    self.method_queue.defer(self._service_connection, connection)
+                    self._unwatch_socket(connection)
+                    self.method_queue.defer(self._serve_connection, connection)
                     return
                 received_bytes += self._receive(connection)
 
     def _receive(self, connection: Connection) -> int:
         """Read from a client, update the connection's deadline, and return the number of bytes read."""
-        was_idle = connection.phase is Phase.HEAD and not connection.received
-        size = connection.receive()
-        if not size and connection.phase is Phase.HEAD:
+        was_idle = connection.phase is Phase.HEAD and not connection.input_buffer
+        byte_count = connection.receive()
+        if not byte_count and connection.phase is Phase.HEAD:
             self._close(connection)
-        if size and was_idle:
+        if byte_count and was_idle:
             connection.set_timeout(self._timeouts.grace)
         elif connection.phase is Phase.BODY:
-            connection.extend_deadline(size)
-        return size
+            connection.extend_deadline(byte_count)
+        return byte_count
 
-    def _process_input(self, connection: Connection) -> bool:
+    def _dispatch_or_reject_request(self, connection: Connection) -> bool:
         """Dispatch a complete request or reject an invalid one. Return False if more input is needed."""
         was_reading_head = connection.request is None
         try:
-            state = connection.parse_request(self.cfg)
+            body_state = connection.parse_request(self.cfg)
         except (errors.ParseException, errors.NoMoreData) as error:
-            self._reject(connection, *_PARSE_ERRORS.get(type(error), (400, "malformed request")))
+            self._reject_request(connection, *_PARSE_ERRORS.get(type(error), (400, "malformed request")))
             return True
-        if state is BodyState.MALFORMED:
-            self._reject(connection, 400, "malformed chunks")
-        elif state is BodyState.TOO_LARGE and not connection.is_chunked:
+        if body_state is BodyState.MALFORMED:
+            self._reject_request(connection, 400, "malformed chunks")
+        elif body_state is BodyState.TOO_LARGE and not connection.is_chunked:
             # Let the application respond, because authorization errors take precedence over 413.
             connection.keep_alive = False
-            self._dispatch(connection)
-        elif state is BodyState.TOO_LARGE:
-            self._reject(connection, 413, "body too large")
-        elif state is BodyState.COMPLETE:
-            self._dispatch(connection)
+            self._dispatch_to_thread(connection)
+        elif body_state is BodyState.TOO_LARGE:
+            self._reject_request(connection, 413, "body too large")
+        elif body_state is BodyState.COMPLETE:
+            self._dispatch_to_thread(connection)
         else:
             if was_reading_head and connection.request is not None:
                 connection.phase = Phase.BODY
@@ -231,9 +231,9 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
             return False
         return True
 
-    def _dispatch(self, connection: Connection) -> None:
+    def _dispatch_to_thread(self, connection: Connection) -> None:
         connection.pop_expect_continue()
-        self._unregister(connection)
+        self._unwatch_socket(connection)
         connection.phase = Phase.BUSY
         self.enqueue_req(connection)
 
@@ -242,7 +242,7 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
         timeouts = self._timeouts
         if connection.keep_alive:
             connection.phase = Phase.HEAD
-            connection.set_timeout(timeouts.grace if connection.received else timeouts.idle)
+            connection.set_timeout(timeouts.grace if connection.input_buffer else timeouts.idle)
             return
         if connection.at_eof:
             self._close(connection)
@@ -250,23 +250,25 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
         connection.finish_sending()
         connection.phase = Phase.LINGERING
         connection.set_timeout(timeouts.linger)
-        connection.received = bytearray()
+        connection.input_buffer = bytearray()
 
-    def _reject(self, connection: Connection, status: int, reason: str) -> None:
+    def _reject_request(self, connection: Connection, status: int, reason: str) -> None:
+        """Log a rejected request, and queue an error response after which the connection is closed."""
         self._log_rejection(connection, f"{status} {reason}")
-        connection.unsent = memoryview(self.app.serialize_error(status))
+        connection.output_buffer = memoryview(self.app.serialize_error(status))
         connection.keep_alive = False
         connection.phase = Phase.SENDING
         connection.set_timeout(self._timeouts.grace)
 
     def _log_rejection(self, connection: Connection | None, reason: str) -> None:
         address = str(connection.client[0]) if connection is not None and connection.client else "unknown"
-        self._rejections.record(reason, address, time.monotonic())
+        self._rejection_log.record(reason, address, time.monotonic())
 
-    def _handle_timeout(self, connection: Connection) -> None:
-        if connection.phase is Phase.BODY or (connection.phase is Phase.HEAD and connection.received):
-            self._reject(connection, 408, "too slow")
-            self._service_connection(connection)
+    def _reject_or_close_timed_out(self, connection: Connection) -> None:
+        """Reject a partly received request with 408, or close a connection that timed out in any other phase."""
+        if connection.phase is Phase.BODY or (connection.phase is Phase.HEAD and connection.input_buffer):
+            self._reject_request(connection, 408, "too slow")
+            self._serve_connection(connection)
         else:
             self._close(connection)
 
@@ -293,18 +295,18 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
             self._log_rejection(largest, "buffer memory exhausted")
             self._close(largest)
 
-    def _register(self, connection: Connection, event: int) -> None:
+    def _watch_socket(self, connection: Connection, event: int) -> None:
         """Resume serving a connection when its socket is ready for a selector event."""
         if connection.awaited_event == event:
             return
-        callback = partial(self._service_connection, connection)
+        callback = partial(self._serve_connection, connection)
         if connection.awaited_event:
             self.poller.modify(connection.sock, event, callback)
         else:
             self.poller.register(connection.sock, event, callback)
         connection.awaited_event = event
 
-    def _unregister(self, connection: Connection) -> None:
+    def _unwatch_socket(self, connection: Connection) -> None:
         if connection.awaited_event:
             connection.awaited_event = 0
             with contextlib.suppress(KeyError, ValueError, OSError):
@@ -314,7 +316,7 @@ class Worker(ThreadWorker):  # type: ignore[misc]  # gunicorn has no types
         if connection in self._connections:
             self._connections.discard(connection)
             self.nr_conns -= 1
-            self._unregister(connection)
+            self._unwatch_socket(connection)
             with contextlib.suppress(OSError):
                 connection.close()
 
@@ -336,20 +338,20 @@ class RejectionLog:
         self._counts[reason] += 1
         self._last_address = address
         if self._interval_start is None:
-            self._flush("")
+            self._log_and_reset_counts("")
             self._interval_start = now
 
-    def tick(self, now: float, *, final: bool = False) -> None:
+    def flush_if_due(self, now: float, *, final: bool = False) -> None:
         """Log the summary if the interval has passed or ``final`` is set."""
         if self._interval_start is None or (now - self._interval_start < LOG_INTERVAL_SECONDS and not final):
             return
         if self._counts:
-            self._flush(f" in {now - self._interval_start:.0f} s")
+            self._log_and_reset_counts(f" in {now - self._interval_start:.0f} s")
             self._interval_start = now
         else:
             self._interval_start = None
 
-    def _flush(self, period: str) -> None:
-        counts = ", ".join(f"{count} x {reason}" for reason, count in sorted(self._counts.items()))
-        self._warn(f"HTTP server rejected requests{period}: {counts}; most recently from {self._last_address}")
+    def _log_and_reset_counts(self, period_text: str) -> None:
+        summary = ", ".join(f"{count} x {reason}" for reason, count in sorted(self._counts.items()))
+        self._warn(f"HTTP server rejected requests{period_text}: {summary}; most recently from {self._last_address}")
         self._counts.clear()

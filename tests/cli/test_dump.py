@@ -105,7 +105,7 @@ def test_round_trip_through_tuning_box_0_1_0(
 ) -> None:
     """tuning-box 0.1.0 cannot list its levels, so they must be given."""
     # Accept "node 47" as a level value.
-    monkeypatch.setattr("configdb_sync.configdb.addresses.Addresses.is_node_value", lambda *_: True)
+    monkeypatch.setattr("configdb_sync.configdb.addresses.Addresses.matches_node_template", lambda *_: True)
     legacy = Run(run.state, ("--configdb", legacy_url))
     assert "4 documents written" in legacy.bare("admin load", str(dump_directory)).stdout
     with pytest.raises(SettingsError, match="--level"):

@@ -18,7 +18,9 @@ from tests.configdb.support import NODE, FakeTransport, fake_timing, json_respon
 
 def set_override(client: ConfigDBClient, address: DocumentAddress, key: tuple[str, ...], value: int) -> DocumentEdit:
     base = changes.read_without_overrides(client, address) if len(key) > 1 else {}
-    return changes.rewrite(client, address, lambda document: edits.put(document, base, key, value), kind=OVERRIDES)
+    return changes.update_document(
+        client, address, lambda document: edits.set_value(document, base, key, value), kind=OVERRIDES
+    )
 
 
 @pytest.fixture
@@ -40,7 +42,7 @@ def test_levels_are_sorted_outermost_first(embedded: ConfigDBClient, address: Do
         changes.resolve_address(embedded, 5, NODE, "globals")
 
 
-def test_concurrent_writers_lose_no_change(embedded: ConfigDBClient, address: DocumentAddress) -> None:
+def test_concurrent_writers_do_not_overwrite_each_other(embedded: ConfigDBClient, address: DocumentAddress) -> None:
     def write(number: int) -> None:
         set_override(embedded, address, ("block", f"k{number}"), number)
         set_override(embedded, address, (f"top{number}",), number)
@@ -49,7 +51,7 @@ def test_concurrent_writers_lose_no_change(embedded: ConfigDBClient, address: Do
         list(pool.map(write, range(8)))
     expected: dict[str, Any] = {f"top{number}": number for number in range(8)}
     expected["block"] = {"root": 1, **{f"k{number}": number for number in range(8)}}
-    assert changes.read(embedded, address, OVERRIDES) == expected
+    assert changes.read_document(embedded, address, OVERRIDES) == expected
 
 
 ADDRESS = DocumentAddress(5, NODE, "globals", 1, innermost=True)
@@ -71,7 +73,7 @@ def test_rejected_write_is_retried() -> None:
     assert [request.headers.get("If-Match") for request in transport.requests] == [None, '"1"', None, '"2"']
 
 
-def test_write_with_lost_response_is_recognized() -> None:
+def test_write_whose_response_was_lost_is_reported_as_successful() -> None:
     """The write succeeds, but its response is lost and the check fails, so the retry gets a 412 (S07)."""
     _, client = create_scripted_client(
         json_response(200, '{"b": 1}', etag='"1"'),  # the first read
@@ -84,7 +86,7 @@ def test_write_with_lost_response_is_recognized() -> None:
     assert (change.before, change.after) == ({"b": 1}, {"b": 1, "a": 2})
 
 
-def test_endless_conflicts_raise_an_error() -> None:
+def test_write_gives_up_if_it_keeps_conflicting() -> None:
     transport, client = create_scripted_client(*[json_response(200, "{}", etag='"1"'), json_response(412, "{}")] * 200)
     with pytest.raises(ConcurrentChangeError, match="nothing was written"):
         set_override(client, ADDRESS, ("a",), 2)
@@ -101,7 +103,9 @@ def test_endless_conflicts_raise_an_error() -> None:
         (("role=a=b",), (("role", "a=b"),)),
     ],
 )
-def test_parse_levels(texts: tuple[str, ...], levels: tuple[tuple[str, str], ...]) -> None:
+def test_level_assignments_are_parsed_into_a_level_path(
+    texts: tuple[str, ...], levels: tuple[tuple[str, str], ...]
+) -> None:
     assert changes.parse_levels(texts) == levels
 
 

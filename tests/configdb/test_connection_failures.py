@@ -35,7 +35,7 @@ StatusForToken = Callable[[str], int]
 
 
 @dataclass(frozen=True)
-class Peers:
+class Servers:
     """The Keystone and ConfigDB servers that the test cases use. All ConfigDBs share one database."""
 
     keystone: peer.Keystone
@@ -51,9 +51,11 @@ class Peers:
 
 
 @contextlib.contextmanager
-def serve_configdb(database: str, get_status: StatusForToken, tls: tuple[Path, Path] | None = None) -> Iterator[str]:
+def serve_configdb(
+    database_url: str, get_status: StatusForToken, tls: tuple[Path, Path] | None = None
+) -> Iterator[str]:
     """Serve a ConfigDB that rejects a request with ``get_status(token)``, unless that is 200."""
-    application = app.create_app(database)
+    application = app.create_app(database_url)
     bodies = {401: b'{"error": {"code": 401, "message": "no"}}', 403: b'{"message": "no"}', 503: b"<html>down</html>"}
 
     def check_token(environ: dict[str, Any], start_response: Any) -> Any:
@@ -82,11 +84,11 @@ def serve_configdb(database: str, get_status: StatusForToken, tls: tuple[Path, P
 
 
 @pytest.fixture(scope="module")
-def peers(keystone: peer.Keystone, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Peers]:
+def servers(keystone: peer.Keystone, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
     if shutil.which("openssl") is None:
         pytest.skip("openssl is not installed here")
     directory = tmp_path_factory.mktemp("peers")
-    database = f"sqlite:///{directory}/configdb.sqlite"
+    database_url = f"sqlite:///{directory}/configdb.sqlite"
     authority = create_authority(directory, "own")
     valid_certificate, expired_certificate = (
         authority.sign("good", LOOPBACK_SAN),
@@ -95,7 +97,7 @@ def peers(keystone: peer.Keystone, tmp_path_factory: pytest.TempPathFactory) -> 
     misnamed_certificate = authority.sign("other", "DNS:elsewhere.example")
     with contextlib.ExitStack() as stack:
         status_by_validity = {True: 200, False: 401}
-        servers: dict[str, tuple[StatusForToken, tuple[Path, Path] | None]] = {
+        configdb_options: dict[str, tuple[StatusForToken, tuple[Path, Path] | None]] = {
             "good": (lambda token: status_by_validity[keystone.is_valid(token)], None),
             "refusing": (lambda _: 401, None),
             "forbidding": (lambda _: 403, None),
@@ -104,43 +106,48 @@ def peers(keystone: peer.Keystone, tmp_path_factory: pytest.TempPathFactory) -> 
             "expired": (lambda token: status_by_validity[keystone.is_valid(token)], expired_certificate),
             "misnamed": (lambda token: status_by_validity[keystone.is_valid(token)], misnamed_certificate),
         }
-        urls = {name: stack.enter_context(serve_configdb(database, *arguments)) for name, arguments in servers.items()}
+        urls = {
+            name: stack.enter_context(serve_configdb(database_url, *arguments))
+            for name, arguments in configdb_options.items()
+        }
         for name, url in urls.items():
             keystone.add_endpoint(url, region=f"case-{name}")
         tls_keystone, expired_keystone = (
             stack.enter_context(keystone.serve_tls(*pair)) for pair in (valid_certificate, expired_certificate)
         )
-        yield Peers(keystone, tls_keystone, expired_keystone, urls, authority, database)
+        yield Servers(keystone, tls_keystone, expired_keystone, urls, authority, database_url)
 
 
 @dataclass(frozen=True)
-class Case:
+class FailureCase:
     """A faulty configuration, with the exit code and the message pattern that it must produce."""
 
-    environ: Callable[[Peers], dict[str, str]]
+    environ: Callable[[Servers], dict[str, str]]
     code: ExitCode
     pattern: str
-    flags: Callable[[Peers], tuple[object, ...]] = lambda _: ("--configdb", "catalog")
+    flags: Callable[[Servers], tuple[object, ...]] = lambda _: ("--configdb", "catalog")
 
 
-def in_region(name: str, **variables: str) -> Callable[[Peers], dict[str, str]]:
+def environ_for_region(name: str, **variables: str) -> Callable[[Servers], dict[str, str]]:
     """Return a function that builds the ``OS_*`` variables for the catalog region of the ConfigDB ``name``."""
-    return lambda peers: peers.build_environ(OS_REGION_NAME=f"case-{name}", **variables)
+    return lambda servers: servers.build_environ(OS_REGION_NAME=f"case-{name}", **variables)
 
 
-def in_region_with_ca(name: str) -> Callable[[Peers], dict[str, str]]:
-    """Like ``in_region``, but also trust the CA that signed the servers' certificates."""
-    return lambda peers: peers.build_environ(OS_REGION_NAME=f"case-{name}", OS_CACERT=str(peers.authority.certificate))
+def environ_for_region_with_ca(name: str) -> Callable[[Servers], dict[str, str]]:
+    """Like ``environ_for_region``, but also trust the CA that signed the servers' certificates."""
+    return lambda servers: servers.build_environ(
+        OS_REGION_NAME=f"case-{name}", OS_CACERT=str(servers.authority.certificate)
+    )
 
 
-def with_token_file(issue_token: Callable[[peer.Keystone], str]) -> Callable[[Peers], tuple[object, ...]]:
+def flags_for_token_file(issue_token: Callable[[peer.Keystone], str]) -> Callable[[Servers], tuple[object, ...]]:
     """Return a function that builds the flags for authenticating with only a token file."""
 
-    def build_flags(peers: Peers) -> tuple[object, ...]:
-        path = peers.authority.directory / "token"
+    def build_flags(servers: Servers) -> tuple[object, ...]:
+        path = servers.authority.directory / "token"
         path.touch(mode=0o600)
-        path.write_text(issue_token(peers.keystone))
-        return ("--configdb", peers.configdb["good"], "--configdb-token-file", path)
+        path.write_text(issue_token(servers.keystone))
+        return ("--configdb", servers.configdb["good"], "--configdb-token-file", path)
 
     return build_flags
 
@@ -160,143 +167,157 @@ def issue_revoked_token(keystone: peer.Keystone) -> str:
     return token
 
 
-CASES = {
-    "wrong password": Case(
-        in_region("good", OS_PASSWORD="CANARY-wrong"),
+FAILURE_CASES = {
+    "wrong password": FailureCase(
+        environ_for_region("good", OS_PASSWORD="CANARY-wrong"),
         ExitCode.ACCESS,
         r"Keystone http://\S+ \w+ the login",
     ),
-    "unknown project": Case(in_region("good", OS_PROJECT_NAME="none"), ExitCode.ACCESS, r"the login.*project"),
-    "no password": Case(in_region("good", OS_PASSWORD=""), ExitCode.USAGE, r"missing password"),
-    "Keystone unreachable": Case(
-        lambda peers: peers.build_environ(OS_AUTH_URL="http://127.0.0.1:1/v3"),
+    "unknown project": FailureCase(
+        environ_for_region("good", OS_PROJECT_NAME="none"), ExitCode.ACCESS, r"the login.*project"
+    ),
+    "no password": FailureCase(environ_for_region("good", OS_PASSWORD=""), ExitCode.USAGE, r"missing password"),
+    "Keystone unreachable": FailureCase(
+        lambda servers: servers.build_environ(OS_AUTH_URL="http://127.0.0.1:1/v3"),
         ExitCode.CONFIGDB,
         r"127\.0\.0\.1:1/v3 can\S+ be reached",
     ),
-    "no endpoint": Case(
-        in_region("nowhere"),
+    "no endpoint": FailureCase(
+        environ_for_region("nowhere"),
         ExitCode.CONFIGDB,
         r"no public endpoint of type config in region case-nowhere.*keystone register",
     ),
-    "no endpoint of that interface": Case(
-        in_region("good", OS_INTERFACE="internal"), ExitCode.CONFIGDB, r"no internal endpoint of type config"
+    "no endpoint of that interface": FailureCase(
+        environ_for_region("good", OS_INTERFACE="internal"), ExitCode.CONFIGDB, r"no internal endpoint of type config"
     ),
-    "expired token": Case(
-        lambda _: {}, ExitCode.ACCESS, r"returned 401.*the token was rejected", with_token_file(issue_expired_token)
+    "expired token": FailureCase(
+        lambda _: {},
+        ExitCode.ACCESS,
+        r"returned 401.*the token was rejected",
+        flags_for_token_file(issue_expired_token),
     ),
-    "revoked token": Case(
-        lambda _: {}, ExitCode.ACCESS, r"returned 401.*the token was rejected", with_token_file(issue_revoked_token)
+    "revoked token": FailureCase(
+        lambda _: {},
+        ExitCode.ACCESS,
+        r"returned 401.*the token was rejected",
+        flags_for_token_file(issue_revoked_token),
     ),
-    "no token": Case(
+    "no token": FailureCase(
         lambda _: {},
         ExitCode.ACCESS,
         r"returned 401.*pass a token",
-        lambda peers: ("--configdb", peers.configdb["good"]),
+        lambda servers: ("--configdb", servers.configdb["good"]),
     ),
-    "ConfigDB rejects the token": Case(in_region("refusing"), ExitCode.ACCESS, r"returned 401.*the token was rejected"),
-    "ConfigDB forbids": Case(in_region("forbidding"), ExitCode.ACCESS, r"returned 403.*permission"),
-    "ConfigDB fails": Case(in_region("failing"), ExitCode.CONFIGDB, r"returned 503.*check the server's log"),
-    "Keystone's CA is unknown": Case(
-        lambda peers: peers.build_environ(peers.tls_keystone),
+    "ConfigDB rejects the token": FailureCase(
+        environ_for_region("refusing"), ExitCode.ACCESS, r"returned 401.*the token was rejected"
+    ),
+    "ConfigDB forbids": FailureCase(environ_for_region("forbidding"), ExitCode.ACCESS, r"returned 403.*permission"),
+    "ConfigDB fails": FailureCase(
+        environ_for_region("failing"), ExitCode.CONFIGDB, r"returned 503.*check the server's log"
+    ),
+    "Keystone's CA is unknown": FailureCase(
+        lambda servers: servers.build_environ(servers.tls_keystone),
         ExitCode.CONFIGDB,
         r"Keystone .*unable to get.*nothing was sent.*OS_CACERT",
     ),
-    "Keystone's certificate expired": Case(
-        lambda peers: peers.build_environ(peers.expired_keystone, OS_CACERT=str(peers.authority.certificate)),
+    "Keystone's certificate expired": FailureCase(
+        lambda servers: servers.build_environ(servers.expired_keystone, OS_CACERT=str(servers.authority.certificate)),
         ExitCode.CONFIGDB,
         r"Keystone .*certificate has expired.*new certificate",
     ),
-    "Keystone has no TLS": Case(
-        lambda peers: peers.build_environ(OS_AUTH_URL=peers.keystone.url.replace("http:", "https:")),
+    "Keystone has no TLS": FailureCase(
+        lambda servers: servers.build_environ(OS_AUTH_URL=servers.keystone.url.replace("http:", "https:")),
         ExitCode.CONFIGDB,
         r"Keystone .*TLS handshake failed",
     ),
-    "ConfigDB's CA is unknown": Case(
-        in_region("private"), ExitCode.CONFIGDB, r"certificate cannot be verified .*nothing was sent.*--configdb-ca"
+    "ConfigDB's CA is unknown": FailureCase(
+        environ_for_region("private"),
+        ExitCode.CONFIGDB,
+        r"certificate cannot be verified .*nothing was sent.*--configdb-ca",
     ),
-    "ConfigDB's certificate expired": Case(
-        in_region_with_ca("expired"), ExitCode.CONFIGDB, r"https://\S+: .*certificate has expired"
+    "ConfigDB's certificate expired": FailureCase(
+        environ_for_region_with_ca("expired"), ExitCode.CONFIGDB, r"https://\S+: .*certificate has expired"
     ),
-    "ConfigDB's certificate is for another host": Case(
-        in_region_with_ca("misnamed"), ExitCode.CONFIGDB, r"mismatch.*host name"
+    "ConfigDB's certificate is for another host": FailureCase(
+        environ_for_region_with_ca("misnamed"), ExitCode.CONFIGDB, r"mismatch.*host name"
     ),
-    "missing CA file": Case(
-        in_region("private", OS_CACERT="/nowhere/ca.pem"),
+    "missing CA file": FailureCase(
+        environ_for_region("private", OS_CACERT="/nowhere/ca.pem"),
         ExitCode.USAGE,
         r"OS_CACERT is /nowhere/ca\.pem, which is not a file",
     ),
 }
 
 
-def sync(cli: CommandLine, nodes_dir: Path, *flags: object) -> Result:
+def run_sync(cli: CommandLine, nodes_dir: Path, *flags: object) -> Result:
     return cli("sync", "--env", 5, "--from", nodes_dir, "--stage", "main", *flags)
 
 
-@pytest.mark.parametrize("name", CASES)
+@pytest.mark.parametrize("name", FAILURE_CASES)
 def test_failure_is_reported_and_nothing_is_written(
-    name: str, peers: Peers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    name: str, servers: Servers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    case = CASES[name]
+    case = FAILURE_CASES[name]
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
-    before = snapshot(nodes_dir)
-    for variable, value in case.environ(peers).items():
+    files_before = snapshot(nodes_dir)
+    for variable, value in case.environ(servers).items():
         monkeypatch.setenv(variable, value)
-    result = sync(cli, nodes_dir, *case.flags(peers))
+    result = run_sync(cli, nodes_dir, *case.flags(servers))
     last_line = result.out.splitlines()[-1]
     assert result.code == case.code, result.out
     assert last_line.startswith("failed:"), result.out
     assert re.search(case.pattern, last_line), last_line
     assert "CANARY" not in result.out + result.err
-    assert snapshot(nodes_dir) == before
-    with connect_embedded(peers.database) as client:
+    assert snapshot(nodes_dir) == files_before
+    with connect_embedded(servers.database) as client:
         assert client.get_environment(5) is None
         assert client.list_components() == []
 
 
 def test_endpoint_added_later_is_found_by_the_next_run(
-    peers: Peers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    servers: Servers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """This also covers TLS with a private CA, to both Keystone and ConfigDB."""
     nodes_dir = create_node_trees(tmp_path / "trees", "1")
-    login = peers.build_environ(
-        peers.tls_keystone, OS_CACERT=str(peers.authority.certificate), OS_REGION_NAME="case-later"
+    login_variables = servers.build_environ(
+        servers.tls_keystone, OS_CACERT=str(servers.authority.certificate), OS_REGION_NAME="case-later"
     )
-    for variable, value in login.items():
+    for variable, value in login_variables.items():
         monkeypatch.setenv(variable, value)
-    database = f"sqlite:///{tmp_path}/later.sqlite"
-    tls = (peers.authority.directory / "good.pem", peers.authority.directory / "good.key")
-    with serve_configdb(database, lambda token: 200 if peers.keystone.is_valid(token) else 401, tls) as url:
-        assert sync(cli, nodes_dir, "--configdb", "catalog").code == ExitCode.CONFIGDB
-        peers.keystone.add_endpoint(url, region="case-later")
-        result = sync(cli, nodes_dir, "--configdb", "catalog")
+    database_url = f"sqlite:///{tmp_path}/later.sqlite"
+    tls = (servers.authority.directory / "good.pem", servers.authority.directory / "good.key")
+    with serve_configdb(database_url, lambda token: 200 if servers.keystone.is_valid(token) else 401, tls) as url:
+        assert run_sync(cli, nodes_dir, "--configdb", "catalog").code == ExitCode.CONFIGDB
+        servers.keystone.add_endpoint(url, region="case-later")
+        result = run_sync(cli, nodes_dir, "--configdb", "catalog")
         assert result.code == ExitCode.OK, result.out
-    with connect_embedded(database) as client:
+    with connect_embedded(database_url) as client:
         assert client.get_environment(5) is not None
 
 
 def test_missing_endpoint_falls_back_to_nailgun(
-    peers: Peers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    servers: Servers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The fallback is `/api/v1/config` on Nailgun, with the same login. The error names it if it is missing (U5)."""
     nailgun = create_small_nailgun(5)
     nailgun.nodes = nailgun.nodes[:1]
-    nailgun.validate_token = peers.keystone.is_valid
-    database = f"sqlite:///{tmp_path}/nailgun.sqlite"
-    application = app.create_app(database)
+    nailgun.validate_token = servers.keystone.is_valid
+    database_url = f"sqlite:///{tmp_path}/nailgun.sqlite"
+    application = app.create_app(database_url)
     nailgun_with_configdb = DispatcherMiddleware(nailgun, {"/api/v1/config": application})
-    for variable, value in peers.build_environ(OS_REGION_NAME="case-nowhere").items():
+    for variable, value in servers.build_environ(OS_REGION_NAME="case-nowhere").items():
         monkeypatch.setenv(variable, value)
     nodes_dir = create_node_trees(tmp_path / "trees", "1")
     with serve_nailgun(nailgun_with_configdb) as url:
-        result = sync(cli, nodes_dir, "--configdb", "catalog", "--nailgun", url)
+        result = run_sync(cli, nodes_dir, "--configdb", "catalog", "--nailgun", url)
         assert result.code == ExitCode.OK, result.out
     application.close()
-    with connect_embedded(database) as client:
+    with connect_embedded(database_url) as client:
         assert client.get_environment(5) is not None
     # Both services received the token from Keystone.
-    assert all(token is None or peers.keystone.is_valid(token) for _, token in nailgun.requests)
+    assert all(token is None or servers.keystone.is_valid(token) for _, token in nailgun.requests)
     with serve_nailgun(nailgun) as url:
-        result = sync(cli, nodes_dir, "--configdb", "catalog", "--nailgun", url)
+        result = run_sync(cli, nodes_dir, "--configdb", "catalog", "--nailgun", url)
         expected = (
             f"no public endpoint of type config in region case-nowhere, and {url}/api/v1/config is not a ConfigDB"
         )
@@ -304,8 +325,8 @@ def test_missing_endpoint_falls_back_to_nailgun(
         assert expected in result.out
 
 
-def test_run_survives_expiring_tokens(
-    peers: Peers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_sync_succeeds_although_tokens_expire_during_the_run(
+    servers: Servers, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each token is revoked after a few requests, as if it had expired (S06)."""
     request_counts: dict[str, int] = {}
@@ -313,15 +334,15 @@ def test_run_survives_expiring_tokens(
     def get_status(token: str) -> int:
         request_counts[token] = request_counts.get(token, 0) + 1
         if request_counts[token] == 8:
-            peers.keystone.revoke(token)
-        return 200 if peers.keystone.is_valid(token) else 401
+            servers.keystone.revoke(token)
+        return 200 if servers.keystone.is_valid(token) else 401
 
     nodes_dir = create_node_trees(tmp_path / "trees", *"123456")
-    for variable, value in peers.build_environ(OS_REGION_NAME="case-short").items():
+    for variable, value in servers.build_environ(OS_REGION_NAME="case-short").items():
         monkeypatch.setenv(variable, value)
     with serve_configdb(f"sqlite:///{tmp_path}/short.sqlite", get_status) as url:
-        peers.keystone.add_endpoint(url, region="case-short")
-        result = sync(cli, nodes_dir, "--configdb", "catalog")
+        servers.keystone.add_endpoint(url, region="case-short")
+        result = run_sync(cli, nodes_dir, "--configdb", "catalog")
     assert result.code == ExitCode.OK, result.out
     assert result.out.splitlines()[-1].startswith("ok:"), result.out
     assert "12 documents uploaded" in result.out

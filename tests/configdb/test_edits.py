@@ -49,7 +49,7 @@ def test_any_text_is_parsed_or_rejected(text: str) -> None:
     ("text", "path"),
     [("a", ("a",)), ("a.b.0", ("a", "b", "0")), ('DEFAULT/x."a.b"', ("DEFAULT/x", "a.b"))],
 )
-def test_parse_key(text: str, path: tuple[str, ...]) -> None:
+def test_key_is_split_at_unquoted_dots(text: str, path: tuple[str, ...]) -> None:
     assert parse_key(text) == path
 
 
@@ -66,13 +66,15 @@ def test_override_changes_only_its_key(
     before = merge(values, overrides)
     original_inputs = copy.deepcopy((values, overrides))
     try:
-        after = merge(values, edits.put(overrides, before, path, value))
+        after = merge(values, edits.set_value(overrides, before, path, value))
     except NoSuchKeyError:
         parent_paths = [path[:end] for end in range(1, len(path))]
-        parents = [edits.get(before, parent_path) for parent_path in parent_paths if edits.has_key(before, parent_path)]
+        parents = [
+            edits.get_value(before, parent_path) for parent_path in parent_paths if edits.has_key(before, parent_path)
+        ]
         assert any(not isinstance(parent, dict) for parent in parents)
         return
-    assert is_json_equal(edits.get(after, path), value)
+    assert is_json_equal(edits.get_value(after, path), value)
     for changed_path in find_changed_paths(before, after):
         # Only the key itself, its parents and its children may change.
         assert changed_path[: len(path)] == path[: len(changed_path)]
@@ -82,7 +84,7 @@ def test_override_changes_only_its_key(
 @given(DOCUMENTS, PATHS, VALUES)
 def test_removing_an_override_undoes_setting_it(values: dict[str, Any], path: tuple[str, ...], value: Any) -> None:
     try:
-        overrides = edits.put({}, values, path, value)
+        overrides = edits.set_value({}, values, path, value)
     except NoSuchKeyError:
         return
     if is_json_equal(merge(values, overrides), values):
@@ -99,20 +101,20 @@ def test_removing_an_override_restores_the_base_value(
     except NotOverriddenError:
         return
     if edits.has_key(values, path):
-        assert is_json_equal(edits.get(after, path), edits.get(values, path))
+        assert is_json_equal(edits.get_value(after, path), edits.get_value(values, path))
     else:
         # The key is gone, unless it is a list index that the next item has moved into.
-        assert not edits.has_key(after, path) or isinstance(edits.get(merge(values, overrides), path[:-1]), list)
+        assert not edits.has_key(after, path) or isinstance(edits.get_value(merge(values, overrides), path[:-1]), list)
     before = merge(values, overrides)
-    for leaf in find_changed_paths(before, after):
+    for changed_path in find_changed_paths(before, after):
         # Only the key itself, its parents and its children may change.
-        assert leaf[: len(path)] == path[: len(leaf)]
+        assert changed_path[: len(path)] == path[: len(changed_path)]
 
 
 def test_nested_overrides_are_removed_one_at_a_time() -> None:
     values = {"block": {"x": 1, "y": 2}, "other": 0}
-    overrides = edits.put({}, values, ("block", "x"), 9)
-    overrides = edits.put(overrides, merge(values, overrides), ("block", "new", "deep"), True)
+    overrides = edits.set_value({}, values, ("block", "x"), 9)
+    overrides = edits.set_value(overrides, merge(values, overrides), ("block", "new", "deep"), True)
     assert overrides == {"block": {"x": 9, "y": 2, "new": {"deep": True}}}
     overrides = edits.remove_override(overrides, values, ("block", "new", "deep"))
     assert overrides == {"block": {"x": 9, "y": 2}}
@@ -121,9 +123,9 @@ def test_nested_overrides_are_removed_one_at_a_time() -> None:
     assert edits.remove_override(overrides, values, ("block", "x")) == {}
 
 
-def test_override_without_effect_can_be_removed() -> None:
+def test_override_equal_to_the_base_value_can_be_removed() -> None:
     values = {"block": {"x": 1, "y": 2}}
-    overrides = edits.put({}, values, ("block", "x"), 1)
+    overrides = edits.set_value({}, values, ("block", "x"), 1)
     assert edits.remove_override(overrides, values, ("block", "x")) == {}
 
 
@@ -143,27 +145,27 @@ def test_error_lists_the_overridden_keys() -> None:
 
 def test_list_items_are_addressed_by_index() -> None:
     document = {"nodes": [{"ip": "a"}, {"ip": "b"}]}
-    assert edits.get(document, ("nodes", "1", "ip")) == "b"
-    assert edits.put({}, document, ("nodes", "1", "ip"), "c") == {"nodes": [{"ip": "a"}, {"ip": "c"}]}
-    assert edits.drop(document, ("nodes", "0")) == {"nodes": [{"ip": "b"}]}
+    assert edits.get_value(document, ("nodes", "1", "ip")) == "b"
+    assert edits.set_value({}, document, ("nodes", "1", "ip"), "c") == {"nodes": [{"ip": "a"}, {"ip": "c"}]}
+    assert edits.remove_key(document, ("nodes", "0")) == {"nodes": [{"ip": "b"}]}
     for index in ("2", "-1", "01x", "²", "9" * 30):
         with pytest.raises(NoSuchKeyError):
-            edits.put({}, document, ("nodes", index, "ip"), "c")
+            edits.set_value({}, document, ("nodes", index, "ip"), "c")
 
 
 def test_missing_key_error_lists_the_available_keys() -> None:
     with pytest.raises(NoSuchKeyError, match=r"no key a\.z.*x, y"):
-        edits.get({"a": {"y": 1, "x": 2}}, ("a", "z", "deep"))
+        edits.get_value({"a": {"y": 1, "x": 2}}, ("a", "z", "deep"))
     with pytest.raises(NoSuchKeyError, match="not a mapping"):
-        edits.put({}, {"a": "text"}, ("a", "b"), 1)
+        edits.set_value({}, {"a": "text"}, ("a", "b"), 1)
 
 
 @given(DOCUMENTS, PATHS)
-def test_drop_removes_exactly_one_key(document: dict[str, Any], path: tuple[str, ...]) -> None:
+def test_remove_key_removes_exactly_one_key(document: dict[str, Any], path: tuple[str, ...]) -> None:
     if not edits.has_key(document, path):
         with pytest.raises(NoSuchKeyError):
-            edits.drop(document, path)
+            edits.remove_key(document, path)
         return
-    parent = edits.get(document, path[:-1])
-    after = edits.drop(document, path)
-    assert len(edits.get(after, path[:-1])) == len(parent) - 1
+    parent = edits.get_value(document, path[:-1])
+    after = edits.remove_key(document, path)
+    assert len(edits.get_value(after, path[:-1])) == len(parent) - 1

@@ -35,7 +35,7 @@ PATH = "/environments/5/nodes/46/resources/1/values"
 
 
 @contextlib.contextmanager
-def connect_to_script(
+def connect_to_fake_server(
     *scripts: Script, limits: TransferLimits = LIMITS, attempts: int = 3
 ) -> Iterator[tuple[ScriptedServer, ConfigDBClient]]:
     policy = RetryPolicy(attempts=attempts)
@@ -47,8 +47,8 @@ def connect_to_script(
 
 
 @pytest.mark.parametrize("status", [200, 404, 500])
-def test_html_is_neither_data_nor_not_found(status: int) -> None:
-    with connect_to_script(build_response(status, "<html>login</html>", "text/html")) as (_, client):
+def test_html_response_is_an_error_whatever_its_status(status: int) -> None:
+    with connect_to_fake_server(build_response(status, "<html>login</html>", "text/html")) as (_, client):
         with pytest.raises(UnavailableError if status == 500 else UnexpectedResponseError, match=f"returned {status}"):
             client.get_environment(5)
         with pytest.raises(ConfigDBError):
@@ -74,7 +74,7 @@ def test_html_is_neither_data_nor_not_found(status: int) -> None:
 )
 def test_success_status_without_a_document_is_rejected(body: str | bytes) -> None:
     with (
-        connect_to_script(build_response(200, body)) as (_, client),
+        connect_to_fake_server(build_response(200, body)) as (_, client),
         pytest.raises(UnexpectedResponseError, match="returned 200, but"),
     ):
         client.get_values(5, NODE, 1)
@@ -92,34 +92,37 @@ def test_success_status_without_a_document_is_rejected(body: str | bytes) -> Non
     ],
 )
 def test_malformed_environment_is_rejected(body: str) -> None:
-    with connect_to_script(build_response(200, body)) as (_, client), pytest.raises(UnexpectedResponseError):
+    with connect_to_fake_server(build_response(200, body)) as (_, client), pytest.raises(UnexpectedResponseError):
         client.get_environment(5)
 
 
 @pytest.mark.parametrize("body", ["{}", "[1]", '[{"id": 1}]', '[{"id": 1, "name": "x", "resource_definitions": [{}]}]'])
 def test_malformed_components_are_rejected(body: str) -> None:
-    with connect_to_script(build_response(200, body)) as (_, client), pytest.raises(UnexpectedResponseError):
+    with connect_to_fake_server(build_response(200, body)) as (_, client), pytest.raises(UnexpectedResponseError):
         client.list_components()
 
 
 def test_truncated_body_is_requested_again() -> None:
     truncated_response = build_response(200, '{"a": 1, "b": 2}')[:-5]
 
-    def send(connection: socket.socket) -> None:
+    def send_and_close(connection: socket.socket) -> None:
         connection.sendall(truncated_response)
         connection.close()
 
-    with connect_to_script(send, build_response(200, '{"a": 1}')) as (server, client):
+    with connect_to_fake_server(send_and_close, build_response(200, '{"a": 1}')) as (server, client):
         assert client.get_values(5, NODE, 1) == {"a": 1}
         assert server.request_lines == [f"GET {PATH}"] * 2
 
 
 def test_truncated_body_without_content_length_is_rejected() -> None:
-    def send(connection: socket.socket) -> None:
+    def send_and_close(connection: socket.socket) -> None:
         connection.sendall(b'HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n{"a": 1, "b"')
         connection.close()
 
-    with connect_to_script(send) as (_, client), pytest.raises(UnexpectedResponseError, match="not valid JSON"):
+    with (
+        connect_to_fake_server(send_and_close) as (_, client),
+        pytest.raises(UnexpectedResponseError, match="not valid JSON"),
+    ):
         client.get_values(5, NODE, 1)
 
 
@@ -131,14 +134,14 @@ def test_slow_response_hits_the_total_timeout(part: str) -> None:
     head, separator, _ = response.partition(b"\r\n\r\n")
     slow_part_start = 0 if part == "head" else len(head + separator)
 
-    def send(connection: socket.socket) -> None:
+    def send_slowly(connection: socket.socket) -> None:
         connection.sendall(response[:slow_part_start])
         for byte in response[slow_part_start:]:
             connection.sendall(bytes([byte]))
             if stop.wait(0.05):
                 return
 
-    with connect_to_script(send, limits=SHORT_DEADLINE, attempts=2) as (server, client):
+    with connect_to_fake_server(send_slowly, limits=SHORT_DEADLINE, attempts=2) as (server, client):
         try:
             with pytest.raises(ConnectionLostError, match="timed out"):
                 client.get_values(5, NODE, 1)
@@ -153,7 +156,7 @@ def test_silent_server_hits_the_read_timeout() -> None:
     def stay_silent(_connection: socket.socket) -> None:
         stop.wait(20)
 
-    with connect_to_script(stay_silent, limits=replace(LIMITS, read=0.1), attempts=1) as (_, client):
+    with connect_to_fake_server(stay_silent, limits=replace(LIMITS, read=0.1), attempts=1) as (_, client):
         try:
             with pytest.raises(ConnectionLostError, match="timed out"):
                 client.list_components()
@@ -167,23 +170,23 @@ def serve_with_delayed_read(delay: float) -> Iterator[tuple[int, list[int]]]:
     stop = threading.Event()
     with socket.create_server(("127.0.0.1", 0)) as listener:
         listener.settimeout(60)
-        sizes: list[int] = []
+        request_sizes: list[int] = []
 
         def serve() -> None:
             connection, _ = listener.accept()
             with connection, contextlib.suppress(OSError):
                 stop.wait(delay)
                 connection.settimeout(60)
-                size = 0
-                while not stop.is_set() and size < 20_000_000:
-                    size += len(connection.recv(1 << 20))
-                sizes.append(size)
+                received_bytes = 0
+                while not stop.is_set() and received_bytes < 20_000_000:
+                    received_bytes += len(connection.recv(1 << 20))
+                request_sizes.append(received_bytes)
                 connection.sendall(b"HTTP/1.1 204 X\r\nContent-Length: 0\r\n\r\n")
 
         thread = threading.Thread(target=serve)
         thread.start()
         try:
-            yield listener.getsockname()[1], sizes
+            yield listener.getsockname()[1], request_sizes
         finally:
             stop.set()
             thread.join(60)
@@ -192,11 +195,11 @@ def serve_with_delayed_read(delay: float) -> Iterator[tuple[int, list[int]]]:
 def test_upload_may_take_longer_than_the_connect_timeout() -> None:
     limits = TransferLimits(connect=0.2, read=60, total=120)
     document = b'{"a": "' + b"x" * 20_000_000 + b'"}'
-    with serve_with_delayed_read(0.4) as (port, sizes):
+    with serve_with_delayed_read(0.4) as (port, request_sizes):
         policy = RetryPolicy(attempts=1)
         with connect(f"http://127.0.0.1:{port}", limits=limits, policy=policy, timing=fake_timing()) as client:
             client.put_values(5, NODE, 1, document)
-        assert sizes[0] >= 20_000_000
+        assert request_sizes[0] >= 20_000_000
 
 
 def test_server_that_never_reads_hits_the_total_timeout() -> None:
@@ -213,7 +216,7 @@ def test_server_that_never_reads_hits_the_total_timeout() -> None:
 
 def test_oversized_response_is_rejected() -> None:
     with (
-        connect_to_script(build_response(200, '{"a": "' + "x" * 200_000 + '"}')) as (_, client),
+        connect_to_fake_server(build_response(200, '{"a": "' + "x" * 200_000 + '"}')) as (_, client),
         pytest.raises(UnexpectedResponseError, match="larger than 100000 bytes"),
     ):
         client.get_values(5, NODE, 1)
@@ -222,22 +225,22 @@ def test_oversized_response_is_rejected() -> None:
 def test_unrequested_encoding_is_rejected() -> None:
     """A small compressed body could expand beyond the size limit."""
     with (
-        connect_to_script(build_response(200, b"\x1f\x8b", Content_Encoding="gzip")) as (_, client),
+        connect_to_fake_server(build_response(200, b"\x1f\x8b", Content_Encoding="gzip")) as (_, client),
         pytest.raises(UnexpectedResponseError, match="encoding"),
     ):
         client.get_values(5, NODE, 1)
 
 
-def test_reset_after_a_successful_write_is_not_an_error() -> None:
+def test_connection_reset_after_a_successful_write_is_not_an_error() -> None:
     """The client reads the document back to learn the outcome (S07)."""
-    with connect_to_script(scripted_http.reset, build_response(200, '{"a": 1}')) as (server, client):
+    with connect_to_fake_server(scripted_http.reset, build_response(200, '{"a": 1}')) as (server, client):
         client.put_values(5, NODE, 1, {"a": 1})
         assert server.request_lines == [f"PUT {PATH}", f"GET {PATH}"]
 
 
-def test_write_is_retried_after_an_early_reset() -> None:
+def test_write_is_retried_if_the_connection_was_reset_before_it_took_effect() -> None:
     """The read shows that the write did not take effect (S07)."""
-    with connect_to_script(scripted_http.reset, build_response(200, '{"a": 0}'), build_response(204)) as (
+    with connect_to_fake_server(scripted_http.reset, build_response(200, '{"a": 0}'), build_response(204)) as (
         server,
         client,
     ):
@@ -245,9 +248,9 @@ def test_write_is_retried_after_an_early_reset() -> None:
         assert server.request_lines == [f"PUT {PATH}", f"GET {PATH}", f"PUT {PATH}"]
 
 
-def test_write_is_checked_after_a_gateway_timeout() -> None:
+def test_document_is_read_back_after_a_gateway_timeout() -> None:
     """A 504 can arrive after the write has succeeded (S07)."""
-    with connect_to_script(build_response(504, "<html>", "text/html"), build_response(200, '{"a": 1}')) as (
+    with connect_to_fake_server(build_response(504, "<html>", "text/html"), build_response(200, '{"a": 1}')) as (
         server,
         client,
     ):
@@ -255,47 +258,56 @@ def test_write_is_checked_after_a_gateway_timeout() -> None:
         assert server.request_lines == [f"PUT {PATH}", f"GET {PATH}"]
 
 
-def test_reset_after_creating_a_component_creates_no_duplicate() -> None:
+def test_connection_reset_after_creating_a_component_creates_no_duplicate() -> None:
     components_body = '[{"id": 3, "name": "c", "resource_definitions": []}]'
-    with connect_to_script(scripted_http.reset, build_response(200, components_body)) as (server, client):
+    with connect_to_fake_server(scripted_http.reset, build_response(200, components_body)) as (server, client):
         assert client.create_component("c", []).id == 3
         assert server.request_lines == ["POST /components", "GET /components"]
 
 
-def test_reset_before_creating_a_component_is_an_error() -> None:
+def test_connection_reset_before_creating_a_component_is_an_error() -> None:
     """POST is not retried, because it could create a duplicate. Running the command again is safe."""
-    with connect_to_script(scripted_http.reset, build_response(200, "[]")) as (server, client):
+    with connect_to_fake_server(scripted_http.reset, build_response(200, "[]")) as (server, client):
         with pytest.raises(ConnectionLostError, match=r"POST .*/components"):
             client.create_component("c", [])
         assert server.request_lines == ["POST /components", "GET /components"]
 
 
-def test_failed_creation_is_checked_before_it_is_retried() -> None:
+def test_failed_post_is_retried_only_if_the_component_does_not_exist() -> None:
     """tuning-box 0.1.0 on SQLite returns 500 for concurrent requests, even if they succeeded (U13, S04)."""
     component_body = '{"id": 3, "name": "c", "resource_definitions": []}'
-    with connect_to_script(
+    with connect_to_fake_server(
         build_response(500, "{}"), build_response(200, "[]"), build_response(201, component_body)
     ) as (server, client):
         assert client.create_component("c", []).id == 3
         assert server.request_lines == ["POST /components", "GET /components", "POST /components"]
-    with connect_to_script(build_response(500, "{}"), build_response(200, f"[{component_body}]")) as (server, client):
+    with connect_to_fake_server(build_response(500, "{}"), build_response(200, f"[{component_body}]")) as (
+        server,
+        client,
+    ):
         assert client.create_component("c", []).id == 3
         assert server.request_lines == ["POST /components", "GET /components"]
-    with connect_to_script(build_response(500, "{}"), build_response(403, "{}")) as (server, client):
+    with connect_to_fake_server(build_response(500, "{}"), build_response(403, "{}")) as (server, client):
         with pytest.raises(UnavailableError, match=r"POST .*/components returned 500"):
             client.create_component("c", [])
         assert server.request_lines == ["POST /components", "GET /components"]
 
 
 def test_503_is_retried() -> None:
-    with connect_to_script(build_response(503, "", Retry_After="1"), build_response(200, '{"a": 1}')) as (_, client):
+    with connect_to_fake_server(build_response(503, "", Retry_After="1"), build_response(200, '{"a": 1}')) as (
+        _,
+        client,
+    ):
         assert client.get_values(5, NODE, 1) == {"a": 1}
 
 
 def test_409_from_validation_is_an_error() -> None:
     """The error includes the server's message (S04)."""
-    text = '{"msg": "(sqlite3.IntegrityError) CHECK constraint failed: level"}'
-    with connect_to_script(build_response(409, text), build_response(404, '{"message": "no"}')) as (server, client):
+    error_body = '{"msg": "(sqlite3.IntegrityError) CHECK constraint failed: level"}'
+    with connect_to_fake_server(build_response(409, error_body), build_response(404, '{"message": "no"}')) as (
+        server,
+        client,
+    ):
         with pytest.raises(ConflictError, match="CHECK constraint failed"):
             client.create_environment(5, [1], ["nodes"])
         assert server.request_lines == ["POST /environments", "GET /environments/5"]
@@ -303,8 +315,8 @@ def test_409_from_validation_is_an_error() -> None:
 
 def test_401_with_a_fixed_token_is_not_retried() -> None:
     """A fixed token cannot be renewed, and must not appear in the error (S06)."""
-    text = f'{{"error": {{"code": 401, "message": "token {TOKEN} is bad"}}}}'
-    with connect_to_script(build_response(401, text)) as (server, client):
+    error_body = f'{{"error": {{"code": 401, "message": "token {TOKEN} is bad"}}}}'
+    with connect_to_fake_server(build_response(401, error_body)) as (server, client):
         with pytest.raises(AccessError) as exc_info:
             client.get_values(5, NODE, 1)
         assert len(server.requests) == 1
@@ -316,7 +328,7 @@ def test_redirects_to_another_host_are_not_followed() -> None:
     with scripted_http.run_server(build_response(200, '{"a": 1}')) as other_server:
         for status in (301, 302, 303, 307, 308):
             location = f"{other_server.url}/configdb{PATH}X"
-            with connect_to_script(build_response(status, "", Location=location)) as (server, client):
+            with connect_to_fake_server(build_response(status, "", Location=location)) as (server, client):
                 with pytest.raises(UnexpectedResponseError, match=f"returned {status}"):
                     client.get_values(5, NODE, 1)
                 with pytest.raises(UnexpectedResponseError, match=f"returned {status}"):
@@ -329,7 +341,7 @@ def test_308_is_followed_on_the_original_host() -> None:
     """Behind a proxy, tuning-box 0.1.0 guesses the scheme, host and prefix. The client ignores them."""
     with scripted_http.run_server(build_response(200, "{}")) as other_server:
         redirect = build_response(308, "<html>", "text/html", Location=f"{other_server.url}/api/v1/config{PATH}")
-        with connect_to_script(redirect, build_response(204)) as (server, client):
+        with connect_to_fake_server(redirect, build_response(204)) as (server, client):
             client.put_values(5, NODE, 1, {"a": 1})
             first_request, second_request = server.requests
             assert second_request == first_request
@@ -339,7 +351,7 @@ def test_308_is_followed_on_the_original_host() -> None:
 
 
 def test_redirect_loop_is_an_error() -> None:
-    with connect_to_script(build_response(308, "", Location=PATH)) as (server, client):
+    with connect_to_fake_server(build_response(308, "", Location=PATH)) as (server, client):
         with pytest.raises(UnexpectedResponseError, match="more than 3 times"):
             client.get_values(5, NODE, 1)
         assert len(server.requests) == 4
@@ -347,8 +359,8 @@ def test_redirect_loop_is_an_error() -> None:
 
 def test_echoed_secret_is_not_shown() -> None:
     """A secret from the request must not appear in the error (Y20)."""
-    text = '{"message": "cannot store \\"CANARY-pw 8a1\\" at admin.password [parameters: (CANARY-pw)]"}'
-    with connect_to_script(build_response(422, text)) as (_, client):
+    error_body = '{"message": "cannot store \\"CANARY-pw 8a1\\" at admin.password [parameters: (CANARY-pw)]"}'
+    with connect_to_fake_server(build_response(422, error_body)) as (_, client):
         with pytest.raises(RequestRejectedError, match=r"cannot store .*admin\.password") as exc_info:
             client.put_overrides(5, NODE, 1, {"admin": {"password": "CANARY-pw 8a1"}})
         assert "CANARY" not in f"{exc_info.value}{exc_info.value!r}"
@@ -357,7 +369,7 @@ def test_echoed_secret_is_not_shown() -> None:
 
 def test_control_characters_are_removed_from_errors() -> None:
     response = build_response(400, '{"message": "\\u001b[2Jtext\\r\\nnext"}', X_Openstack_Request_Id="req-\x7f1")
-    with connect_to_script(response) as (_, client):
+    with connect_to_fake_server(response) as (_, client):
         with pytest.raises(RequestRejectedError) as exc_info:
             client.list_components()
         assert all(character.isprintable() for character in str(exc_info.value))
@@ -374,17 +386,17 @@ def test_invalid_http_raises_configdb_error() -> None:
     ]
     for response in invalid_responses:
 
-        def send(connection: socket.socket, response: bytes = response) -> None:
+        def send_and_close(connection: socket.socket, response: bytes = response) -> None:
             connection.sendall(response)
             connection.close()
 
-        with connect_to_script(send) as (_, client), pytest.raises(ConfigDBError):
+        with connect_to_fake_server(send_and_close) as (_, client), pytest.raises(ConfigDBError):
             client.list_components()
 
 
-def test_404_is_kept_if_its_cause_cannot_be_determined() -> None:
+def test_original_404_is_raised_if_its_cause_cannot_be_determined() -> None:
     with (
-        connect_to_script(build_response(404, '{"message": "no"}'), build_response(503)) as (_, client),
+        connect_to_fake_server(build_response(404, '{"message": "no"}'), build_response(503)) as (_, client),
         pytest.raises(NotFoundError, match="returned 404"),
     ):
         client.get_values(5, NODE, 1)

@@ -10,7 +10,7 @@ import pytest
 from configdb_sync.configdb.connection import FirstRequestLock
 
 
-def test_other_requests_wait_for_the_first() -> None:
+def test_second_request_waits_until_the_first_has_finished() -> None:
     lock = FirstRequestLock()
 
     def send_request() -> None:

@@ -61,13 +61,13 @@ def test_expired_and_revoked_tokens_are_renewed(keystone: Keystone, tmp_path: Pa
             component = client.create_component("c", ["globals"])
             client.create_environment(5, [component.id], ["nodes"])
             definition_id = component.definitions[0].id
-            count = 0
+            write_count = 0
             while len(set(tokens)) < 3:
-                count += 1
-                assert count < 60
-                client.put_values(5, NODE, definition_id, {"count": count})
+                write_count += 1
+                assert write_count < 60
+                client.put_values(5, NODE, definition_id, {"count": write_count})
                 pause.wait(TOKEN_LIFETIME_SECONDS / 4)
-            assert client.get_values(5, NODE, definition_id) == {"count": count}
+            assert client.get_values(5, NODE, definition_id) == {"count": write_count}
             keystone.revoke(revoked_token := tokens[-1])
             client.put_values(5, NODE, definition_id, {"count": 0})
             assert client.get_effective(5, NODE, definition_id) == {"count": 0}

@@ -15,7 +15,7 @@ DOCUMENTS = st.dictionaries(KEYS, st.none() | st.integers(0, 3) | st.dictionarie
 LEVELS = st.lists(st.tuples(DOCUMENTS, DOCUMENTS), max_size=4)
 
 
-def merge_by_reference(levels: list[tuple[dict[str, Any], dict[str, Any]]]) -> dict[str, Any]:
+def merge_naively(levels: list[tuple[dict[str, Any], dict[str, Any]]]) -> dict[str, Any]:
     documents = [document for pair in levels for document in pair]
     keys = dict.fromkeys(key for document in documents for key in document)
     return {key: [document[key] for document in documents if key in document][-1] for key in keys}
@@ -24,8 +24,8 @@ def merge_by_reference(levels: list[tuple[dict[str, Any], dict[str, Any]]]) -> d
 @given(LEVELS)
 def test_last_document_with_a_key_wins(levels: list[tuple[dict[str, Any], dict[str, Any]]]) -> None:
     merged_document = level_merge.merge_levels(levels)
-    assert merged_document == merge_by_reference(levels)
-    assert list(merged_document) == list(merge_by_reference(levels))
+    assert merged_document == merge_naively(levels)
+    assert list(merged_document) == list(merge_naively(levels))
 
 
 @given(LEVELS)

@@ -43,7 +43,7 @@ def test_other_servers_get_no_keystone_token(cli: CommandLine) -> None:
     assert {token for path, token in nailgun.requests if "/config/" in path} == {None}
 
 
-def test_configdb_inside_nailgun_is_verified_like_nailgun(cli: CommandLine, tmp_path: Path) -> None:
+def test_configdb_inside_nailgun_is_verified_with_the_nailgun_ca(cli: CommandLine, tmp_path: Path) -> None:
     nailgun = create_small_nailgun()
     mount_configdb(nailgun)
     authority = create_authority(tmp_path, "master")
@@ -62,5 +62,5 @@ def test_configdb_inside_nailgun_is_verified_like_nailgun(cli: CommandLine, tmp_
         ("https://10.20.0.2:port", False),
     ],
 )
-def test_the_masters_certificate_verifies_only_its_web_server(url: str, expected: bool) -> None:
+def test_master_web_server_is_recognized_by_host_and_port(url: str, expected: bool) -> None:
     assert is_master_web_server(url, {"10.20.0.2"}, None) is expected

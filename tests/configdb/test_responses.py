@@ -22,8 +22,12 @@ JSON = st.recursive(
     lambda inner: st.dictionaries(st.text(max_size=5), inner, max_size=3) | st.lists(inner, max_size=3),
     max_leaves=8,
 )
-NAMES = st.sampled_from(["id", "name", "component_id", "resource_definitions", "components", "hierarchy_levels", "x"])
-SHAPES = st.recursive(JSON, lambda inner: st.dictionaries(NAMES, inner) | st.lists(inner, max_size=2), max_leaves=8)
+FIELD_NAMES = st.sampled_from(
+    ["id", "name", "component_id", "resource_definitions", "components", "hierarchy_levels", "x"]
+)
+API_LIKE_BODIES = st.recursive(
+    JSON, lambda inner: st.dictionaries(FIELD_NAMES, inner) | st.lists(inner, max_size=2), max_leaves=8
+)
 
 
 RESPONSE_TYPES = (
@@ -57,7 +61,7 @@ def test_any_body_is_decoded_or_rejected(body: bytes, content_type: str) -> None
     assert get_error_message(lambda: json_bodies.decode(response)).isprintable()
 
 
-@given(SHAPES)
+@given(API_LIKE_BODIES)
 def test_any_structure_is_converted_or_rejected(body: Any) -> None:
     assert get_error_message(lambda: model.parse_document(body)).isprintable()
     for response_type in RESPONSE_TYPES:
@@ -133,15 +137,15 @@ def test_error_message_is_extracted(body: str, text: str) -> None:
 
 
 @given(st.text(min_size=6, max_size=30), st.text(max_size=20), st.text(max_size=20))
-def test_echoed_secrets_are_masked(secret: str, before: str, after: str) -> None:
+def test_echoed_secrets_are_masked(secret: str, prefix: str, suffix: str) -> None:
     """A server's error message must not reveal the request body (Y20)."""
-    body = json.dumps({"message": f"{before} {secret} {after}"})
+    body = json.dumps({"message": f"{prefix} {secret} {suffix}"})
     message = json_bodies.extract_error_message(
         support.json_response(400, body), secrets=json.dumps({"password": secret}).encode()
     )
     words = [word for word in secret.split() if len(word) >= 6 and word.isalnum()]
     is_revealed = any(word in message for word in words)
-    occurs_elsewhere = any(word in before + after for word in words)
+    occurs_elsewhere = any(word in prefix + suffix for word in words)
     assert not is_revealed or occurs_elsewhere
     assert len(message) <= json_bodies.MAX_MESSAGE_LENGTH
     assert message.isprintable()

@@ -22,7 +22,7 @@ JSON = st.recursive(
 
 
 @pytest.mark.parametrize(
-    ("kind", "text", "value"),
+    ("type_name", "text", "value"),
     [
         ("null", "", None),
         ("int", " -12 ", -12),
@@ -37,13 +37,13 @@ JSON = st.recursive(
         ("yaml", "a: [yes, 012, '1']", {"a": [True, 10, "1"]}),
     ],
 )
-def test_parse(kind: str, text: str, value: Any) -> None:
-    parsed_value = typed.parse(text, kind)
+def test_text_is_parsed_as_the_named_type(type_name: str, text: str, value: Any) -> None:
+    parsed_value = typed.parse_value(text, type_name)
     assert is_json_equal(parsed_value, value)
 
 
 @pytest.mark.parametrize(
-    ("kind", "text"),
+    ("type_name", "text"),
     [
         ("null", "CANARY"),
         ("int", "CANARY"),
@@ -69,25 +69,25 @@ def test_parse(kind: str, text: str, value: Any) -> None:
     ],
     ids=lambda text: text[:20],
 )
-def test_invalid_input_is_rejected_and_not_shown(kind: str, text: str) -> None:
-    with pytest.raises(SettingsError, match=f"cannot parse the value as {kind}") as exc_info:
-        typed.parse(text, kind)
+def test_invalid_input_is_rejected_and_not_shown(type_name: str, text: str) -> None:
+    with pytest.raises(SettingsError, match=f"cannot parse the value as {type_name}") as exc_info:
+        typed.parse_value(text, type_name)
     assert "CANARY" not in str(exc_info.value)
 
 
 @given(JSON)
 def test_json_round_trips_and_yaml_is_valid_utf8(value: Any) -> None:
-    assert is_json_equal(json.loads(typed.render(value, "json")), value)
-    assert typed.render(value, "yaml").encode("utf-8", "strict") is not None
+    assert is_json_equal(json.loads(typed.render_value(value, "json")), value)
+    assert typed.render_value(value, "yaml").encode("utf-8", "strict") is not None
     if not isinstance(value, float):
-        assert is_json_equal(typed.parse(typed.render(value, "json"), "json"), value)
+        assert is_json_equal(typed.parse_value(typed.render_value(value, "json"), "json"), value)
 
 
 def test_yaml_round_trips_without_anchors() -> None:
     value = {"a": [1, 2.5, None, True, "yes", "1", "é\u2028"], "b": {"x": {}}, "c": []}
     repeated_values = [value["a"], value["a"]]
-    assert yaml.safe_load(typed.render(value, "yaml")) == value
-    assert "&" not in typed.render(repeated_values, "yaml")
+    assert yaml.safe_load(typed.render_value(value, "yaml")) == value
+    assert "&" not in typed.render_value(repeated_values, "yaml")
 
 
 @pytest.mark.parametrize(
@@ -95,10 +95,10 @@ def test_yaml_round_trips_without_anchors() -> None:
     [("text", "text"), (1, "1"), (None, "null"), (True, "true"), ({}, "{}"), ("\ud800", '"\\ud800"')],
 )
 def test_plain_format_prints_strings_unquoted(value: Any, plain: str) -> None:
-    assert typed.render(value, "plain") == plain
+    assert typed.render_value(value, "plain") == plain
 
 
 def test_lookup_is_rendered_as_one_line_per_key() -> None:
-    entries = {"a": ({"x": 1}, "/nodes/46/"), "b": ("é", "/")}
-    assert typed.render_lookup(entries, "plain") == '/nodes/46/\ta\t{"x": 1}\n/\tb\t"é"'
-    assert json.loads(typed.render_lookup(entries, "json")) == {"a": [{"x": 1}, "/nodes/46/"], "b": ["é", "/"]}
+    lookup_result = {"a": ({"x": 1}, "/nodes/46/"), "b": ("é", "/")}
+    assert typed.render_lookup(lookup_result, "plain") == '/nodes/46/\ta\t{"x": 1}\n/\tb\t"é"'
+    assert json.loads(typed.render_lookup(lookup_result, "json")) == {"a": [{"x": 1}, "/nodes/46/"], "b": ["é", "/"]}

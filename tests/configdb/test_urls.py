@@ -57,7 +57,7 @@ def test_url_with_credentials_is_rejected() -> None:
 
 
 @given(st.text(max_size=200))
-def test_any_text_is_parsed_or_rejected(text: str) -> None:
+def test_any_text_is_parsed_as_a_base_url_or_rejected(text: str) -> None:
     try:
         base = CONFIGDB.parse_base_url(text)
     except SettingsError:
@@ -71,7 +71,7 @@ def test_redact_url_hides_credentials_and_query_values() -> None:
     assert "CANARY" not in urls.redact_url("http:/u:CANARY@h/a")
 
 
-def test_is_loopback() -> None:
+def test_only_localhost_and_loopback_addresses_are_loopback() -> None:
     assert all(map(urls.is_loopback, ["http://127.0.0.1:1", "https://localhost", "http://[::1]:8"]))
     assert not any(map(urls.is_loopback, ["http://127.0.0.1.example", "http://10.0.0.1", "http://localhost.example"]))
 
@@ -88,7 +88,7 @@ def test_segment_round_trips_or_is_rejected(text: str) -> None:
     assert segment.isascii()
 
 
-def test_document_paths() -> None:
+def test_document_path_contains_the_environment_levels_definition_and_kind() -> None:
     assert api_paths.build_document_path(5, (), 3, "values") == "/environments/5/resources/3/values"
     levels = (("cluster", "c 1"), ("nodes", "n-1"))
     assert api_paths.build_document_path(5, levels, 3, "overrides") == (

@@ -26,13 +26,13 @@ def assert_error(response: TestResponse, status: int) -> dict[str, Any]:
     return body
 
 
-def run_in_threads(work: Callable[[int], Any], count: int) -> list[Any]:
-    """Call ``work(index)`` in ``count`` threads that start at the same time, and return the results."""
-    barrier = threading.Barrier(count)
+def run_in_threads(function: Callable[[int], Any], thread_count: int) -> list[Any]:
+    """Call ``function(index)`` in ``thread_count`` threads that start at the same time, and return the results."""
+    barrier = threading.Barrier(thread_count)
 
-    def wait_and_work(index: int) -> Any:
+    def call_after_barrier(index: int) -> Any:
         barrier.wait(30)
-        return work(index)
+        return function(index)
 
-    with ThreadPoolExecutor(count) as pool:
-        return list(pool.map(wait_and_work, range(count)))
+    with ThreadPoolExecutor(thread_count) as pool:
+        return list(pool.map(call_after_barrier, range(thread_count)))

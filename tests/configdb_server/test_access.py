@@ -32,10 +32,10 @@ def authenticate(headers: dict[str, str]) -> None:
     ],
 )
 def test_missing_or_wrong_token_returns_401(headers: dict[str, str]) -> None:
-    with pytest.raises(HTTPError) as caught:
+    with pytest.raises(HTTPError) as exc_info:
         authenticate(headers)
-    assert caught.value.status == 401
-    assert TOKEN not in str(caught.value)
+    assert exc_info.value.status == 401
+    assert TOKEN not in str(exc_info.value)
 
 
 def write_and_get_author(api: Api, headers: dict[str, str]) -> str:
@@ -57,10 +57,10 @@ def test_open_access_records_the_author_header(server: Api) -> None:
     assert write_and_get_author(server, {"X-Configdb-Author": "admin"}) == "admin"
 
 
-def test_bad_tokens_are_limited_by_address(server: Api, make_server: MakeServer) -> None:
+def test_invalid_tokens_are_rate_limited_per_client_address(server: Api, make_server: MakeServer) -> None:
     clock = ManualClock()
     access = RateLimitedAccess(TokenAccess(TOKEN), TokenBuckets(clock, 1.0, 2.0))  # one per second, two at once
-    api, proxied = make_server(access=access), make_server(access=access, behind_proxy=True)
+    api, proxied_api = make_server(access=access), make_server(access=access, behind_proxy=True)
     valid_headers = {"X-Auth-Token": TOKEN}
     invalid_headers = {"X-Auth-Token": "wrong", "X-Forwarded-For": "192.0.2.1"}
     assert api.get("/components", headers=valid_headers).status_code == 200
@@ -70,7 +70,7 @@ def test_bad_tokens_are_limited_by_address(server: Api, make_server: MakeServer)
     assert response.get_json()["status"] == 429
     # A previously accepted token still works. Behind a proxy, the forwarded address is limited instead.
     assert api.get("/components", headers=valid_headers).status_code == 200
-    assert [proxied.get("/components", headers=invalid_headers).status_code for _ in range(3)] == [401, 401, 429]
+    assert [proxied_api.get("/components", headers=invalid_headers).status_code for _ in range(3)] == [401, 401, 429]
     clock.advance(1.0)
     assert api.get("/components", headers=invalid_headers).status_code == 401
 

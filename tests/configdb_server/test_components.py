@@ -72,7 +72,7 @@ def test_update_renames_component_and_replaces_definitions(server: Api) -> None:
 
 
 def test_rejected_update_changes_nothing(server: Api) -> None:
-    before = server.request_ok("GET", "/components")
+    components_before = server.request_ok("GET", "/components")
     server.request_ok("POST", "/components", {"name": "other", "resource_definitions": [{"name": "globals"}]})
     for body, status in (
         ({"name": "other"}, 409),
@@ -85,7 +85,7 @@ def test_rejected_update_changes_nothing(server: Api) -> None:
     ):
         assert server.patch("/components/1", body).status_code == status, body
     original_component, _other_component = server.request_ok("GET", "/components")
-    assert [original_component] == before
+    assert [original_component] == components_before
 
 
 def test_deleting_a_component_deletes_its_documents(server: Api) -> None:
@@ -99,14 +99,14 @@ def test_deleting_a_component_deletes_its_documents(server: Api) -> None:
 
 
 def test_unknown_and_oversized_ids_return_404(api: Api) -> None:
-    for number in ("0", "99", str(2**31), str(2**63), "9" * 5000):
+    for object_id in ("0", "99", str(2**31), str(2**63), "9" * 5000):
         for method in ("GET", "DELETE"):
-            assert api(method, f"/components/{number}").status_code == 404
-            assert api(method, f"/resource_definitions/{number}").status_code == 404
-            assert api(method, f"/environments/{number}").status_code == 404
-        assert api.patch(f"/components/{number}", {"name": "x"}).status_code == 404
-        assert api.patch(f"/resource_definitions/{number}", {"name": "x"}).status_code == 404
-        assert api.patch(f"/environments/{number}", {}).status_code == 404
+            assert api(method, f"/components/{object_id}").status_code == 404
+            assert api(method, f"/resource_definitions/{object_id}").status_code == 404
+            assert api(method, f"/environments/{object_id}").status_code == 404
+        assert api.patch(f"/components/{object_id}", {"name": "x"}).status_code == 404
+        assert api.patch(f"/resource_definitions/{object_id}", {"name": "x"}).status_code == 404
+        assert api.patch(f"/environments/{object_id}", {}).status_code == 404
 
 
 def test_empty_endpoint_deletes_only_components_without_definitions(server: Api) -> None:

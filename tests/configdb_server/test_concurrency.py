@@ -12,34 +12,34 @@ from configdb_sync.configdb_server.messages import ServerLimits
 from tests.configdb_server.helpers import run_in_threads
 from tests.support.configdb_server import NODE, ROOT, Api
 
-WRITERS = 20
+WRITER_COUNT = 20
 
 
-def run_concurrently(work: Callable[[int], int], count: int = WRITERS) -> Counter[int]:
-    """Call ``work`` in ``count`` threads at once, and count the status codes that it returns."""
-    return Counter(run_in_threads(work, count))
+def run_concurrently(send_request: Callable[[int], int], thread_count: int = WRITER_COUNT) -> Counter[int]:
+    """Call ``send_request`` in ``thread_count`` threads at once, and count the status codes that it returns."""
+    return Counter(run_in_threads(send_request, thread_count))
 
 
 @pytest.mark.parametrize("url", [f"{NODE}/values", f"{ROOT}/overrides"])
 def test_concurrent_first_writes_each_add_a_version(server: Api, url: str) -> None:
-    assert run_concurrently(lambda number: server.put(url, {"a": number}).status_code) == {204: WRITERS}
+    assert run_concurrently(lambda number: server.put(url, {"a": number}).status_code) == {204: WRITER_COUNT}
     history = server.request_ok("GET", url + "/history")
-    assert [entry["version"] for entry in history] == list(range(WRITERS, 0, -1))
-    versions = {server.request_ok("GET", f"{url}?version={entry['version']}")["a"] for entry in history}
-    assert versions == set(range(WRITERS))
-    assert server.request_ok("GET", url) == server.request_ok("GET", f"{url}?version={WRITERS}")
+    assert [entry["version"] for entry in history] == list(range(WRITER_COUNT, 0, -1))
+    stored_numbers = {server.request_ok("GET", f"{url}?version={entry['version']}")["a"] for entry in history}
+    assert stored_numbers == set(range(WRITER_COUNT))
+    assert server.request_ok("GET", url) == server.request_ok("GET", f"{url}?version={WRITER_COUNT}")
 
 
-def test_only_one_of_many_conditional_writers_wins(server: Api) -> None:
+def test_only_one_of_many_conditional_writes_succeeds(server: Api) -> None:
     headers = {"If-None-Match": "*"}
     statuses = run_concurrently(lambda number: server.put(NODE + "/values", {"a": number}, headers=headers).status_code)
-    assert statuses == {204: 1, 412: WRITERS - 1}
+    assert statuses == {204: 1, 412: WRITER_COUNT - 1}
 
 
 def test_values_and_overrides_can_be_written_concurrently(server: Api) -> None:
     kinds = ("values", "overrides")
     assert run_concurrently(lambda number: server.put(f"{NODE}/{kinds[number % 2]}", {"a": 1}).status_code) == {
-        204: WRITERS
+        204: WRITER_COUNT
     }
     assert server.request_ok("GET", NODE + "/values") == server.request_ok("GET", NODE + "/overrides") == {"a": 1}
 
@@ -47,39 +47,41 @@ def test_values_and_overrides_can_be_written_concurrently(server: Api) -> None:
 def test_concurrent_key_updates_are_all_kept(server: Api) -> None:
     server.request_ok("PUT", NODE + "/values", {})
     url = NODE + "/values/keys/set"
-    assert run_concurrently(lambda number: server.put(url, [[f"k{number}", number]]).status_code) == {204: WRITERS}
-    assert server.request_ok("GET", NODE + "/values") == {f"k{number}": number for number in range(WRITERS)}
+    assert run_concurrently(lambda number: server.put(url, [[f"k{number}", number]]).status_code) == {204: WRITER_COUNT}
+    assert server.request_ok("GET", NODE + "/values") == {f"k{number}": number for number in range(WRITER_COUNT)}
 
 
 def test_concurrent_writes_to_different_documents_succeed(server: Api) -> None:
-    for number in range(WRITERS):
+    for number in range(WRITER_COUNT):
         server.request_ok("POST", "/resource_definitions", {"name": f"s{number}", "component_id": 1})
     url = "/environments/5/cluster/c1/nodes/{}/resources/{}/values"
     assert run_concurrently(lambda number: server.put(url.format("new", f"s{number}"), {"a": number}).status_code) == {
-        204: WRITERS
+        204: WRITER_COUNT
     }
-    assert run_concurrently(lambda number: server.put(url.format(number, "s0"), {"a": 1}).status_code) == {204: WRITERS}
+    assert run_concurrently(lambda number: server.put(url.format(number, "s0"), {"a": 1}).status_code) == {
+        204: WRITER_COUNT
+    }
     assert run_concurrently(lambda number: server.get(url.format(number, "s1") + "?effective").status_code) == {
-        200: WRITERS
+        200: WRITER_COUNT
     }
-    for number in range(WRITERS):
+    for number in range(WRITER_COUNT):
         assert server.request_ok("GET", url.format("new", f"s{number}")) == {"a": number}
 
 
 def test_concurrent_creation_succeeds_only_once(server: Api) -> None:
     empty_environment: dict[str, Any] = {"components": [], "hierarchy_levels": []}
-    one_winner = {201: 1, 409: WRITERS - 1}
-    assert run_concurrently(lambda _: server.post("/components", {"name": "x"}).status_code) == one_winner
+    expected_statuses = {201: 1, 409: WRITER_COUNT - 1}
+    assert run_concurrently(lambda _: server.post("/components", {"name": "x"}).status_code) == expected_statuses
     assert (
         run_concurrently(lambda _: server.post("/environments", {"id": 77, **empty_environment}).status_code)
-        == one_winner
+        == expected_statuses
     )
     definition = {"name": "d", "component_id": 1}
-    assert run_concurrently(lambda _: server.post("/resource_definitions", definition).status_code) == one_winner
+    assert run_concurrently(lambda _: server.post("/resource_definitions", definition).status_code) == expected_statuses
     assert run_concurrently(lambda _: server.post("/environments", empty_environment).status_code, 8) == {201: 8}
 
 
-def test_sweep_never_deletes_content_that_another_writer_reuses(make_server: Callable[..., Api]) -> None:
+def test_cleanup_never_deletes_content_that_another_writer_reuses(make_server: Callable[..., Api]) -> None:
     api = make_server(limits=ServerLimits(max_versions=1))
     api.create_sample_environment()
 
@@ -89,8 +91,8 @@ def test_sweep_never_deletes_content_that_another_writer_reuses(make_server: Cal
 
     # Eight writers cycle four documents through the same three contents.
     assert run_in_threads(write_repeatedly, 8) == [{204}] * 8
-    for node in range(4):
-        url = f"/environments/5/cluster/{node}/resources/globals/values"
+    for cluster_number in range(4):
+        url = f"/environments/5/cluster/{cluster_number}/resources/globals/values"
         assert api.request_ok("GET", url)["a"] in range(3)
         assert len(api.request_ok("GET", url + "/history")) == 1
 

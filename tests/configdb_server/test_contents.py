@@ -20,7 +20,7 @@ VALUES = st.recursive(
     max_leaves=6,
 )
 DOCUMENTS = st.dictionaries(st.text(max_size=3), VALUES, max_size=4)
-read = partial(contents.ContentReader().read, "astute")
+read_content = partial(contents.ContentReader().read, "astute")
 
 
 def contains_nul(value: Any) -> bool:
@@ -34,12 +34,12 @@ def test_content_round_trips(document: dict[str, Any], indent: int | None, only_
     text = json.dumps(document, indent=indent, ensure_ascii=only_ascii)
     if contains_nul(document):
         with pytest.raises(InvalidDataError):
-            read(text)
+            read_content(text)
         with pytest.raises(InvalidDataError):
             contents.build_content(document)
         return
     # The second read is served from the cache.
-    for content in (contents.build_content(document), read(text), read(text)):
+    for content in (contents.build_content(document), read_content(text), read_content(text)):
         assert content.text == dumps(document)
         assert content.digest == hash_document(document)
         assert dict(content.key_digests) == {key: hash_value(value) for key, value in document.items()}
@@ -51,7 +51,7 @@ def test_content_round_trips(document: dict[str, Any], indent: int | None, only_
 def test_duplicate_key_keeps_the_first_position_and_the_last_value() -> None:
     text = '{"a":1,"b":{"c":1,"c":2},"a":3}'
     for _ in range(2):
-        content = read(text)
+        content = read_content(text)
         assert content.text == '{"a":3,"b":{"c":2}}'
         assert content.digest == hash_document({"a": 3, "b": {"c": 2}})
 
@@ -88,10 +88,10 @@ def test_depth_limit_includes_the_top_level() -> None:
         for _ in range(2):
             text = '{"a":' + "[" * depth + "1" + "]" * depth + "}"
             if is_allowed:
-                read(text)
+                read_content(text)
             else:
                 with pytest.raises(ValueError, match="deep"):
-                    read(text)
+                    read_content(text)
 
 
 def test_describe_type_uses_json_terms() -> None:

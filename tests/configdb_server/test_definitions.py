@@ -65,7 +65,7 @@ def test_update_changes_name_and_content_and_ignores_other_fields(server: Api) -
     assert server.request_ok("GET", "/resource_definitions/1")["content"] is None
 
 
-def test_key_operations_on_content(server: Api) -> None:
+def test_keys_in_definition_content_can_be_set_deleted_and_read(server: Api) -> None:
     server.request_ok("PATCH", "/resource_definitions/1", {"content": {"a": [1, 2]}})
     url = "/resource_definitions/1/keys/"
     assert server.put(url + "set", [["b", {"c": 1}], ["a", 0, 9]]).status_code == 204

@@ -40,17 +40,17 @@ def test_document_does_not_depend_on_parent_level_values(server: Api) -> None:
 
 
 def test_definition_is_addressed_by_name_or_id(server: Api) -> None:
-    base = "/environments/5/cluster/c1/resources/"
-    server.request_ok("PUT", base + "override/plugins/values", {"a": 1})
+    url_prefix = "/environments/5/cluster/c1/resources/"
+    server.request_ok("PUT", url_prefix + "override/plugins/values", {"a": 1})
     for name in ("override%2Fplugins", "2", "+2", "02"):
-        assert server.request_ok("GET", f"{base}{name}/values") == {"a": 1}
+        assert server.request_ok("GET", f"{url_prefix}{name}/values") == {"a": 1}
     # A definition with a numeric name can only be addressed by its ID.
     server.request_ok("POST", "/resource_definitions", {"name": "2", "component_id": 1})
-    assert server.request_ok("GET", base + "2/values") == {"a": 1}
-    assert server.request_ok("GET", base + "3/values") == {}
+    assert server.request_ok("GET", url_prefix + "2/values") == {"a": 1}
+    assert server.request_ok("GET", url_prefix + "3/values") == {}
     for unknown_name in ("nope", "99", "-1", str(2**70)):
-        assert server.get(f"{base}{unknown_name}/values").status_code == 404
-        assert server.put(f"{base}{unknown_name}/values", {}).status_code == 404
+        assert server.get(f"{url_prefix}{unknown_name}/values").status_code == 404
+        assert server.put(f"{url_prefix}{unknown_name}/values", {}).status_code == 404
 
 
 def test_ambiguous_definition_name_requires_an_id(server: Api) -> None:
@@ -138,7 +138,7 @@ def test_nul_is_rejected(server: Api) -> None:
     assert server.request_ok("GET", NODE + "/values") == {"a": "\\u0000"}
 
 
-def test_conditional_writes(server: Api) -> None:
+def test_write_is_rejected_unless_its_precondition_holds(server: Api) -> None:
     url = NODE + "/values"
     assert server.put(url, {"a": 1}, headers={"If-Match": "*"}).status_code == 412
     assert server.put(url, {"a": 1}, headers={"If-Match": '"x"'}).status_code == 412
@@ -163,7 +163,7 @@ def test_writing_an_empty_document_creates_it(server: Api) -> None:
 
 
 @pytest.mark.parametrize("suffix", ["/values", "/overrides", "/values?effective"])
-def test_conditional_reads(server: Api, suffix: str) -> None:
+def test_read_honors_if_match_and_if_none_match(server: Api, suffix: str) -> None:
     server.request_ok("PUT", CLUSTER + "/values", {"a": 1, "b": 2})
     server.request_ok("PUT", NODE + "/values", {"a": 1})
     server.request_ok("PUT", NODE + "/overrides", {"a": 2})
@@ -206,7 +206,7 @@ def test_contradictory_parameters_return_409(server: Api) -> None:
     assert server.get(NODE + "/values?effective&version=1").status_code == 409
 
 
-def test_key_operations(server: Api) -> None:
+def test_keys_in_a_document_can_be_set_deleted_and_read(server: Api) -> None:
     url = NODE + "/values/keys/"
     assert server.put(url + "set", [["a", 1]]).status_code == 404
     server.request_ok("PUT", NODE + "/values", {"a": {"b": 1}})

@@ -94,7 +94,7 @@ def limited_server(make_server: Callable[..., Api]) -> Api:
 
 
 @pytest.mark.parametrize(("method", "path", "options", "status", "fragment"), ERROR_CASES)
-def test_error_response(
+def test_invalid_request_gets_the_expected_status_and_message(
     limited_server: Api, method: str, path: str, options: dict[str, Any], status: int, fragment: str
 ) -> None:
     body = assert_error(limited_server(method, path, **options), status)
@@ -108,7 +108,7 @@ def test_405_lists_the_allowed_methods(limited_server: Api) -> None:
     assert limited_server.get(VALUES + "/keys/set").headers["Allow"] == "PATCH, PUT"
 
 
-def send_environ(api: Api, **environ: Any) -> TestResponse:
+def send_wsgi_request(api: Api, **environ: Any) -> TestResponse:
     """Call the application with a JSON PUT request whose WSGI variables are replaced by ``environ``."""
     full_environ = EnvironBuilder(method="PUT", path=VALUES, content_type=JSON).get_environ()
     full_environ.update(environ)
@@ -117,24 +117,24 @@ def send_environ(api: Api, **environ: Any) -> TestResponse:
 
 
 def test_truncated_and_oversized_bodies_are_rejected(limited_server: Api) -> None:
-    assert_error(send_environ(limited_server, CONTENT_LENGTH="10", **{"wsgi.input": io.BytesIO(b"{}")}), 400)
-    assert_error(send_environ(limited_server, CONTENT_LENGTH="3000", **{"wsgi.input": io.BytesIO(b"{}")}), 413)
+    assert_error(send_wsgi_request(limited_server, CONTENT_LENGTH="10", **{"wsgi.input": io.BytesIO(b"{}")}), 400)
+    assert_error(send_wsgi_request(limited_server, CONTENT_LENGTH="3000", **{"wsgi.input": io.BytesIO(b"{}")}), 413)
     # A chunked body has no Content-Length.
     chunked_environ = {"wsgi.input": io.BytesIO(b" " * 3000), "wsgi.input_terminated": True, "CONTENT_LENGTH": ""}
-    assert_error(send_environ(limited_server, HTTP_TRANSFER_ENCODING="chunked", **chunked_environ), 413)
+    assert_error(send_wsgi_request(limited_server, HTTP_TRANSFER_ENCODING="chunked", **chunked_environ), 413)
     chunked_environ["wsgi.input"] = io.BytesIO(b'{"a":1}')
-    assert send_environ(limited_server, HTTP_TRANSFER_ENCODING="chunked", **chunked_environ).status_code == 204
+    assert send_wsgi_request(limited_server, HTTP_TRANSFER_ENCODING="chunked", **chunked_environ).status_code == 204
 
     class FailingInput(io.BytesIO):
         def read(self, size: int | None = -1, /) -> bytes:
             raise OSError
 
-    assert_error(send_environ(limited_server, CONTENT_LENGTH="5", **{"wsgi.input": FailingInput()}), 400)
+    assert_error(send_wsgi_request(limited_server, CONTENT_LENGTH="5", **{"wsgi.input": FailingInput()}), 400)
 
 
 @pytest.mark.parametrize("path", ["/components/\xff", "/environments/5/cluster/\xed\xa0\x80/etags", "/\0"])
 def test_invalid_utf8_or_nul_in_path_returns_400(limited_server: Api, path: str) -> None:
-    assert_error(send_environ(limited_server, REQUEST_METHOD="GET", PATH_INFO=path), 400)
+    assert_error(send_wsgi_request(limited_server, REQUEST_METHOD="GET", PATH_INFO=path), 400)
 
 
 def test_internal_error_does_not_leak_its_message(limited_server: Api, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -170,5 +170,7 @@ def test_json_media_type_variants_are_accepted(limited_server: Api) -> None:
 
 
 def test_application_can_be_mounted_under_a_prefix(limited_server: Api) -> None:
-    response = send_environ(limited_server, REQUEST_METHOD="GET", SCRIPT_NAME="/api/v1/config", PATH_INFO="/components")
+    response = send_wsgi_request(
+        limited_server, REQUEST_METHOD="GET", SCRIPT_NAME="/api/v1/config", PATH_INFO="/components"
+    )
     assert response.status_code == 200

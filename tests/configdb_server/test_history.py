@@ -95,8 +95,8 @@ def test_malformed_history_headers_are_rejected(server: Api, headers: dict[str, 
     assert server.request_ok("GET", NODE + "/values") == {}
 
 
-def count_contents(url: str) -> Any:
-    plain_url, _ = split_key_file(sqlalchemy.make_url(url.replace("postgresql:", "postgresql+psycopg:")))
+def count_content_rows(database_url: str) -> Any:
+    plain_url, _ = split_key_file(sqlalchemy.make_url(database_url.replace("postgresql:", "postgresql+psycopg:")))
     engine = sqlalchemy.create_engine(plain_url)
     try:
         with engine.connect() as connection:
@@ -119,9 +119,9 @@ def test_old_versions_and_unused_contents_are_deleted(make_server: Callable[...,
         api.request_ok("PUT", NODE + "/values", {"a": number % 2 + 20})
     # Version 16 triggered pruning. The three remaining versions share two contents.
     assert [entry["version"] for entry in api.request_ok("GET", NODE + "/values/history")] == [16, 15, 14]
-    assert count_contents(database_url) == 3
+    assert count_content_rows(database_url) == 3
     # {"a": 0} is kept because the cluster level uses it too.
     assert api.request_ok("GET", CLUSTER + "/values") == {"a": 0}
     api.request_ok("PUT", NODE + "/overrides", {"a": 8})
     api.request_ok("DELETE", "/environments/5")
-    assert count_contents(database_url) == 0
+    assert count_content_rows(database_url) == 0

@@ -18,7 +18,7 @@ DOCUMENT: dict[str, Any] = {"a": {"b": 1, "c": [10, {"d": 2}]}, "e": None}
 
 
 def test_set_changes_or_adds_the_last_key_in_a_copy() -> None:
-    before = copy.deepcopy(DOCUMENT)
+    original = copy.deepcopy(DOCUMENT)
     paths: list[list[Any]] = [
         ["a", "b", 5],
         ["a", "new", {"x": 1}],
@@ -27,7 +27,7 @@ def test_set_changes_or_adds_the_last_key_in_a_copy() -> None:
         ["f", None],
     ]
     assert set_keys(DOCUMENT, paths) == {"a": {"b": 5, "c": [11, {"d": 3}], "new": {"x": 1}}, "e": None, "f": None}
-    assert before == DOCUMENT
+    assert original == DOCUMENT
 
 
 def test_set_applies_paths_in_order_and_copies_values() -> None:
@@ -73,9 +73,9 @@ def test_invalid_path_raises_key_path_error(operation: Any, path: list[Any]) -> 
 
 
 def test_error_message_contains_no_values() -> None:
-    with pytest.raises(KeyPathError) as caught:
+    with pytest.raises(KeyPathError) as exc_info:
         set_keys({"a": "leaf-secret"}, [["a", "b", "new-secret"]])
-    assert "secret" not in str(caught.value)
+    assert "secret" not in str(exc_info.value)
 
 
 JSON_VALUES = st.recursive(
@@ -91,10 +91,10 @@ JSON_VALUES = st.recursive(
     st.lists(st.lists(JSON_VALUES, max_size=4), max_size=3),
 )
 def test_arbitrary_paths_raise_only_key_path_error(value: Any, operation: Any, paths: list[list[Any]]) -> None:
-    before = copy.deepcopy(value)
+    original = copy.deepcopy(value)
     with contextlib.suppress(KeyPathError):
         operation(value, paths)
-    assert value == before
+    assert value == original
 
 
 def test_body_must_be_a_list_of_lists() -> None:

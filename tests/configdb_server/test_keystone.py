@@ -26,7 +26,7 @@ def get_environ_without_credentials() -> dict[str, str]:
     return {name: value for name, value in os.environ.items() if not name.startswith("OS_")}
 
 
-def create_access(
+def create_stubbed_access(
     monkeypatch: pytest.MonkeyPatch, identity_headers: dict[str, Any], clock: Clock
 ) -> access.KeystoneAccess:
     """Return a ``KeystoneAccess`` whose middleware is a stub that adds ``identity_headers`` to the request."""
@@ -40,17 +40,17 @@ def create_access(
     return access.KeystoneAccess(Cloud("password", {"auth_url": "http://keystone/v3"}), None, clock, name="x")
 
 
-def authorize(
+def authorize_and_get_author(
     monkeypatch: pytest.MonkeyPatch, identity_headers: dict[str, str], roles: KeystoneRoles, method: str = "PUT"
 ) -> str:
     """Authorize a request from the given user, and return the author for the history."""
-    keystone_access = create_access(monkeypatch, identity_headers, SystemClock())
+    keystone_access = create_stubbed_access(monkeypatch, identity_headers, SystemClock())
     caller = keystone_access.authenticate({"HTTP_X_AUTH_TOKEN": "t", "HTTP_X_USER_NAME": "forged"})
     roles.check(caller, writing=method == "PUT")
     return caller.name
 
 
-def build_identity(roles: str, name: str = "zo\xc3\xab") -> dict[str, str]:
+def build_identity_headers(roles: str, name: str = "zo\xc3\xab") -> dict[str, str]:
     """Return the WSGI variables for a valid token. The default name is "zoë" in UTF-8, decoded as Latin-1."""
     return {"HTTP_X_IDENTITY_STATUS": "Confirmed", "HTTP_X_USER_NAME": name, "HTTP_X_ROLES": roles}
 
@@ -58,9 +58,12 @@ def build_identity(roles: str, name: str = "zo\xc3\xab") -> dict[str, str]:
 ADMIN = KeystoneRoles("admin")
 
 
-def test_the_user_is_the_author(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert authorize(monkeypatch, build_identity("member, Admin"), ADMIN) == "zo\u00eb"
-    assert authorize(monkeypatch, {**build_identity("admin", ""), "HTTP_X_USER_ID": "abc"}, ADMIN) == "abc"
+def test_keystone_user_is_recorded_as_the_author(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert authorize_and_get_author(monkeypatch, build_identity_headers("member, Admin"), ADMIN) == "zo\u00eb"
+    assert (
+        authorize_and_get_author(monkeypatch, {**build_identity_headers("admin", ""), "HTTP_X_USER_ID": "abc"}, ADMIN)
+        == "abc"
+    )
 
 
 @pytest.mark.parametrize(("token_lifetime", "cache_seconds"), [(3600, access.TOKEN_CACHE_SECONDS), (3, 3)])
@@ -70,10 +73,10 @@ def test_token_is_cached_briefly_and_never_past_its_expiry(
     clock = ManualClock()
     expires_at = clock.now() + timedelta(seconds=token_lifetime)
     headers = {
-        **build_identity("admin", "before"),
+        **build_identity_headers("admin", "before"),
         "keystone.token_info": {"token": {"expires_at": expires_at.isoformat()}},
     }
-    keystone_access = create_access(monkeypatch, headers, clock)
+    keystone_access = create_stubbed_access(monkeypatch, headers, clock)
     environ = {"HTTP_X_AUTH_TOKEN": "t"}
     keystone_access.authenticate(environ)
     headers["HTTP_X_USER_NAME"] = "after"
@@ -84,36 +87,40 @@ def test_token_is_cached_briefly_and_never_past_its_expiry(
 
 
 def test_missing_token_returns_401(monkeypatch: pytest.MonkeyPatch) -> None:
-    with pytest.raises(HTTPError) as caught:
-        create_access(monkeypatch, {}, SystemClock()).authenticate(build_identity("admin"))
-    assert caught.value.status == 401
-    assert caught.value.headers == (("WWW-Authenticate", 'Keystone uri="http://keystone/v3"'),)
+    with pytest.raises(HTTPError) as exc_info:
+        create_stubbed_access(monkeypatch, {}, SystemClock()).authenticate(build_identity_headers("admin"))
+    assert exc_info.value.status == 401
+    assert exc_info.value.headers == (("WWW-Authenticate", 'Keystone uri="http://keystone/v3"'),)
 
 
 def test_unconfirmed_token_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
-    with pytest.raises(HTTPError) as caught:
-        authorize(monkeypatch, {**build_identity("admin"), "HTTP_X_IDENTITY_STATUS": "Invalid"}, ADMIN)
-    assert caught.value.status == 503
+    with pytest.raises(HTTPError) as exc_info:
+        authorize_and_get_author(
+            monkeypatch, {**build_identity_headers("admin"), "HTTP_X_IDENTITY_STATUS": "Invalid"}, ADMIN
+        )
+    assert exc_info.value.status == 503
 
 
 @pytest.mark.parametrize("roles", ["", "member", "administrator", "admin2,not-admin"])
 def test_user_without_the_role_can_neither_read_nor_write(roles: str, monkeypatch: pytest.MonkeyPatch) -> None:
     for method in ("PUT", "GET"):
-        with pytest.raises(HTTPError) as caught:
-            authorize(monkeypatch, build_identity(roles), ADMIN, method)
-        assert caught.value.status == 403
+        with pytest.raises(HTTPError) as exc_info:
+            authorize_and_get_author(monkeypatch, build_identity_headers(roles), ADMIN, method)
+        assert exc_info.value.status == 403
 
 
 def test_read_role_allows_only_reading(monkeypatch: pytest.MonkeyPatch) -> None:
     roles = KeystoneRoles(write="operator", read="Auditor")
-    assert authorize(monkeypatch, build_identity("auditor"), roles, "GET")
-    assert authorize(monkeypatch, build_identity("operator"), roles, "GET")
-    assert authorize(monkeypatch, build_identity("operator"), roles)
+    assert authorize_and_get_author(monkeypatch, build_identity_headers("auditor"), roles, "GET")
+    assert authorize_and_get_author(monkeypatch, build_identity_headers("operator"), roles, "GET")
+    assert authorize_and_get_author(monkeypatch, build_identity_headers("operator"), roles)
     with pytest.raises(HTTPError):
-        authorize(monkeypatch, build_identity("auditor"), roles)
+        authorize_and_get_author(monkeypatch, build_identity_headers("auditor"), roles)
 
 
-def test_roles_and_revocation_with_real_keystone(keystone: peer.Keystone, tmp_path: Path) -> None:
+def test_roles_are_enforced_and_revoked_tokens_rejected_with_real_keystone(
+    keystone: peer.Keystone, tmp_path: Path
+) -> None:
     keystone.add_user("reader", "reader-password", "auditor")
     keystone.add_user("nobody", "nobody-password", "member")
     # The service's credentials come from the settings file, as for any other command.

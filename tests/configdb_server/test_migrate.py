@@ -90,7 +90,7 @@ def test_database_files_are_private(tmp_path: Path) -> None:
     ],
 )
 def test_unusable_database_error_hides_the_password(url: str, fragment: str) -> None:
-    with pytest.raises(StateError) as caught:
+    with pytest.raises(StateError) as exc_info:
         create_app(url)
-    assert fragment in str(caught.value)
-    assert "pass-word" not in str(caught.value)
+    assert fragment in str(exc_info.value)
+    assert "pass-word" not in str(exc_info.value)

@@ -38,7 +38,7 @@ def test_health_check_needs_no_token(make_server: MakeServer, monkeypatch: pytes
 
 def test_metrics_accept_the_service_token_or_the_metrics_token(make_server: MakeServer) -> None:
     api = make_server(
-        access=TokenAccess(TOKEN), gauges=MetricsSource(lambda: b"configdb_sync_nodes 3\n", METRICS_TOKEN)
+        access=TokenAccess(TOKEN), metrics_source=MetricsSource(lambda: b"configdb_sync_nodes 3\n", METRICS_TOKEN)
     )
     for token in (TOKEN, METRICS_TOKEN):
         response = api.get("/metrics", headers={"Authorization": f"Bearer {token}"})
@@ -50,15 +50,15 @@ def test_metrics_accept_the_service_token_or_the_metrics_token(make_server: Make
 
 
 def test_empty_token_does_not_match_a_missing_metrics_token(make_server: MakeServer) -> None:
-    api = make_server(access=TokenAccess(TOKEN), gauges=MetricsSource(lambda: b""))
+    api = make_server(access=TokenAccess(TOKEN), metrics_source=MetricsSource(lambda: b""))
     assert api.get("/metrics", headers={"X-Auth-Token": ""}).status_code == 401
     assert make_server(access=TokenAccess(TOKEN)).get("/metrics").status_code == 404
 
 
-def test_run_database_outage_returns_503_without_details(make_server: MakeServer) -> None:
+def test_state_database_outage_returns_503_without_details(make_server: MakeServer) -> None:
     def fail() -> bytes:
         raise StateError("CANARY: /var/lib is unavailable", "a hint")
 
-    response = make_server(gauges=MetricsSource(fail)).get("/metrics")
+    response = make_server(metrics_source=MetricsSource(fail)).get("/metrics")
     assert response.status_code == 503
     assert "CANARY" not in response.text

@@ -31,14 +31,14 @@ FEW_ROUNDS, MANY_ROUNDS = 4, 1500
 class StructuralChange:
     """A change to levels, components or definitions that is undone afterward.
 
-    ``epoch`` counts how many times the change has deleted documents.
+    ``deletion_count`` counts how many times the change has deleted documents.
     """
 
     allowed_statuses: ClassVar[frozenset[int]] = frozenset()  # the error statuses that writers may get
 
     def __init__(self, api: Api) -> None:
         self.api = api
-        self.epoch = 0
+        self.deletion_count = 0
 
     def list_level_names(self) -> tuple[str, ...]:
         """Return the names that the node level may have during the change."""
@@ -76,7 +76,7 @@ class LevelRemoved(StructuralChange):
 
     def run_cycle(self) -> None:
         self.api.request_ok("PATCH", "/environments/5", {"hierarchy_levels": ["cluster"]})
-        self.epoch += 1
+        self.deletion_count += 1
         self.api.request_ok("PATCH", "/environments/5", {"hierarchy_levels": LEVELS})
 
 
@@ -85,7 +85,7 @@ class EnvironmentRecreated(StructuralChange):
 
     def run_cycle(self) -> None:
         self.api.request_ok("DELETE", "/environments/5")
-        self.epoch += 1
+        self.deletion_count += 1
         body = {"id": 5, "components": ["fuel", "other"], "hierarchy_levels": LEVELS}
         self.api.request_ok("POST", "/environments", body)
 
@@ -124,7 +124,7 @@ class DefinitionsRecreated(StructuralChange):
     def run_cycle(self) -> None:
         for definition in DEFINITIONS:
             self.api.request_ok("DELETE", f"/resource_definitions/{self.get_definition_id(definition['name'])}")
-        self.epoch += 1
+        self.deletion_count += 1
         for definition in DEFINITIONS:
             self.api.request_ok(
                 "POST", "/resource_definitions", {**definition, "component_id": self.get_component_id("fuel")}
@@ -139,7 +139,7 @@ class DefinitionsReplaced(StructuralChange):
     def run_cycle(self) -> None:
         component_id = self.get_component_id("fuel")
         self.api.request_ok("PATCH", f"/components/{component_id}", {"resource_definitions": []})
-        self.epoch += 1
+        self.deletion_count += 1
         for definition in DEFINITIONS:
             self.api.request_ok("POST", "/resource_definitions", {**definition, "component_id": component_id})
 
@@ -149,7 +149,7 @@ class ComponentRecreated(StructuralChange):
 
     def run_cycle(self) -> None:
         self.api.request_ok("DELETE", f"/components/{self.get_component_id('fuel')}")
-        self.epoch += 1
+        self.deletion_count += 1
         self.api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": DEFINITIONS})
         self.api.request_ok("PATCH", "/environments/5", {"components": ["fuel", "other"]})
 
@@ -168,9 +168,9 @@ STRUCTURAL_CHANGES = [
 
 
 class AcknowledgedWrite(NamedTuple):
-    """The data of a successful write, and the structural change's ``epoch`` when the write was sent."""
+    """The data of a successful write, and the structural change's ``deletion_count`` when the write was sent."""
 
-    epoch: int
+    deletion_count: int
     data: Any
 
 
@@ -179,22 +179,22 @@ class Writer:
     """Repeatedly writes to its own document or object."""
 
     api: Api
-    structure: StructuralChange
+    change: StructuralChange
     number: int
     last_write: AcknowledgedWrite | None = None
     errors: list[str] = field(default_factory=list)
 
-    def check_response(self, response: TestResponse, *extra_statuses: int) -> bool:
+    def is_success_or_record_error(self, response: TestResponse, *extra_statuses: int) -> bool:
         """Return whether a request succeeded, and record an error if its status is unexpected."""
         if response.status_code < 300:
             return True
-        if response.status_code not in self.structure.allowed_statuses.union(extra_statuses):
+        if response.status_code not in self.change.allowed_statuses.union(extra_statuses):
             self.errors.append(
                 f"{response.request.method} {response.request.path}: {response.status_code} {response.text}"
             )
         return False
 
-    def get_id(self, response: TestResponse) -> int:
+    def get_created_id(self, response: TestResponse) -> int:
         assert response.json is not None
         return int(response.json["id"])
 
@@ -202,15 +202,15 @@ class Writer:
         """Send one write, and remember it in ``last_write`` if it succeeds."""
         raise NotImplementedError
 
-    def check(self) -> None:
+    def assert_last_write_survived(self) -> None:
         """Assert that the last acknowledged write survived, unless the structural change deleted it."""
         raise NotImplementedError
 
-    def is_lost(self, actual: Any, empty_value: Any) -> bool:
+    def is_last_write_lost(self, actual: Any, empty_value: Any) -> bool:
         """Return whether ``actual`` differs from the last write, although no deletion since then explains it."""
         if self.last_write is None:
             return bool(actual != empty_value)
-        was_deleted = self.last_write.epoch < self.structure.epoch and actual == empty_value
+        was_deleted = self.last_write.deletion_count < self.change.deletion_count and actual == empty_value
         return actual != self.last_write.data and not was_deleted
 
 
@@ -222,23 +222,23 @@ class DocumentWriter(Writer):
         return f"/environments/5/cluster/c1/{level}/{type(self).__name__}{self.number}/resources/{source}/{self.kind}"
 
     def write_once(self, iteration: int) -> None:
-        for level in self.structure.list_level_names():
-            epoch = self.structure.epoch
+        for level in self.change.list_level_names():
+            deletion_count = self.change.deletion_count
             document = {"turn": iteration, "level": level}
-            if self.check_response(self.api.put(self.build_url(level), document)):
-                self.last_write = AcknowledgedWrite(epoch, document)
-                self.check_read(level)
+            if self.is_success_or_record_error(self.api.put(self.build_url(level), document)):
+                self.last_write = AcknowledgedWrite(deletion_count, document)
+                self.record_error_if_read_is_stale(level)
 
-    def check_read(self, level: str) -> None:
-        """Check that a read returns the last write or a 404, but never a spurious empty document."""
+    def record_error_if_read_is_stale(self, level: str) -> None:
+        """Read the document, and record an error unless the response is the last write or a 404."""
         for query in ("", "?effective") if self.kind == "values" else ("",):
             response = self.api.get(self.build_url(level) + query)
-            if self.check_response(response) and self.is_lost(response.json, {}):
+            if self.is_success_or_record_error(response) and self.is_last_write_lost(response.json, {}):
                 self.errors.append(f"wrote {self.last_write} but read {response.json}{query}")
 
-    def check(self) -> None:
+    def assert_last_write_survived(self) -> None:
         document = self.api.request_ok("GET", self.build_url("nodes"))
-        assert not self.is_lost(document, {}), (self, document)
+        assert not self.is_last_write_lost(document, {}), (self, document)
 
 
 class OverridesWriter(DocumentWriter):
@@ -249,22 +249,26 @@ class KeyWriter(DocumentWriter):
     """Sets and deletes individual keys of one document."""
 
     def write_once(self, iteration: int) -> None:
-        for level in self.structure.list_level_names():
-            epoch, path = self.structure.epoch, self.build_url(level)
-            if self.last_write is None or self.last_write.epoch < epoch:
+        for level in self.change.list_level_names():
+            deletion_count, path = self.change.deletion_count, self.build_url(level)
+            if self.last_write is None or self.last_write.deletion_count < deletion_count:
                 # Key operations need an existing document, and the structural change may have deleted it.
-                if self.check_response(self.api.put(path, {})):
-                    self.last_write = AcknowledgedWrite(epoch, {})
+                if self.is_success_or_record_error(self.api.put(path, {})):
+                    self.last_write = AcknowledgedWrite(deletion_count, {})
                 continue
             document = dict(self.last_write.data)
             key = f"k{iteration % 5}"
             if key in document:
                 # If the document was deleted in the meantime, either it or the key is missing.
-                extra_statuses = (404, 409) if self.structure.epoch > epoch or self.structure.allowed_statuses else ()
-                succeeded = self.check_response(self.api.put(f"{path}/keys/delete", [[key]]), *extra_statuses)
+                extra_statuses = (
+                    (404, 409) if self.change.deletion_count > deletion_count or self.change.allowed_statuses else ()
+                )
+                succeeded = self.is_success_or_record_error(
+                    self.api.put(f"{path}/keys/delete", [[key]]), *extra_statuses
+                )
                 document.pop(key)
             else:
-                succeeded = self.check_response(self.api.put(f"{path}/keys/set", [[key, iteration]]))
+                succeeded = self.is_success_or_record_error(self.api.put(f"{path}/keys/set", [[key, iteration]]))
                 document[key] = iteration
             if succeeded:
                 self.last_write = self.last_write._replace(data=document)
@@ -274,21 +278,23 @@ class DefinitionWriter(Writer):
     """Creates definitions, writes to them, and deletes every second one."""
 
     def write_once(self, iteration: int) -> None:
-        epoch = self.structure.epoch
+        deletion_count = self.change.deletion_count
         components = self.api.request_ok("GET", "/components")
         component_id = next((component["id"] for component in components if component["name"] == "other"), None)
         name = f"made-{self.number}-{iteration}"
         response = self.api.post("/resource_definitions", {"name": name, "component_id": component_id})
-        if not self.check_response(response):
+        if not self.is_success_or_record_error(response):
             return
-        definition_id = self.get_id(response)
-        self.check_response(self.api.put(f"/environments/5/resources/{definition_id}/values", {"turn": iteration}))
+        definition_id = self.get_created_id(response)
+        self.is_success_or_record_error(
+            self.api.put(f"/environments/5/resources/{definition_id}/values", {"turn": iteration})
+        )
         if iteration % 2:
-            self.check_response(self.api.delete(f"/resource_definitions/{definition_id}"))
+            self.is_success_or_record_error(self.api.delete(f"/resource_definitions/{definition_id}"))
         else:
-            self.last_write = AcknowledgedWrite(epoch, definition_id)
+            self.last_write = AcknowledgedWrite(deletion_count, definition_id)
 
-    def check(self) -> None:
+    def assert_last_write_survived(self) -> None:
         if self.last_write is not None:
             self.api.request_ok("GET", f"/resource_definitions/{self.last_write.data}")
 
@@ -298,15 +304,15 @@ class EnvironmentWriter(Writer):
 
     def write_once(self, iteration: int) -> None:
         response = self.api.post("/environments", {"components": ["fuel"], "hierarchy_levels": ["nodes"]})
-        if not self.check_response(response):
+        if not self.is_success_or_record_error(response):
             return
-        environment_id = self.get_id(response)
+        environment_id = self.get_created_id(response)
         if iteration % 2:
-            self.check_response(self.api.delete(f"/environments/{environment_id}"))
+            self.is_success_or_record_error(self.api.delete(f"/environments/{environment_id}"))
         else:
-            self.last_write = AcknowledgedWrite(epoch=0, data=environment_id)
+            self.last_write = AcknowledgedWrite(deletion_count=0, data=environment_id)
 
-    def check(self) -> None:
+    def assert_last_write_survived(self) -> None:
         if self.last_write is not None:
             assert self.api.request_ok("GET", f"/environments/{self.last_write.data}")["hierarchy_levels"] == ["nodes"]
 
@@ -335,20 +341,20 @@ def servers(make_server: Callable[..., Api]) -> list[Api]:
     return apis
 
 
-def run_race(structure: StructuralChange, writers: list[Writer], rounds: int) -> None:
+def run_race(change: StructuralChange, writers: list[Writer], rounds: int) -> None:
     """Run the structural change ``rounds`` times while the writers are writing."""
     finished = threading.Event()
     barrier = threading.Barrier(len(writers) + 1)
 
-    def change() -> None:
+    def repeat_change() -> None:
         try:
             barrier.wait(30)
             for _ in range(rounds):
-                structure.run_cycle()
+                change.run_cycle()
         finally:
             finished.set()
 
-    def write(writer: Writer) -> None:
+    def write_until_finished(writer: Writer) -> None:
         barrier.wait(30)
         iteration = 0
         while not finished.is_set():
@@ -356,21 +362,23 @@ def run_race(structure: StructuralChange, writers: list[Writer], rounds: int) ->
             writer.write_once(iteration)
 
     with ThreadPoolExecutor(len(writers) + 1) as pool:
-        for future in [pool.submit(change), *(pool.submit(write, writer) for writer in writers)]:
+        for future in [pool.submit(repeat_change), *(pool.submit(write_until_finished, writer) for writer in writers)]:
             future.result()
 
 
-def check_races(change_class: type[StructuralChange], servers: list[Api], database_url: str, rounds: int) -> None:
-    structure = change_class(servers[0])
-    writers = [writer_class(servers[number % 2], structure, number) for number, writer_class in enumerate(WRITERS)]
-    run_race(structure, writers, rounds)
+def assert_race_loses_no_write(
+    change_class: type[StructuralChange], servers: list[Api], database_url: str, rounds: int
+) -> None:
+    change = change_class(servers[0])
+    writers = [writer_class(servers[number % 2], change, number) for number, writer_class in enumerate(WRITERS)]
+    run_race(change, writers, rounds)
     assert [text for writer in writers for text in writer.errors] == []
     for writer in writers:
-        writer.check()
+        writer.assert_last_write_survived()
     # The change must still work afterwards, and must delete documents no matter who wrote them.
-    previous_epoch = structure.epoch
-    structure.run_cycle()
-    if structure.epoch > previous_epoch:
+    previous_deletion_count = change.deletion_count
+    change.run_cycle()
+    if change.deletion_count > previous_deletion_count:
         for writer in writers:
             if isinstance(writer, DocumentWriter):
                 assert servers[1].request_ok("GET", writer.build_url("nodes")) == {}
@@ -395,7 +403,7 @@ def count_orphaned_documents(url: str) -> int:
 def test_no_acknowledged_write_is_lost(
     change_class: type[StructuralChange], servers: list[Api], database_url: str
 ) -> None:
-    check_races(change_class, servers, database_url, FEW_ROUNDS)
+    assert_race_loses_no_write(change_class, servers, database_url, FEW_ROUNDS)
 
 
 @pytest.mark.long
@@ -403,7 +411,7 @@ def test_no_acknowledged_write_is_lost(
 def test_no_acknowledged_write_is_lost_in_many_rounds(
     change_class: type[StructuralChange], servers: list[Api], database_url: str
 ) -> None:
-    check_races(change_class, servers, database_url, MANY_ROUNDS)
+    assert_race_loses_no_write(change_class, servers, database_url, MANY_ROUNDS)
 
 
 def test_all_writes_use_the_locks_module() -> None:
@@ -421,7 +429,7 @@ def test_concurrently_allocated_environment_ids_are_unique(servers: list[Api]) -
     assert sorted(ids) == list(range(1001, 1021))
 
 
-def test_creating_environments_while_their_component_is_deleted(servers: list[Api]) -> None:
+def test_creating_an_environment_while_its_component_is_deleted_returns_201_or_404(servers: list[Api]) -> None:
     body: dict[str, Any] = {"components": ["brief"], "hierarchy_levels": ["nodes"]}
     for _ in range(2 * FEW_ROUNDS):
         component_id = servers[0].request_ok("POST", "/components", {"name": "brief"})["id"]

@@ -13,7 +13,7 @@ from configdb_sync.configdb_server.routes import match_route
 from configdb_sync.web.errors import HTTPError
 
 
-def route(path: str, method: str = "GET") -> tuple[str, dict[str, object]]:
+def resolve_route(path: str, method: str = "GET") -> tuple[str, dict[str, object]]:
     """Return the handler name and the arguments for a path below environment 5."""
     handler, arguments = match_route(method, f"/environments/5/{path}")
     return handler.__name__, {name: value for name, value in arguments.items() if name != "environment_id"}
@@ -34,17 +34,17 @@ def route(path: str, method: str = "GET") -> tuple[str, dict[str, object]]:
         ("overrides/1/resources/x/values", DocumentPath((("overrides", "1"),), "x", "values")),
     ],
 )
-def test_document_routes(path: str, expected: DocumentPath) -> None:
-    assert route(path) == ("get_document", {"path": expected})
-    assert route(f"{path}/keys/set", "PUT") == ("run_key_operation", {"path": expected, "operation": "set"})
-    assert route(f"{path}/history") == ("list_versions", {"path": expected})
-    assert route(f"{path}/history/3/revert", "POST") == ("revert_document", {"path": expected, "version": "3"})
+def test_document_urls_are_routed_with_their_parsed_path(path: str, expected: DocumentPath) -> None:
+    assert resolve_route(path) == ("get_document", {"path": expected})
+    assert resolve_route(f"{path}/keys/set", "PUT") == ("run_key_operation", {"path": expected, "operation": "set"})
+    assert resolve_route(f"{path}/history") == ("list_versions", {"path": expected})
+    assert resolve_route(f"{path}/history/3/revert", "POST") == ("revert_document", {"path": expected, "version": "3"})
 
 
-def test_listing_routes() -> None:
-    assert route("etags") == ("list_etags", {})
-    assert route("nodes/etags/etags") == ("list_etags", {"levels": (("nodes", "etags"),)})
-    assert route("overrides") == ("list_overrides", {})
+def test_etags_and_overrides_urls_are_routed_to_the_listings() -> None:
+    assert resolve_route("etags") == ("list_etags", {})
+    assert resolve_route("nodes/etags/etags") == ("list_etags", {"levels": (("nodes", "etags"),)})
+    assert resolve_route("overrides") == ("list_overrides", {})
 
 
 @pytest.mark.parametrize(
@@ -64,16 +64,16 @@ def test_listing_routes() -> None:
     ],
 )
 def test_unknown_path_returns_404(path: str) -> None:
-    with pytest.raises(HTTPError) as caught:
-        route(path)
-    assert caught.value.status == 404
+    with pytest.raises(HTTPError) as exc_info:
+        resolve_route(path)
+    assert exc_info.value.status == 404
 
 
 def test_level_value_is_limited_to_128_characters() -> None:
-    assert route("nodes/" + "\u2603" * 128 + "/etags")
-    with pytest.raises(HTTPError) as caught:
-        route(f"nodes/{'x' * 129}/resources/x/values")
-    assert caught.value.status == 400
+    assert resolve_route("nodes/" + "\u2603" * 128 + "/etags")
+    with pytest.raises(HTTPError) as exc_info:
+        resolve_route(f"nodes/{'x' * 129}/resources/x/values")
+    assert exc_info.value.status == 400
 
 
 def test_ascii_integer_is_an_id() -> None:
@@ -81,15 +81,15 @@ def test_ascii_integer_is_an_id() -> None:
 
 
 @pytest.mark.parametrize("text", ["9" * 5000, "2x", "\u00b2", "\u0663", "\uff11", "\u2167", "\U0001d7d9", ""])
-def test_other_text_is_a_name(text: str) -> None:
+def test_text_other_than_an_ascii_integer_is_a_name(text: str) -> None:
     assert parse_id_or_name(text) == text
 
 
-def test_valid_id_range() -> None:
+def test_valid_ids_are_non_negative_and_fit_in_63_bits() -> None:
     assert [is_valid_id(number) for number in (0, 2**63 - 1, 2**63, -1)] == [True, True, False, False]
 
 
 @given(st.lists(st.sampled_from(["a", "resources", "values", "etags", "keys", "set", "history", "revert", ""])))
 def test_arbitrary_paths_raise_only_http_error(segments: list[str]) -> None:
     with contextlib.suppress(HTTPError):
-        route("/".join(segments))
+        resolve_route("/".join(segments))

@@ -26,12 +26,12 @@ from tests.web.servers import create_certificate
 
 
 def test_server_creates_a_token_serves_and_stops_cleanly(tmp_path: Path) -> None:
-    state = tmp_path / "state"
+    state_dir = tmp_path / "state"
     environ = {name: value for name, value in os.environ.items() if name != "HOME"}
-    with run_configdb_server("--state", str(state), environ=environ) as (url, process):
+    with run_configdb_server("--state", str(state_dir), environ=environ) as (url, process):
         assert process.stdout is not None
-        token = (state / "configdb.token").read_text()
-        assert str(state / "configdb.token") in process.stdout.readline()
+        token = (state_dir / "configdb.token").read_text()
+        assert str(state_dir / "configdb.token") in process.stdout.readline()
         assert requests.get(url + "/components", timeout=20).status_code == 401
         headers = {"X-Auth-Token": token, "X-Configdb-Author": "Zo%C3%AB"}
         create_sample_environment(url, headers)
@@ -51,11 +51,11 @@ def test_server_creates_a_token_serves_and_stops_cleanly(tmp_path: Path) -> None
         stdout, stderr = process.communicate(timeout=20)
         assert (process.returncode, stdout, stderr) == (0, "", "")
         assert token not in stdout + stderr
-    assert {path.name for path in state.iterdir()} == {"configdb.sqlite", "configdb.sqlite.lock", "configdb.token"}
-    assert {path.stat().st_mode & 0o777 for path in state.iterdir()} == {0o600}
+    assert {path.name for path in state_dir.iterdir()} == {"configdb.sqlite", "configdb.sqlite.lock", "configdb.token"}
+    assert {path.stat().st_mode & 0o777 for path in state_dir.iterdir()} == {0o600}
 
 
-def test_encoded_slash_long_url_and_truncated_body(tmp_path: Path) -> None:
+def test_server_accepts_long_urls_and_rejects_truncated_bodies(tmp_path: Path) -> None:
     with run_configdb_server("--state", str(tmp_path / "state"), "--auth", "none", "--workers", "1") as (url, _):
         create_sample_environment(url)
         assert requests.get(f"{url}/environments/5/resources/override%2Fplugins/values", timeout=20).status_code == 404
@@ -75,7 +75,7 @@ def test_encoded_slash_long_url_and_truncated_body(tmp_path: Path) -> None:
         assert requests.get(f"{url}{NODE}/values", timeout=20).json() == {}
 
 
-def test_tls(tmp_path: Path) -> None:
+def test_server_serves_https_and_rejects_a_missing_key_file(tmp_path: Path) -> None:
     certificate, key = create_certificate(tmp_path)
     arguments = ["--state", str(tmp_path / "state"), "--tls-cert", str(certificate), "--tls-key", str(key)]
     with run_configdb_server(*arguments, "--workers", "1") as (url, _):
@@ -98,9 +98,9 @@ def test_tls(tmp_path: Path) -> None:
     ],
 )
 def test_unsafe_exposure_is_rejected(host: str, options: GunicornOptions, unauthenticated: bool, fragment: str) -> None:
-    with pytest.raises(SettingsError) as caught:
+    with pytest.raises(SettingsError) as exc_info:
         check_exposure(ListenAddress(host, 0), options, unauthenticated=unauthenticated)
-    assert fragment in str(caught.value)
+    assert fragment in str(exc_info.value)
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "127.9.9.9", "::1", "localhost"])
@@ -109,7 +109,7 @@ def test_loopback_needs_no_authentication_or_tls(host: str) -> None:
     check_exposure(ListenAddress(host, 0), GunicornOptions(behind_proxy=True), unauthenticated=False)
 
 
-def test_parse_listen_address() -> None:
+def test_listen_address_must_be_host_and_port() -> None:
     assert parse_listen_address("127.0.0.1:0") == ListenAddress("127.0.0.1", 0)
     assert parse_listen_address("[::1]:8082").format() == "[::1]:8082"
     for text in ("", "127.0.0.1", ":80", "::1:80", "a:b", "a:65536", "a:-1", "a: 1", "[]:1"):
@@ -118,7 +118,7 @@ def test_parse_listen_address() -> None:
 
 
 def test_busy_address_and_bad_token_files_are_reported(tmp_path: Path) -> None:
-    def get_error(*arguments: str) -> str:
+    def get_startup_error(*arguments: str) -> str:
         result = CliRunner().invoke(serve, ["configdb", "--state", str(tmp_path / "state"), *arguments])
         assert isinstance(result.exception, ConfigDBSyncError), result.output
         return str(result.exception)
@@ -127,16 +127,16 @@ def test_busy_address_and_bad_token_files_are_reported(tmp_path: Path) -> None:
         busy_socket.bind(("127.0.0.1", 0))
         busy_socket.listen()
         port = busy_socket.getsockname()[1]
-        assert f"127.0.0.1:{port}" in get_error("--listen", f"127.0.0.1:{port}")
+        assert f"127.0.0.1:{port}" in get_startup_error("--listen", f"127.0.0.1:{port}")
     token_file = tmp_path / "token"
-    assert "No such file" in get_error("--token-file", str(token_file))
+    assert "No such file" in get_startup_error("--token-file", str(token_file))
     token_file.write_text("short")
     token_file.chmod(0o600)
-    assert "16" in get_error("--token-file", str(token_file))
+    assert "16" in get_startup_error("--token-file", str(token_file))
     token_file.write_text("long-enough-but-open")
     token_file.chmod(0o640)
-    assert "chmod 0600" in get_error("--token-file", str(token_file))
-    assert "--auth token" in get_error("--auth", "none", "--listen", "0.0.0.0:0")
+    assert "chmod 0600" in get_startup_error("--token-file", str(token_file))
+    assert "--auth token" in get_startup_error("--auth", "none", "--listen", "0.0.0.0:0")
 
 
 WRITER_SCRIPT = """
@@ -156,12 +156,12 @@ application.close()
 
 
 def test_server_and_embedded_processes_share_one_database_file(tmp_path: Path) -> None:
-    state = tmp_path / "state"
-    with run_configdb_server("--state", str(state), "--auth", "none") as (url, _):
+    state_dir = tmp_path / "state"
+    with run_configdb_server("--state", str(state_dir), "--auth", "none") as (url, _):
         create_sample_environment(url)
         assert requests.put(f"{url}{NODE}/values", json={}, timeout=20).status_code == 204
-        database = f"sqlite:///{state / 'configdb.sqlite'}"
-        command = [sys.executable, "-W", "error", "-c", WRITER_SCRIPT, database]
+        database_url = f"sqlite:///{state_dir / 'configdb.sqlite'}"
+        command = [sys.executable, "-W", "error", "-c", WRITER_SCRIPT, database_url]
         processes = [
             subprocess.Popen([*command, f"process{number}", NODE], stderr=subprocess.PIPE, text=True)
             for number in range(2)
@@ -179,24 +179,24 @@ def test_server_and_embedded_processes_share_one_database_file(tmp_path: Path) -
         expected = {f"http-{number}": number for number in range(30)}
         expected |= {f"process{index}-{number}": number for index in range(2) for number in range(15)}
         assert requests.get(f"{url}{NODE}/values", timeout=20).json() == expected
-        application = create_app(database)
+        application = create_app(database_url)
         try:
             assert Api(application).request_ok("GET", NODE + "/values") == expected
         finally:
             application.close()
 
 
-def test_two_workers_on_postgresql(cluster: Any) -> None:
-    url = cluster.create("served")
-    with run_configdb_server("--auth", "none", "--configdb-database", url) as (address, _):
-        create_sample_environment(address)
-        assert requests.put(f"{address}{NODE}/values", json={}, timeout=20).status_code == 204
+def test_two_workers_on_postgresql_lose_no_key_update(cluster: Any) -> None:
+    database_url = cluster.create("served")
+    with run_configdb_server("--auth", "none", "--configdb-database", database_url) as (url, _):
+        create_sample_environment(url)
+        assert requests.put(f"{url}{NODE}/values", json={}, timeout=20).status_code == 204
 
-        def put(number: int) -> int:
+        def put_key(number: int) -> int:
             body = [[f"k{number}", number]]
-            return requests.put(f"{address}{NODE}/values/keys/set", json=body, timeout=60).status_code
+            return requests.put(f"{url}{NODE}/values/keys/set", json=body, timeout=60).status_code
 
         with ThreadPoolExecutor(20) as pool:
-            assert Counter(pool.map(put, range(40))) == {204: 40}
-        document = requests.get(f"{address}{NODE}/values", timeout=20).json()
+            assert Counter(pool.map(put_key, range(40))) == {204: 40}
+        document = requests.get(f"{url}{NODE}/values", timeout=20).json()
         assert document == {f"k{number}": number for number in range(40)}

@@ -12,7 +12,7 @@ from configdb_sync.http.transport import InProcessTransport
 from tests.peers import postgresql
 
 
-def test_a_put_takes_three_statements(cluster: postgresql.Cluster) -> None:
+def test_put_executes_three_sql_statements(cluster: postgresql.Cluster) -> None:
     with closing(create_app(cluster.create("statements"))) as application:
         client = open_client(InProcessTransport(application))
         component = client.create_component("fuel", ["astute"])

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.http.session import RetryPolicy, is_ambiguous, parse_retry_after
+from configdb_sync.http.session import RetryPolicy, may_have_taken_effect, parse_retry_after
 
 POLICY = RetryPolicy(attempts=5, initial_delay=0.2, max_delay=5.0, max_retry_after=60.0, max_elapsed=100.0)
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -38,7 +38,7 @@ def test_permanent_failures_are_not_retried(status: int) -> None:
     assert get_delay(status) is None
 
 
-def test_conflict_is_retried_on_request() -> None:
+def test_409_is_retried_if_retry_on_conflict_is_set() -> None:
     assert get_delay(409, retry_on_conflict=True) is not None
 
 
@@ -74,8 +74,12 @@ def test_delay_is_positive_and_within_the_limits(
     assert delay is None or (0 < delay <= 60 and elapsed + delay <= 100)
 
 
-def test_only_lost_responses_are_ambiguous() -> None:
-    assert [status for status in (None, 409, 429, 500, 502, 503, 504) if is_ambiguous(status)] == [None, 502, 504]
+def test_only_lost_connections_and_gateway_errors_may_have_taken_effect() -> None:
+    assert [status for status in (None, 409, 429, 500, 502, 503, 504) if may_have_taken_effect(status)] == [
+        None,
+        502,
+        504,
+    ]
 
 
 @pytest.mark.parametrize(
@@ -94,11 +98,11 @@ def test_only_lost_responses_are_ambiguous() -> None:
         ("٣", None),
     ],
 )
-def test_parse_retry_after(header: str | None, seconds: float | None) -> None:
+def test_retry_after_is_parsed_as_seconds_or_a_date(header: str | None, seconds: float | None) -> None:
     assert parse_retry_after(header, NOW) == seconds
 
 
 @given(st.text(max_size=40))
-def test_any_retry_after_header_is_handled(header: str) -> None:
+def test_any_retry_after_header_gives_none_or_a_non_negative_delay(header: str) -> None:
     seconds = parse_retry_after(header, NOW)
     assert seconds is None or seconds >= 0

@@ -69,7 +69,7 @@ def test_post_is_not_retried(failure: ScriptStep) -> None:
     assert len(transport.requests) == 1
 
 
-def test_conflict_is_retried_only_on_request() -> None:
+def test_409_is_retried_only_if_retry_on_conflict_is_set() -> None:
     transport, session = create_session(json_response(409, "{}"), json_response(204, ""))
     assert session.call(PUT).status == 204
     transport, session = create_session(json_response(409, '{"msg": "already exists"}'))

@@ -22,13 +22,13 @@ def token_file(tmp_path: Path) -> Path:
 
 def test_token_file_is_reread_after_a_rejection(token_file: Path) -> None:
     token_file.write_text("one\n")
-    source = tokens.from_file(token_file)
-    assert source.get_token() == "one"
+    token_source = tokens.from_file(token_file)
+    assert token_source.get_token() == "one"
     token_file.write_text("two")
-    assert source.get_token() == "one"
-    assert source.renew("one") == "two"
-    assert source.renew("one") == "two"
-    assert source.renew("two") is None
+    assert token_source.get_token() == "one"
+    assert token_source.renew("one") == "two"
+    assert token_source.renew("one") == "two"
+    assert token_source.renew("two") is None
 
 
 def test_concurrent_renewals_fetch_one_token() -> None:
@@ -38,10 +38,10 @@ def test_concurrent_renewals_fetch_one_token() -> None:
         fetches.append(1)
         return f"token-{len(fetches)}"
 
-    source = tokens.RenewableToken(fetch)
-    assert source.get_token() == "token-1"
+    token_source = tokens.RenewableToken(fetch)
+    assert token_source.get_token() == "token-1"
     with ThreadPoolExecutor(8) as pool:
-        assert list(pool.map(source.renew, ["token-1"] * 8)) == ["token-2"] * 8
+        assert list(pool.map(token_source.renew, ["token-1"] * 8)) == ["token-2"] * 8
     assert len(fetches) == 2
 
 
@@ -75,6 +75,6 @@ def test_missing_token_file_is_an_error(tmp_path: Path) -> None:
 
 
 def test_fixed_token_cannot_be_renewed() -> None:
-    source = tokens.FixedToken("CANARY")
-    assert source.renew("CANARY") is None
-    assert "CANARY" not in repr(source)
+    token_source = tokens.FixedToken("CANARY")
+    assert token_source.renew("CANARY") is None
+    assert "CANARY" not in repr(token_source)

@@ -20,7 +20,7 @@ def test_notes_belong_to_one_environment_of_one_server(
     store_database: Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(changes, "resolve_address", Mock())
-    monkeypatch.setattr(changes, "rewrite", Mock())
+    monkeypatch.setattr(changes, "update_document", Mock())
     owners = [("http://a.example", 1), ("http://a.example", 2), ("http://b.example", 1)]
     body = compress_json({"notes": [{**NOTE, "key": ["a"]}, {**NOTE, "key": ["b"]}, {**NOTE, "key": []}, "malformed"]})
     rows = [{"server": server, "environment": environment_id, "body": body} for server, environment_id in owners]

@@ -83,6 +83,7 @@ class Server:
         return "\r\n".join(lines).encode("latin-1")
 
     def get(self, *headers: str) -> Response:
+        """Send an authenticated GET for ``path`` on a new connection, and return the response."""
         (response,) = parse_responses(self.exchange(self.build_head("GET", self.path, "Connection: close", *headers)))
         return response
 
@@ -131,19 +132,21 @@ def parse_responses(content: bytes) -> list[Response]:
 @contextlib.contextmanager
 def run_service(kind: str, directory: Path, certificate: tuple[Path, Path] | None, *arguments: str) -> Iterator[Server]:
     """Run a service that waits only ``GRACE_SECONDS`` for slow clients."""
-    state, log = directory / "state", directory / "log"
+    state_dir, log_path = directory / "state", directory / "log"
     command = [sys.executable, "-c", _START_SCRIPT, *_ARGUMENTS[kind], *arguments]
     if certificate is not None:
         certificate_file, key_file = certificate
         command += ["--tls-cert", str(certificate_file), "--tls-key", str(key_file)]
-    with log.open("w") as file:
-        process = subprocess.Popen(command, env=build_environ(state), stdout=subprocess.PIPE, stderr=file, text=True)
+    with log_path.open("w") as log_file:
+        process = subprocess.Popen(
+            command, env=build_environ(state_dir), stdout=subprocess.PIPE, stderr=log_file, text=True
+        )
         try:
             assert process.stdout is not None
             match = _URL_PATTERN.search(process.stdout.readline())
-            assert match is not None, log.read_text()
-            token = (state / f"{kind}.token").read_text().strip()
-            yield Server(kind, int(match[1]), certificate is not None, log, token)
+            assert match is not None, log_path.read_text()
+            token = (state_dir / f"{kind}.token").read_text().strip()
+            yield Server(kind, int(match[1]), certificate is not None, log_path, token)
         finally:
             process.terminate()
             process.communicate(timeout=TIMEOUT_SECONDS)

@@ -33,7 +33,7 @@ def test_different_tag_does_not_match(value: str) -> None:
     assert not is_rejected("If-None-Match", value)
 
 
-def test_weak_tag_matches_only_if_none_match() -> None:
+def test_weak_tag_counts_for_if_none_match_but_not_for_if_match() -> None:
     assert is_rejected("If-Match", 'W/"T"')
     assert is_rejected("If-None-Match", 'W/"T"')
 
@@ -67,9 +67,9 @@ def test_wildcard_matches_if_the_resource_exists() -> None:
 )
 @pytest.mark.parametrize("name", ["If-Match", "If-None-Match"])
 def test_malformed_header_returns_400(name: str, value: str) -> None:
-    with pytest.raises(HTTPError) as caught:
+    with pytest.raises(HTTPError) as exc_info:
         read_preconditions(build_environ(name, value))
-    assert caught.value.status == 400
+    assert exc_info.value.status == 400
 
 
 @given(st.text(st.characters(max_codepoint=255), max_size=20))
@@ -84,7 +84,7 @@ def test_missing_headers_impose_no_condition() -> None:
     assert conditions.passes_if_none_match("x")
 
 
-def test_existence_defaults_to_having_an_etag() -> None:
+def test_resource_exists_by_default_if_it_has_an_etag() -> None:
     for value, matches_existing_resource in (("*", True), ('"T"', True), ('"a"', False)):
         conditions = read_preconditions(build_environ("If-Match", value))
         assert conditions.passes_if_match("T", "U") is matches_existing_resource

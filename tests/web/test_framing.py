@@ -13,20 +13,20 @@ from configdb_sync.web.framing import BodyState, ChunkedBody, FixedLengthBody, i
     chunks=st.lists(st.binary(min_size=1, max_size=40), max_size=6),
     trailer=st.sampled_from([b"", b"X: y\r\n", b"X: y\r\nZ: 1\r\n"]),
     extension=st.sampled_from([b"", b";a", b' ; a="b"']),
-    rest=st.binary(max_size=20),
-    cuts=st.sets(st.integers(0, 400)),
+    next_request=st.binary(max_size=20),
+    split_offsets=st.sets(st.integers(0, 400)),
 )
 def test_chunked_body_end_is_found_however_it_is_split(
-    chunks: list[bytes], trailer: bytes, extension: bytes, rest: bytes, cuts: set[int]
+    chunks: list[bytes], trailer: bytes, extension: bytes, next_request: bytes, split_offsets: set[int]
 ) -> None:
     encoded_body = b"".join(b"%x%s\r\n%s\r\n" % (len(chunk), extension, chunk) for chunk in chunks)
     encoded_body += b"0\r\n" + trailer + b"\r\n"
-    body = ChunkedBody(limit=10_000)
-    for cut in sorted(cuts):
-        if cut < len(encoded_body):
-            assert body.scan(bytearray(encoded_body[:cut])) is BodyState.INCOMPLETE
-    assert body.scan(bytearray(encoded_body + rest)) is BodyState.COMPLETE
-    assert body.end == len(encoded_body)
+    scanner = ChunkedBody(limit=10_000)
+    for offset in sorted(split_offsets):
+        if offset < len(encoded_body):
+            assert scanner.scan(bytearray(encoded_body[:offset])) is BodyState.INCOMPLETE
+    assert scanner.scan(bytearray(encoded_body + next_request)) is BodyState.COMPLETE
+    assert scanner.end == len(encoded_body)
 
 
 @pytest.mark.parametrize(

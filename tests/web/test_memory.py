@@ -20,12 +20,12 @@ def worker() -> Any:
     instance = object.__new__(Worker)
     instance._connections, instance.nr_conns = set(), 0
     instance.log_lines = []
-    instance._rejections = RejectionLog(instance.log_lines.append)
+    instance._rejection_log = RejectionLog(instance.log_lines.append)
     instance.app, instance.cfg = SimpleNamespace(body_limit=MIB), SimpleNamespace(threads=4)
     return instance
 
 
-def add_connection(worker: Any, size: int, phase: Phase) -> Connection:
+def add_connection(worker: Any, buffered_bytes: int, phase: Phase) -> Connection:
     server_socket, client_socket = socket.socketpair()
     client_socket.close()
     new_connection = Connection(
@@ -36,14 +36,14 @@ def add_connection(worker: Any, size: int, phase: Phase) -> Connection:
         timeouts=ClientTimeouts(),
         phase=phase,
         deadline=0.0,
-        received=bytearray(size),
+        input_buffer=bytearray(buffered_bytes),
     )
     worker._connections.add(new_connection)
     worker.nr_conns += 1
     return new_connection
 
 
-def test_largest_waiting_connection_is_closed_above_the_limit(worker: Any) -> None:
+def test_connection_with_the_largest_buffer_is_closed_above_the_memory_limit(worker: Any) -> None:
     small, large = add_connection(worker, 20 * MIB, Phase.BODY), add_connection(worker, 40 * MIB, Phase.BODY)
     worker._enforce_memory_limit()
     assert worker.nr_conns == 2

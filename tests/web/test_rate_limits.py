@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.common.clock import SystemClock
-from configdb_sync.web.access import RateLimitedAccess, TokenAccess, TokenBuckets, create_buckets
+from configdb_sync.web.access import RateLimitedAccess, TokenAccess, TokenBuckets, create_rate_limiter
 from configdb_sync.web.errors import HTTPError
 from tests.support.clocks import ManualClock
 
@@ -39,16 +39,16 @@ def test_error_has_a_retry_after_header(rate: float, retry_after: str) -> None:
     buckets = TokenBuckets(clock, rate, burst=1)
     buckets.take("a")
     for method in (buckets.take, buckets.check):
-        with pytest.raises(HTTPError) as caught:
+        with pytest.raises(HTTPError) as exc_info:
             method("a")
-        assert caught.value.status == 429
-        assert caught.value.headers == (("Retry-After", retry_after),)
+        assert exc_info.value.status == 429
+        assert exc_info.value.headers == (("Retry-After", retry_after),)
     clock.advance(float(retry_after))
     buckets.check("a")
     buckets.take("a")
 
 
-def test_check_takes_no_token() -> None:
+def test_checking_a_bucket_does_not_consume_a_token() -> None:
     buckets = TokenBuckets(ManualClock(), rate=1, burst=1)
     for _ in range(5):
         buckets.check("a")
@@ -64,8 +64,8 @@ def test_number_of_buckets_is_bounded() -> None:
 
 
 def test_zero_rate_disables_the_limit() -> None:
-    assert create_buckets(SystemClock(), 0) is None
-    buckets = create_buckets(ManualClock(), 0.1)
+    assert create_rate_limiter(SystemClock(), 0) is None
+    buckets = create_rate_limiter(ManualClock(), 0.1)
     assert buckets is not None
     assert try_take(buckets, "a")
 

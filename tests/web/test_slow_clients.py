@@ -44,7 +44,7 @@ def test_stalled_clients_are_closed_while_others_are_served(server: Server) -> N
     assert server.get().status == 200
 
 
-def test_clients_that_do_not_read_hold_no_thread(tls_configdb_server: Server) -> None:
+def test_clients_that_do_not_read_their_response_do_not_block_other_requests(tls_configdb_server: Server) -> None:
     """Only ConfigDB has responses that exceed the socket buffers."""
     server = tls_configdb_server
     assert (
@@ -64,13 +64,14 @@ def test_clients_that_do_not_read_hold_no_thread(tls_configdb_server: Server) ->
 
 
 def send_json(server: Server, method: str, path: str, value: object) -> int:
+    """Send ``value`` as the JSON body of an authenticated request, and return the response's status."""
     body = json.dumps(value).encode()
     headers = ("Connection: close", "Content-Type: application/json", f"Content-Length: {len(body)}")
     (response,) = parse_responses(server.exchange(server.build_head(method, path, *headers) + body))
     return response.status
 
 
-def test_trickling_body_times_out(plain_tenant_server: Server) -> None:
+def test_body_sent_too_slowly_gets_408(plain_tenant_server: Server) -> None:
     """An occasional byte does not keep a connection open, because a minimum rate applies."""
     with plain_tenant_server.connect() as connection:
         head = f"POST {plain_tenant_server.path} HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n"

@@ -1,4 +1,4 @@
-"""A busy worker briefly leaves a new connection to a less busy one."""
+"""A busy worker waits briefly before accepting a connection, so that a less busy one can accept it."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def test_busier_worker_waits_while_another_has_idle_threads(
     other_worker_age = 1000
     loads.record(other_worker_age, other_load or 0)
     if other_load is None:  # The other worker has exited.
-        loads.forget(other_worker_age)
+        loads.clear_slot(other_worker_age)
     worker: Any = object.__new__(Worker)
     worker.app, worker.cfg = SimpleNamespace(loads=loads), SimpleNamespace(threads=4)
     worker.age, worker.nr_conns = 1, own_load
