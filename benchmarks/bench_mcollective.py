@@ -146,7 +146,7 @@ def _print_read_figures(config: str, node_count: str) -> None:
 
 def _collect_replies(bus: BusRpc, settings: BusSettings, node_ids: list[str]) -> Iterator[bytes]:
     """Yield the messages with which the nodes reply to a read."""
-    command = CommandBuilder().read([b"/etc/hiera"])
+    command = CommandBuilder().build_read_command([b"/etc/hiera"])
     for outcome in bus.call("execute_shell_command", "execute", {"cmd": command}, node_ids, timeout=60):
         data = {name: value.decode() if isinstance(value, bytes) else value for name, value in outcome.data.items()}  # type: ignore[union-attr]
         body = node_messages.build_rpc_reply(0, "OK", data)

@@ -50,13 +50,15 @@ class LoginRefusedError(BusError):
 class BrokerConnection:
     """An authenticated STOMP connection to one broker."""
 
-    def __init__(self, host: BrokerHost, settings: BusSettings, clock: transport.MonotonicClock, name: str) -> None:
-        """Connect and log in within the connect timeout. ``name`` becomes part of the reply queue's name.
+    def __init__(
+        self, host: BrokerHost, settings: BusSettings, clock: transport.MonotonicClock, reply_queue_name: str
+    ) -> None:
+        """Connect and log in within the connect timeout. ``reply_queue_name`` becomes part of the reply queue's name.
 
         Raises ``BrokerUnreachableError`` or ``LoginRefusedError``.
         """
         self.host = host
-        self.reply_queue: ReplyQueue = settings.connector.build_reply_queue(name)
+        self.reply_queue: ReplyQueue = settings.connector.build_reply_queue(reply_queue_name)
         self._settings = settings
         self._clock = clock
         self._inbox = Inbox()
@@ -73,13 +75,13 @@ class BrokerConnection:
 
     def send(self, target: Destination, body: bytes) -> None:
         """Send a message. Raises ``BrokerLostError``."""
-        with self._annotate_errors("call"):
+        with self._translate_connection_errors("call"):
             self._connection.send(target.destination, body, headers=dict(target.headers))
 
-    def subscribe(self, destination: str, name: str) -> None:
+    def subscribe(self, destination: str, subscription_id: str) -> None:
         """Subscribe to a destination, whose messages ``receive`` then returns. Raises ``BrokerLostError``."""
-        with self._annotate_errors("subscribe"):
-            self._connection.subscribe(destination, name)
+        with self._translate_connection_errors("subscribe"):
+            self._connection.subscribe(destination, subscription_id)
 
     def receive(self, timeout: float) -> Message | None:
         """Return the next message, or None if none arrives within ``timeout`` seconds. Raises ``BrokerLostError``."""
@@ -92,7 +94,7 @@ class BrokerConnection:
                 return message
             remaining = deadline - self._clock()
             try:
-                with self._annotate_errors("call"):
+                with self._translate_connection_errors("call"):
                     self._transport.poll(min(max(remaining, 0.0), _POLL_SECONDS))
             except BrokerLostError:
                 if self._inbox.size:
@@ -101,7 +103,7 @@ class BrokerConnection:
             idle_seconds = self._clock() - max(self._transport.last_received_at, started_at)
             if self._heartbeat_timeout and idle_seconds > self._heartbeat_timeout:
                 self._transport.close()
-                raise self._build_lost_error(f"no data or heartbeat received for {idle_seconds:.0f} s")
+                raise self._build_connection_lost_error(f"no data or heartbeat received for {idle_seconds:.0f} s")
             if remaining <= 0:
                 return self._inbox.pop()
 
@@ -121,6 +123,7 @@ class BrokerConnection:
         self._transport.close()
 
     def _open_transport(self) -> PollingTransport:
+        """Connect to the broker, start TLS if it is configured, and return the transport. Does not log in."""
         phase = "connect"
         sock: socket.socket | None = None
         try:
@@ -146,9 +149,13 @@ class BrokerConnection:
 
     def _log_in(self) -> float:
         """Log in and return the heartbeat timeout in seconds, or 0 if heartbeats are disabled."""
-        interval = self._settings.heartbeat
+        heartbeat_seconds = self._settings.heartbeat
         # Do not offer to send heartbeats: no thread would send them while the caller processes a reply.
-        headers = {"heart-beat": f"0,{interval * 1000 - _HEARTBEAT_MARGIN_MILLISECONDS}"} if interval else {}
+        headers = (
+            {"heart-beat": f"0,{heartbeat_seconds * 1000 - _HEARTBEAT_MARGIN_MILLISECONDS}"}
+            if heartbeat_seconds
+            else {}
+        )
         try:
             self._connection.connect(self.host.user, self.host.password, headers=headers, with_connect_command=True)
             while self._inbox.connected_headers is None and self._inbox.error is None:
@@ -178,10 +185,10 @@ class BrokerConnection:
                 hint="use a broker with STOMP 1.1 support, such as RabbitMQ with the rabbitmq_stomp plugin",
                 phase="login",
             )
-        return _compute_heartbeat_timeout(self._inbox.connected_headers.get("heart-beat", "0,0"), interval)
+        return _compute_heartbeat_timeout(self._inbox.connected_headers.get("heart-beat", "0,0"), heartbeat_seconds)
 
     @contextmanager
-    def _annotate_errors(self, phase: str) -> Iterator[None]:
+    def _translate_connection_errors(self, phase: str) -> Iterator[None]:
         """Add the host and phase to connection errors, and raise one if the broker sent an ERROR frame."""
         try:
             yield
@@ -189,9 +196,9 @@ class BrokerConnection:
                 self._transport.close()
                 raise BrokerLostError("the broker closed the connection")
         except BrokerLostError as error:
-            raise self._build_lost_error(error.message, phase) from error
+            raise self._build_connection_lost_error(error.message, phase) from error
 
-    def _build_lost_error(self, reason: str, phase: str = "call") -> BrokerLostError:
+    def _build_connection_lost_error(self, reason: str, phase: str = "call") -> BrokerLostError:
         broker_message = None
         if self._inbox.error is not None:
             # The broker sent its reason just before it closed the connection.
@@ -205,9 +212,9 @@ class BrokerConnection:
             is_permanent=broker_message is not None and _PERMANENT_ERROR_PATTERN.search(broker_message) is not None,
         )
 
-    def _format_broker_error(self, error: str) -> str:
+    def _format_broker_error(self, broker_message: str) -> str:
         # Mask before truncating, or part of a secret could survive.
-        return self._mask_secrets(sanitize_line(self._mask_secrets(error))) or "no reason given"
+        return self._mask_secrets(sanitize_line(self._mask_secrets(broker_message))) or "no reason given"
 
     def _mask_secrets(self, text: str) -> str:
         for secret in self._settings.secrets:
@@ -271,7 +278,7 @@ class BrokerPool:
     def _connect(self, retry_seconds: float) -> BrokerConnection:
         """Try each host in turn, with backoff between rounds, and return the first connection that succeeds."""
         hosts = self._settings.hosts
-        failures: dict[str, BusError] = {}
+        errors_by_host: dict[str, BusError] = {}
         deadline = self._clock.monotonic() + retry_seconds
         attempts = 0
         candidate_indexes = set(range(len(hosts)))
@@ -290,7 +297,7 @@ class BrokerPool:
                     # A broker may reject valid credentials while it is restarting.
                     if isinstance(error, LoginRefusedError) and self._clock.monotonic() >= deadline:
                         raise
-                    failures[str(hosts[index])] = error
+                    errors_by_host[str(hosts[index])] = error
                     if isinstance(error, IncompatibleBrokerError):
                         candidate_indexes.remove(index)
                     _log.debug("%s", error)
@@ -299,14 +306,14 @@ class BrokerPool:
                     self._preferred_index = index
                     return connection
         if len(hosts) == 1:
-            failure = failures[str(hosts[0])]
+            failure = errors_by_host[str(hosts[0])]
             error_type = (
                 IncompatibleBrokerError if isinstance(failure, IncompatibleBrokerError) else BrokerUnreachableError
             )
             raise error_type(_append_attempt_count(failure.message, attempts), hint=failure.hint, phase=failure.phase)
         raise BrokerUnreachableError(
             _append_attempt_count(
-                "; ".join(str(replace(failure, hint=None)) for failure in failures.values()), attempts
+                "; ".join(str(replace(failure, hint=None)) for failure in errors_by_host.values()), attempts
             ),
             hint=_UNREACHABLE_HINT,
             phase="connect",
@@ -317,22 +324,22 @@ def _append_attempt_count(message: str, attempts: int) -> str:
     return f"{message} (tried {attempts} times)" if attempts > 1 else message
 
 
-def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, identity: str) -> str:
+def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, probe_identity: str) -> str:
     """Check a broker without involving any node, by sending a message to ourselves through both exchanges.
 
-    ``identity`` must not belong to a real node. Each step may take up to the connect timeout. Returns the host and its
-    TLS status for display. Raises ``BusError``.
+    ``probe_identity`` must not belong to a real node. Each step may take up to the connect timeout. Returns the host
+    and its TLS status for display. Raises ``BusError``.
     """
-    connection = BrokerConnection(host, settings, clock.monotonic, identity)
+    connection = BrokerConnection(host, settings, clock.monotonic, probe_identity)
     try:
         connector = settings.connector
         for exchange_kind, target in (
-            ("directed", connector.route_to_node(identity, connection.reply_queue)),
-            ("broadcast", connector.route_to_all(identity, connection.reply_queue)),
+            ("directed", connector.route_to_node(probe_identity, connection.reply_queue)),
+            ("broadcast", connector.route_to_all(probe_identity, connection.reply_queue)),
         ):
-            connection.subscribe(target.destination, f"{identity}-{exchange_kind}")
+            connection.subscribe(target.destination, f"{probe_identity}-{exchange_kind}")
             # Deliberately not a valid request, so that no node would act on it.
-            body = f"{identity} {exchange_kind}".encode("ascii")
+            body = f"{probe_identity} {exchange_kind}".encode("ascii")
             connection.send(target, body)
             if not _wait_for_echo(connection, body, settings.limits.connect_timeout, clock):
                 exchange = f"{settings.signer.collective}_{exchange_kind}"
@@ -348,6 +355,7 @@ def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, identity
 
 
 def _wait_for_echo(connection: BrokerConnection, body: bytes, timeout: float, clock: Clock) -> bool:
+    """Return whether a message with this ``body`` arrives within ``timeout`` seconds. Discards other messages."""
     deadline = clock.monotonic() + timeout
     while (remaining := deadline - clock.monotonic()) > 0:
         message = connection.receive(remaining)

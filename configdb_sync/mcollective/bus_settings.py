@@ -66,8 +66,8 @@ class RabbitMQConnector:
         return Destination(exchange if self.multiplex else f"{exchange}/{agent}", self._build_headers(reply_queue))
 
     def _build_headers(self, reply_queue: ReplyQueue) -> dict[str, str]:
-        expiration = min((self.ttl + _EXPIRATION_MARGIN_SECONDS) * 1000, _MAX_EXPIRATION_MILLISECONDS)
-        return {"reply-to": reply_queue.reply_to, "expiration": str(expiration), "mc_sender": self.sender}
+        expiration_milliseconds = min((self.ttl + _EXPIRATION_MARGIN_SECONDS) * 1000, _MAX_EXPIRATION_MILLISECONDS)
+        return {"reply-to": reply_queue.reply_to, "expiration": str(expiration_milliseconds), "mc_sender": self.sender}
 
 
 @dataclass(frozen=True)
@@ -159,26 +159,26 @@ class _ClientConfig:
     values: Mapping[str, str] = field(repr=False)
     environ: Mapping[str, str] = field(repr=False)
 
-    def get_string(self, name: str, default: str | None = None, variable: str | None = None) -> str:
-        value = self.get(name, variable) or default
+    def get_string(self, name: str, default: str | None = None, env_var: str | None = None) -> str:
+        value = self.get(name, env_var) or default
         if value is None:
             option = _format_option_name(name)
-            alternative = f" or set {variable}" if variable else ""
-            raise SettingsError(f"{self.file} has no {option}", hint=f"add the option to the file{alternative}")
+            alternative = f" or set {env_var}" if env_var else ""
+            raise SettingsError(f"{self.file} has no {option} option", hint=f"add the option to the file{alternative}")
         return value
 
-    def get(self, name: str, variable: str | None = None) -> str | None:
-        override = self.environ.get(variable) if variable else None
-        return override or self.values.get(name)
+    def get(self, name: str, env_var: str | None = None) -> str | None:
+        env_value = self.environ.get(env_var) if env_var else None
+        return env_value or self.values.get(name)
 
-    def get_int(self, name: str, default: int, low: int, high: int) -> int:
+    def get_int(self, name: str, default: int, minimum: int, maximum: int) -> int:
         value = self.values.get(name)
         if value is None:
             return default
-        if not (value.isascii() and value.isdigit() and len(value) < 12 and low <= int(value) <= high):
+        if not (value.isascii() and value.isdigit() and len(value) < 12 and minimum <= int(value) <= maximum):
             raise SettingsError(
                 f"{self.file}: {_format_option_name(name)} is {value[:40]!r}",
-                hint=f"set the option to an integer from {low} to {high}",
+                hint=f"set the option to an integer from {minimum} to {maximum}",
             )
         return int(value)
 
@@ -202,21 +202,21 @@ def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: i
         value = options.get_string(name, "activemq" if name == "connector" else "psk").lower()
         if value != required_value:
             raise SettingsError(
-                f"{file}: {name} is {value[:40]!r}", hint=f"set {name} to {required_value}, as Fuel does"
+                f"{file}: the option '{name}' is {value[:40]!r}", hint=f"set it to '{required_value}', as Fuel does"
             )
     if options.get_bool("rabbitmq.use_reply_exchange"):
         raise SettingsError(
             f"{file}: plugin.rabbitmq.use_reply_exchange is set", hint="remove the option; Fuel has no reply exchange"
         )
     options.get_string("rabbitmq.pool.size")  # raises if this required option is missing
-    pool_size = options.get_int("rabbitmq.pool.size", default=1, low=1, high=_MAX_POOL_SIZE)
+    pool_size = options.get_int("rabbitmq.pool.size", default=1, minimum=1, maximum=_MAX_POOL_SIZE)
     hosts = tuple(_parse_host(options, index) for index in range(1, pool_size + 1))
-    heartbeat = options.get_int("rabbitmq.heartbeat_interval", default=0, low=0, high=24 * 60 * 60)
+    heartbeat_seconds = options.get_int("rabbitmq.heartbeat_interval", default=0, minimum=0, maximum=24 * 60 * 60)
     return BusSettings(
         hosts=hosts,
         signer=_parse_signer(options, identity, uid),
         vhost=options.get_string("rabbitmq.vhost", "/"),
-        heartbeat=max(heartbeat, _MIN_HEARTBEAT_SECONDS) if heartbeat else 0,
+        heartbeat=max(heartbeat_seconds, _MIN_HEARTBEAT_SECONDS) if heartbeat_seconds else 0,
         base64=options.get_bool("rabbitmq.base64"),
         multiplex=options.get_bool("rabbitmq.agents_multiplex"),
         limits=limits,
@@ -231,18 +231,18 @@ def read_config(file: Path, environ: Mapping[str, str], *, identity: str, uid: i
 def _parse_signer(options: _ClientConfig, identity: str, uid: int) -> Signer:
     identity = options.get_string("identity", identity)
     if not IDENTITY_PATTERN.fullmatch(identity):
-        raise SettingsError(f"{options.file}: identity is {identity[:40]!r}", hint=_IDENTITY_HINT)
+        raise SettingsError(f"{options.file}: the option 'identity' is {identity[:40]!r}", hint=_IDENTITY_HINT)
     caller_type = options.get_string("psk.callertype", "uid")
     caller = f"identity={identity}" if caller_type == "identity" else f"uid={uid}"
     assert CALLER_PATTERN.fullmatch(caller)
     return Signer(
         identity=identity,
-        psk=options.get_string("psk", variable="MCOLLECTIVE_PSK").encode("utf-8", "surrogateescape"),
+        psk=options.get_string("psk", env_var="MCOLLECTIVE_PSK").encode("utf-8", "surrogateescape"),
         caller=caller,
         collective=options.get_string(
             "main_collective", options.get_string("collectives", "mcollective").split(",")[0].strip()
         ),
-        ttl=options.get_int("ttl", default=FUEL_TTL_SECONDS, low=1, high=_MAX_TTL_SECONDS),
+        ttl=options.get_int("ttl", default=FUEL_TTL_SECONDS, minimum=1, maximum=_MAX_TTL_SECONDS),
     )
 
 
@@ -250,9 +250,9 @@ def _parse_host(options: _ClientConfig, index: int) -> BrokerHost:
     option_prefix = f"rabbitmq.pool.{index}"
     return BrokerHost(
         name=options.get_string(f"{option_prefix}.host"),
-        port=options.get_int(f"{option_prefix}.port", default=61613, low=1, high=65535),
-        user=options.get_string(f"{option_prefix}.user", variable="STOMP_USER"),
-        password=options.get_string(f"{option_prefix}.password", variable="STOMP_PASSWORD"),
+        port=options.get_int(f"{option_prefix}.port", default=61613, minimum=1, maximum=65535),
+        user=options.get_string(f"{option_prefix}.user", env_var="STOMP_USER"),
+        password=options.get_string(f"{option_prefix}.password", env_var="STOMP_PASSWORD"),
         tls=_parse_tls(options, index) if options.get_bool(f"{option_prefix}.ssl") else None,
     )
 
@@ -271,14 +271,16 @@ def _parse_tls(options: _ClientConfig, index: int) -> BrokerTLS:
 
 
 def _read_all_options(file: Path) -> dict[str, str]:
-    values = {name.removeprefix("plugin."): value for name, value in _read_option_file(file)}
-    directory = file.parent / "plugin.d"
-    for plugin_file in sorted(directory.glob("*.cfg")) if directory.is_dir() else ():
-        values |= {f"{plugin_file.stem}.{name}": value for name, value in _read_option_file(plugin_file)}
-    return values
+    """Return the options from ``file`` and its ``plugin.d`` directory, without their ``plugin.`` prefix."""
+    options = {name.removeprefix("plugin."): value for name, value in _read_option_file(file)}
+    plugin_dir = file.parent / "plugin.d"
+    for plugin_file in sorted(plugin_dir.glob("*.cfg")) if plugin_dir.is_dir() else ():
+        options |= {f"{plugin_file.stem}.{name}": value for name, value in _read_option_file(plugin_file)}
+    return options
 
 
 def _read_option_file(file: Path) -> list[tuple[str, str]]:
+    """Return the (name, value) pairs in a configuration file, in order. Raises ``SettingsError``."""
     try:
         content = file.read_bytes()
     except OSError as error:

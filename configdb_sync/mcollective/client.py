@@ -83,7 +83,7 @@ class BusRpc(Rpc):
             if id(data) not in body_cache:
                 body_cache[id(data)] = envelope.build_rpc_request(agent, action, caller, data)
         bodies = {identity: body_cache[id(data)] for identity, data in requests.items()}
-        return self._start_call(agent, bodies, timeout, repeatable)
+        return self._prepare_call(agent, bodies, timeout, repeatable)
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         """Return the identities of the nodes that reply to a ping; see ``Rpc.discover``."""
@@ -108,12 +108,13 @@ class BusRpc(Rpc):
                 return sorted(reply_filter.responders, key=natural_sort_key)
 
     def _collect_pongs(
-        self, connection: BrokerConnection, reply_filter: _ReplyFilter, expected: set[str], timeout: float
+        self, connection: BrokerConnection, reply_filter: _ReplyFilter, expected_ids: set[str], timeout: float
     ) -> None:
+        """Send a ping, and gather the responders in ``reply_filter`` until all expected ones reply or time is up."""
         reply_filter.request_id = generate_message_id()
         deadline = self._clock.monotonic() + timeout
-        self._ping(connection, reply_filter.request_id)
-        while not expected or not expected <= reply_filter.responders:
+        self._send_ping(connection, reply_filter.request_id)
+        while not expected_ids or not expected_ids <= reply_filter.responders:
             message = connection.receive(max(0.0, deadline - self._clock.monotonic()))
             if message is None or self._clock.monotonic() > deadline + _GRACE_SECONDS:
                 return
@@ -122,16 +123,18 @@ class BusRpc(Rpc):
                 reply_filter.responders.discard(reply.sender)
                 self._increment_counter("unreadable")
 
-    def _start_call(
+    def _prepare_call(
         self, agent: str, bodies: Mapping[str, bytes], timeout: float, repeatable: bool
     ) -> Iterator[Outcome]:
         """Validate every identity and request size now, and return an iterator that performs the call lazily."""
-        connector, limit = self._settings.connector, self._settings.limits.request_bytes
+        connector, max_bytes = self._settings.connector, self._settings.limits.request_bytes
         for identity, body in bodies.items():
             connector.route_to_node(identity, connector.build_reply_queue(""))  # raises for an invalid identity
-            size = len(body) * 4 // 3 if self._settings.base64 else len(body)
-            if size > limit:
-                raise MarshalError(f"the request is {size} bytes, which exceeds the limit of {limit}", node=identity)
+            request_bytes = len(body) * 4 // 3 if self._settings.base64 else len(body)
+            if request_bytes > max_bytes:
+                raise MarshalError(
+                    f"the request is {request_bytes} bytes, which exceeds the limit of {max_bytes}", node=identity
+                )
         nodes = NodeQueue(bodies, self._settings.limits.window, timeout)
         return self._iter_outcomes(
             _Call(agent, bodies, timeout, nodes, _ReplyFilter(self._settings, bodies, self._increment_counter)),
@@ -139,6 +142,7 @@ class BusRpc(Rpc):
         )
 
     def _iter_outcomes(self, call: _Call, repeatable: bool) -> Iterator[Outcome]:
+        """Perform the call and yield each node's outcome, reconnecting if the connection is lost."""
         nodes = call.nodes
         connection: BrokerConnection | None = None
         lost_connections = 0
@@ -189,7 +193,7 @@ class BusRpc(Rpc):
             _log.debug("sent a request to agent %s on node %s", call.agent, identity)
         absent_nodes = nodes.absent
         if absent_nodes and now() >= call.next_ping_at:
-            self._ping(
+            self._send_ping(
                 connection,
                 call.reply_filter.ping_id,
                 absent_nodes if len(absent_nodes) <= _MAX_PING_FILTER_NODES else (),
@@ -200,7 +204,7 @@ class BusRpc(Rpc):
         message = connection.receive(
             max(_GRACE_SECONDS, min(wait_seconds, _PING_INTERVAL_SECONDS) if absent_nodes else wait_seconds)
         )
-        outcome = None if message is None else self._handle_message(message, call)
+        outcome = None if message is None else self._record_reply(message, call)
         if outcome is not None:
             call.overdue_polls = 0
             return [outcome]
@@ -209,7 +213,8 @@ class BusRpc(Rpc):
             return [self._build_timeout_outcome(identity, call) for identity in nodes.pop_expired(now())]
         return []
 
-    def _handle_message(self, message: Message, call: _Call) -> Outcome | None:
+    def _record_reply(self, message: Message, call: _Call) -> Outcome | None:
+        """Record a reply and return the node's outcome, or None for a pong or a discarded message."""
         reply = call.reply_filter.accept(message)
         if reply is None:
             return None
@@ -229,14 +234,16 @@ class BusRpc(Rpc):
         return ErrorReply(reply.sender, rpc_reply.code, rpc_reply.text)
 
     def _build_timeout_outcome(self, identity: str, call: _Call) -> NoReply:
-        rejection = call.reply_filter.rejection_reasons.get(identity)
-        if rejection is not None:
-            return NoReply(identity, f"no valid reply within {call.timeout:g} s; discarded one reply: {rejection}")
+        rejection_reason = call.reply_filter.rejection_reasons.get(identity)
+        if rejection_reason is not None:
+            return NoReply(
+                identity, f"no valid reply within {call.timeout:g} s; discarded one reply: {rejection_reason}"
+            )
         ttl = self._settings.signer.ttl
         return NoReply(
             identity,
             f"no reply within {call.timeout:g} s; the node or its mcollective daemon is down or slow, uses a different"
-            f" psk, or has a clock that is ahead by more than the ttl of {ttl} s",
+            f" pre-shared key (psk), or has a clock that is ahead by more than the ttl of {ttl} s",
         )
 
     def _get_signed_request(self, body: bytes, call: _Call) -> bytes:
@@ -244,21 +251,23 @@ class BusRpc(Rpc):
         request_id = call.reply_filter.request_id
         signed_request = call.last_request
         if signed_request is None or signed_request.body is not body or signed_request.request_id != request_id:
-            signed_request = _SignedRequest(body, request_id, self._build_message(body, call.agent, request_id))
+            signed_request = _SignedRequest(body, request_id, self._build_signed_message(body, call.agent, request_id))
             call.last_request = signed_request
         return signed_request.message
 
-    def _ping(self, connection: BrokerConnection, request_id: str, identities: Sequence[str] = ()) -> None:
+    def _send_ping(self, connection: BrokerConnection, request_id: str, identities: Sequence[str] = ()) -> None:
         target = self._settings.connector.route_to_all(_DISCOVERY_AGENT, connection.reply_queue)
-        connection.send(target, self._build_message(envelope.build_ping(), _DISCOVERY_AGENT, request_id, identities))
+        connection.send(
+            target, self._build_signed_message(envelope.build_ping(), _DISCOVERY_AGENT, request_id, identities)
+        )
 
-    def _build_message(self, body: bytes, agent: str, request_id: str, identities: Sequence[str] = ()) -> bytes:
+    def _build_signed_message(self, body: bytes, agent: str, request_id: str, identities: Sequence[str] = ()) -> bytes:
         now = int(self._clock.now().timestamp())
         signer = self._settings.signer
-        raw = envelope.build_request(
+        message = envelope.build_request(
             signer, body=body, agent=agent, request_id=request_id, now=now, identities=identities
         )
-        return envelope.encode(raw, use_base64=self._settings.base64)
+        return envelope.encode(message, use_base64=self._settings.base64)
 
     def _increment_counter(self, name: str) -> None:
         with self._lock:
@@ -299,10 +308,10 @@ class NodeQueue:
 
     def __init__(self, identities: Iterable[str], window: int, timeout: float) -> None:
         self._waiting = deque(identities)
-        self._absent: dict[str, float] = {}
+        self._absent_since: dict[str, float] = {}
         # These dicts are ordered by time, oldest first.
-        self._sent: dict[str, float] = {}
-        self._in_window: dict[str, float] = {}
+        self._sent_at: dict[str, float] = {}
+        self._slot_taken_at: dict[str, float] = {}
         self._window = window
         self._timeout = timeout
         self._slot_seconds = max(_MIN_SLOT_SECONDS, timeout / _SLOT_TIMEOUT_DIVISOR)
@@ -310,71 +319,71 @@ class NodeQueue:
     @property
     def has_pending(self) -> bool:
         """Whether any node has no outcome yet."""
-        return bool(self._waiting or self._sent or self._absent)
+        return bool(self._waiting or self._sent_at or self._absent_since)
 
     @property
     def pending(self) -> list[str]:
         """The nodes that have no outcome yet."""
-        return [*self._sent, *self._waiting, *self._absent]
+        return [*self._sent_at, *self._waiting, *self._absent_since]
 
     @property
     def absent(self) -> list[str]:
         """The nodes that must reply to a ping before they get their request."""
-        return list(self._absent)
+        return list(self._absent_since)
 
     def pop_next(self, now: float) -> str | None:
         """Return the next node to send to and mark it as sent. Return None if none is waiting or the window is full."""
-        while self._in_window and now - _get_oldest_time(self._in_window) >= self._slot_seconds:
-            del self._in_window[next(iter(self._in_window))]
-        if not self._waiting or len(self._in_window) >= self._window:
+        while self._slot_taken_at and now - _get_oldest_time(self._slot_taken_at) >= self._slot_seconds:
+            del self._slot_taken_at[next(iter(self._slot_taken_at))]
+        if not self._waiting or len(self._slot_taken_at) >= self._window:
             return None
         identity = self._waiting.popleft()
-        self._sent[identity] = self._in_window[identity] = now
+        self._sent_at[identity] = self._slot_taken_at[identity] = now
         return identity
 
     def mark_replied(self, identity: str) -> bool:
         """Record a node's reply, and return whether one was expected."""
-        self._in_window.pop(identity, None)
-        return self._sent.pop(identity, None) is not None
+        self._slot_taken_at.pop(identity, None)
+        return self._sent_at.pop(identity, None) is not None
 
     def mark_all_absent(self, now: float) -> None:
         """Mark all pending nodes as absent. Once present again, a node gets its request and a full timeout.
 
         The broker silently drops messages to a node that has not reconnected yet.
         """
-        self._absent = dict.fromkeys(self.pending, now)
+        self._absent_since = dict.fromkeys(self.pending, now)
         self._waiting.clear()
-        self._sent.clear()
-        self._in_window.clear()
+        self._sent_at.clear()
+        self._slot_taken_at.clear()
 
     def mark_present(self, identity: str) -> None:
         """Queue an absent node's request, now that the node has replied to a ping."""
-        if self._absent.pop(identity, None) is not None:
+        if self._absent_since.pop(identity, None) is not None:
             self._waiting.append(identity)
 
     def abandon_sent(self) -> list[str]:
         """Remove and return the nodes that were sent a request and have not replied."""
-        identities = list(self._sent)
-        self._sent.clear()
-        self._in_window.clear()
+        identities = list(self._sent_at)
+        self._sent_at.clear()
+        self._slot_taken_at.clear()
         return identities
 
     def pop_expired(self, now: float) -> list[str]:
         """Remove and return the nodes that have timed out."""
-        identities = []
-        for times in (self._sent, self._absent):
-            while times and now - _get_oldest_time(times) >= self._timeout:
-                identity = next(iter(times))
-                del times[identity]
-                self._in_window.pop(identity, None)
-                identities.append(identity)
-        return identities
+        expired_ids = []
+        for start_times in (self._sent_at, self._absent_since):
+            while start_times and now - _get_oldest_time(start_times) >= self._timeout:
+                identity = next(iter(start_times))
+                del start_times[identity]
+                self._slot_taken_at.pop(identity, None)
+                expired_ids.append(identity)
+        return expired_ids
 
     def get_wait_seconds(self, now: float) -> float:
         """Return the seconds until the next node times out or frees its slot."""
-        deadlines = [_get_oldest_time(times) + self._timeout for times in (self._sent, self._absent) if times]
-        if self._waiting and self._in_window:
-            deadlines.append(_get_oldest_time(self._in_window) + self._slot_seconds)
+        deadlines = [_get_oldest_time(times) + self._timeout for times in (self._sent_at, self._absent_since) if times]
+        if self._waiting and self._slot_taken_at:
+            deadlines.append(_get_oldest_time(self._slot_taken_at) + self._slot_seconds)
         return max(0.0, min(deadlines) - now) if deadlines else 0.0
 
 
@@ -405,8 +414,8 @@ class _ReplyFilter:
         try:
             if message.body is None:
                 raise UnreadableMessageError(f"the message exceeds the size limit ({message.size} bytes)")
-            raw = envelope.decode(message.body, use_base64=self.settings.base64)
-            reply = envelope.parse_reply(raw, self.settings.signer)
+            marshaled_reply = envelope.decode(message.body, use_base64=self.settings.base64)
+            reply = envelope.parse_reply(marshaled_reply, self.settings.signer)
         except UnreadableMessageError as error:
             self.increment_counter("forged" if isinstance(error, ForgedMessageError) else "unreadable")
             # The sender header is not authenticated, so it is used only to explain a missing reply.
@@ -428,12 +437,15 @@ class _ReplyFilter:
 
 
 def _build_aborted_call_error(error: BrokerLostError, pending_ids: list[str], lost_connections: int) -> BusError:
-    names = ", ".join(pending_ids[:_MAX_NODES_IN_ERROR])
+    listed_ids = ", ".join(pending_ids[:_MAX_NODES_IN_ERROR])
     if len(pending_ids) > _MAX_NODES_IN_ERROR:
-        names += f" and {len(pending_ids) - _MAX_NODES_IN_ERROR} more"
+        listed_ids += f" and {len(pending_ids) - _MAX_NODES_IN_ERROR} more"
     node_count = len(pending_ids)
-    connections = f"{lost_connections} connections" if lost_connections > 1 else "the connection"
-    message = f"{error.message}; gave up after losing {connections}, with no reply from {node_count} nodes: {names}"
+    connections_phrase = f"{lost_connections} connections" if lost_connections > 1 else "the connection"
+    message = (
+        f"{error.message}; gave up after losing {connections_phrase},"
+        f" with no reply from {node_count} nodes: {listed_ids}"
+    )
     return BrokerLostError(
         message, hint=error.hint, phase="call", broker_message=error.broker_message, is_permanent=error.is_permanent
     )

@@ -136,8 +136,8 @@ def parse_rpc_reply(body: bytes) -> RpcReply:
         code = fields.get("statuscode")
         if isinstance(code, bool) or not isinstance(code, int):
             raise MarshalError(f"the status code is {describe_type(code)}")
-        message = fields.get("statusmsg")
-        text = sanitize_line(message.content) if isinstance(message, String) else ""
+        status_message = fields.get("statusmsg")
+        text = sanitize_line(status_message.content) if isinstance(status_message, String) else ""
         data = {name: unwrap_strings(value) for name, value in to_dict(fields.get("data", {})).items()}
     except MarshalError as error:
         raise UnreadableMessageError(f"unreadable reply: body of {len(body)} bytes: {error.message}") from None
@@ -179,12 +179,12 @@ def decode(raw: bytes, *, use_base64: bool) -> bytes:
 
 def sanitize_line(content: bytes | str, max_length: int = 300) -> str:
     """Return untrusted text as one line, with control characters escaped, truncated to ``max_length``."""
-    line = content.decode("utf-8", errors="backslashreplace") if isinstance(content, bytes) else content
-    line = " ".join(line.split())
-    line = "".join(
-        char if char.isprintable() else char.encode("unicode_escape").decode() for char in line[: max_length + 1]
+    text = content.decode("utf-8", errors="backslashreplace") if isinstance(content, bytes) else content
+    text = " ".join(text.split())
+    text = "".join(
+        char if char.isprintable() else char.encode("unicode_escape").decode() for char in text[: max_length + 1]
     )
-    return line if len(line) <= max_length else f"{line[:max_length]}..."
+    return text if len(text) <= max_length else f"{text[:max_length]}..."
 
 
 def build_envelope(signer: Signer, fields: Mapping[str, RubyValue]) -> bytes:
@@ -241,9 +241,9 @@ def _parse_filters(value: RubyValue) -> dict[str, list[str]]:
     if value is None:
         return {}
     filters = {}
-    for name, entries in to_dict(value).items():
-        if not isinstance(entries, list):
-            raise MarshalError(f"expected a filter as an Array, got {describe_type(entries)}")
+    for filter_type, conditions in to_dict(value).items():
+        if not isinstance(conditions, list):
+            raise MarshalError(f"expected a filter as an Array, got {describe_type(conditions)}")
         # Skip fact filters, which are Hashes. We neither create nor apply them.
-        filters[name] = [to_text(entry) for entry in entries if isinstance(entry, String)]
+        filters[filter_type] = [to_text(condition) for condition in conditions if isinstance(condition, String)]
     return filters

@@ -44,8 +44,8 @@ class FrameSplitter:
         self._max_body_bytes = max_body_bytes
         self._buffer = bytearray()
         self._head: bytes | None = None
-        self._size = 0
-        self._remaining: int | None = None
+        self._body_size = 0
+        self._remaining_body_bytes: int | None = None
 
     def feed(self, chunk: bytes) -> Iterator[RawFrame]:
         """Yield the frames that ``chunk`` completes. Exhaust the iterator before feeding the next chunk.
@@ -69,23 +69,25 @@ class FrameSplitter:
             if not chunk:
                 return unread[:0]
         # The blank line may have started in the previous chunk.
-        start = max(0, len(self._buffer) - (_MAX_HEAD_END_BYTES - 1))
+        search_offset = max(0, len(self._buffer) - (_MAX_HEAD_END_BYTES - 1))
         self._buffer += chunk[: MAX_HEAD_BYTES + _MAX_HEAD_END_BYTES]
-        end = _HEAD_END_PATTERN.search(self._buffer, start)
-        nul_offset = self._buffer.find(b"\0", start, end.start() if end else len(self._buffer))
+        blank_line = _HEAD_END_PATTERN.search(self._buffer, search_offset)
+        nul_offset = self._buffer.find(b"\0", search_offset, blank_line.start() if blank_line else len(self._buffer))
         if nul_offset >= 0:
             raise FrameError(f"a STOMP frame that ends within its headers, after {nul_offset} bytes")
-        if end is None:
+        if blank_line is None:
             if len(self._buffer) > MAX_HEAD_BYTES:
                 raise FrameError(f"STOMP headers of more than {MAX_HEAD_BYTES} bytes")
             return unread[:0]
         # Everything in this chunk after the blank line belongs to the body.
-        body_bytes = len(self._buffer) - end.end() + max(0, len(chunk) - MAX_HEAD_BYTES - _MAX_HEAD_END_BYTES)
-        self._head = bytes(self._buffer[: end.start()])
-        self._remaining = self._parse_content_length(self._head)
+        body_byte_count = (
+            len(self._buffer) - blank_line.end() + max(0, len(chunk) - MAX_HEAD_BYTES - _MAX_HEAD_END_BYTES)
+        )
+        self._head = bytes(self._buffer[: blank_line.start()])
+        self._remaining_body_bytes = self._parse_content_length(self._head)
         self._buffer = bytearray()
-        self._size = 0
-        return unread[len(unread) - body_bytes :]
+        self._body_size = 0
+        return unread[len(unread) - body_byte_count :]
 
     @staticmethod
     def _parse_content_length(head: bytes) -> int | None:
@@ -99,33 +101,35 @@ class FrameSplitter:
 
     def _consume_body(self, unread: memoryview) -> tuple[RawFrame | None, memoryview]:
         """Buffer a frame's body. Return the frame if it is now complete, and the bytes that are still unread."""
-        if self._remaining is None:
+        if self._remaining_body_bytes is None:
             return self._consume_until_nul(unread)
-        if self._remaining:
-            part = unread[: self._remaining]
-            self._append_body(part, self._size + self._remaining)
-            self._remaining -= len(part)
-            return None, unread[len(part) :]
+        if self._remaining_body_bytes:
+            body_chunk = unread[: self._remaining_body_bytes]
+            self._append_body(body_chunk, self._body_size + self._remaining_body_bytes)
+            self._remaining_body_bytes -= len(body_chunk)
+            return None, unread[len(body_chunk) :]
         if unread[0] != 0:  # the body must be followed by NUL
-            raise FrameError(f"a STOMP frame that does not end after its content-length of {self._size} bytes")
-        return self._finish_frame(), unread[1:]
+            raise FrameError(f"a STOMP frame that does not end after its content-length of {self._body_size} bytes")
+        return self._pop_frame(), unread[1:]
 
     def _consume_until_nul(self, unread: memoryview) -> tuple[RawFrame | None, memoryview]:
-        end = bytes(unread).find(b"\0")
-        part = unread if end < 0 else unread[:end]
-        self._append_body(part, self._size + len(part))
-        return (None, unread[:0]) if end < 0 else (self._finish_frame(), unread[end + 1 :])
+        nul_offset = bytes(unread).find(b"\0")
+        body_chunk = unread if nul_offset < 0 else unread[:nul_offset]
+        self._append_body(body_chunk, self._body_size + len(body_chunk))
+        return (None, unread[:0]) if nul_offset < 0 else (self._pop_frame(), unread[nul_offset + 1 :])
 
-    def _append_body(self, part: memoryview, expected_size: int) -> None:
-        self._size += len(part)
-        if expected_size <= self._max_body_bytes:
-            self._buffer += part
+    def _append_body(self, body_chunk: memoryview, total_body_size: int) -> None:
+        """Buffer a chunk of the body, or only count its bytes if the whole body exceeds the size limit."""
+        self._body_size += len(body_chunk)
+        if total_body_size <= self._max_body_bytes:
+            self._buffer += body_chunk
         else:
             self._buffer.clear()
 
-    def _finish_frame(self) -> RawFrame:
+    def _pop_frame(self) -> RawFrame:
+        """Return the buffered frame and reset the state for the next one."""
         assert self._head is not None
-        body = bytes(self._buffer) if self._size <= self._max_body_bytes else None
-        frame = RawFrame(self._head, body, self._size)
+        body = bytes(self._buffer) if self._body_size <= self._max_body_bytes else None
+        frame = RawFrame(self._head, body, self._body_size)
         self._head, self._buffer = None, bytearray()
         return frame

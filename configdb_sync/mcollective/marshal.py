@@ -120,8 +120,8 @@ def loads(raw: bytes, limits: MarshalLimits = DEFAULT_LIMITS) -> RubyValue:
         raise MarshalError(f"the data ({len(raw)} bytes) does not start with the Marshal 4.8 header")
     reader = _MarshalReader(raw, limits)
     value = reader.read_value(0)
-    if reader.remaining:
-        raise MarshalError(f"{reader.remaining} bytes are left over after the value")
+    if reader.remaining_bytes:
+        raise MarshalError(f"{reader.remaining_bytes} bytes are left over after the value")
     return value
 
 
@@ -143,11 +143,11 @@ class _MarshalReader:
         self._symbols: list[Symbol | None] = []
 
     @property
-    def remaining(self) -> int:
+    def remaining_bytes(self) -> int:
         return len(self._raw) - self._offset
 
     def read_value(self, depth: int) -> RubyValue:
-        self._count_values(1)
+        self._add_to_value_count(1)
         if depth > self._limits.depth:
             raise MarshalError(f"nested more than {self._limits.depth} levels deep")
         value: RubyValue
@@ -161,14 +161,14 @@ class _MarshalReader:
             case ";":
                 value = self._read_symbol_link()
             case "I":
-                value = self._read_encoded_value(depth)
+                value = self._read_value_with_encoding(depth)
             case "@":
                 value = self._read_object_link()
             case '"' | "l" | "[" | "{":
-                entry = self._register_object()
+                linked_object = self._register_object()
                 initial_count = self._value_count
-                value = entry.value = self._read_object(type_code, depth)
-                entry.value_count = 1 + self._value_count - initial_count
+                value = linked_object.value = self._read_object(type_code, depth)
+                linked_object.value_count = 1 + self._value_count - initial_count
             case _:
                 raise MarshalError(f"type 0x{ord(type_code):02x} at byte {self._offset - 1} is not supported")
         return value
@@ -197,7 +197,7 @@ class _MarshalReader:
             mapping[key] = self.read_value(depth + 1)
         return mapping
 
-    def _read_encoded_value(self, depth: int) -> RubyValue:
+    def _read_value_with_encoding(self, depth: int) -> RubyValue:
         """Read a String or Symbol that is followed by its encoding."""
         type_code = chr(self._read_byte())
         if type_code == ":":
@@ -206,29 +206,31 @@ class _MarshalReader:
             raise MarshalError(
                 f"instance variables are not supported on type 0x{ord(type_code):02x} at byte {self._offset - 1}"
             )
-        entry = self._register_object()
+        linked_object = self._register_object()
         content = self._read_byte_string()
-        entry.value = String(content, self._read_encoding(depth))
-        entry.value_count = 1
-        return entry.value
+        linked_object.value = String(content, self._read_encoding(depth))
+        linked_object.value_count = 1
+        return linked_object.value
 
     def _read_encoding(self, depth: int) -> str | None:
         """Read a String's instance variables, and return the name of its encoding or None for binary.
 
         Ruby writes ``E=true`` for UTF-8, ``E=false`` for US-ASCII, and ``encoding=NAME`` for all others.
         """
-        count = self._read_long()
-        if not 0 <= count <= _MAX_INSTANCE_VARIABLES:
-            raise MarshalError(f"a String has {count} instance variables; expected only its encoding")
-        if not count:
+        variable_count = self._read_long()
+        if not 0 <= variable_count <= _MAX_INSTANCE_VARIABLES:
+            raise MarshalError(f"a String has {variable_count} instance variables; expected only its encoding")
+        if not variable_count:
             return None
-        name = self.read_value(depth + 1)
-        if not isinstance(name, Symbol):
-            raise MarshalError(f"expected a Symbol as the name of an instance variable, got {describe_type(name)}")
+        variable_name = self.read_value(depth + 1)
+        if not isinstance(variable_name, Symbol):
+            raise MarshalError(
+                f"expected a Symbol as the name of an instance variable, got {describe_type(variable_name)}"
+            )
         value = unwrap_strings(self.read_value(depth + 1))
-        if name.name == "E" and isinstance(value, bool):
+        if variable_name.name == "E" and isinstance(value, bool):
             return UTF_8 if value else US_ASCII
-        if name.name == "encoding" and isinstance(value, bytes) and value.isascii() and 0 < len(value) <= 40:
+        if variable_name.name == "encoding" and isinstance(value, bytes) and value.isascii() and 0 < len(value) <= 40:
             return value.decode("ascii")
         raise MarshalError("a String has an instance variable other than its encoding")
 
@@ -259,27 +261,30 @@ class _MarshalReader:
         index = self._read_long()
         if not 0 <= index < len(self._objects):
             raise MarshalError(f"a link refers to object {index}, but there are only {len(self._objects)}")
-        entry = self._objects[index]
-        if not entry.value_count:
+        linked_object = self._objects[index]
+        if not linked_object.value_count:
             raise MarshalError("an object contains itself")
-        self._count_values(entry.value_count)
-        return entry.value
+        self._add_to_value_count(linked_object.value_count)
+        return linked_object.value
 
     def _register_object(self) -> _LinkedObject:
-        entry = _LinkedObject()
-        self._objects.append(entry)
-        return entry
+        """Append and return an empty placeholder in the table of objects that links can refer to."""
+        linked_object = _LinkedObject()
+        self._objects.append(linked_object)
+        return linked_object
 
-    def _count_values(self, count: int) -> None:
+    def _add_to_value_count(self, count: int) -> None:
         self._value_count += count
         if self._value_count > self._limits.values:
             raise MarshalError(f"the data contains more than {self._limits.values} values")
 
-    def _read_exactly(self, count: int) -> bytes:
-        if not 0 <= count <= self.remaining:
-            raise MarshalError(f"expected {count} bytes at offset {self._offset}, but only {self.remaining} remain")
-        self._offset += count
-        return self._raw[self._offset - count : self._offset]
+    def _read_exactly(self, byte_count: int) -> bytes:
+        if not 0 <= byte_count <= self.remaining_bytes:
+            raise MarshalError(
+                f"expected {byte_count} bytes at offset {self._offset}, but only {self.remaining_bytes} remain"
+            )
+        self._offset += byte_count
+        return self._raw[self._offset - byte_count : self._offset]
 
     def _read_byte(self) -> int:
         return self._read_exactly(1)[0]
@@ -290,8 +295,8 @@ class _MarshalReader:
     def _read_entry_count(self, min_entry_bytes: int) -> int:
         """Read a collection's length, and check that the remaining data can hold that many entries."""
         count = self._read_long()
-        if not 0 <= count * min_entry_bytes <= self.remaining:
-            raise MarshalError(f"{count} entries do not fit in the remaining {self.remaining} bytes")
+        if not 0 <= count * min_entry_bytes <= self.remaining_bytes:
+            raise MarshalError(f"{count} entries do not fit in the remaining {self.remaining_bytes} bytes")
         return count
 
     def _read_long(self) -> int:
@@ -368,9 +373,9 @@ class _MarshalWriter:
     def _write(self, chunk: bytes) -> None:
         self.chunks.append(chunk)
 
-    def _write_hash(self, value: Mapping[RubyValue, RubyValue], depth: int) -> None:
-        self._write(b"{" + _encode_long(len(value)))
-        for key, element in value.items():
+    def _write_hash(self, mapping: Mapping[RubyValue, RubyValue], depth: int) -> None:
+        self._write(b"{" + _encode_long(len(mapping)))
+        for key, element in mapping.items():
             if isinstance(key, bool) or not isinstance(key, (str, bytes, String, Symbol, int)):
                 raise MarshalError(f"cannot serialize a Hash key of type {type(key).__name__}")
             self.write_value(key, depth + 1)
@@ -385,21 +390,21 @@ class _MarshalWriter:
             (b"l-" if value < 0 else b"l+") + _encode_long(word_count) + abs(value).to_bytes(word_count * 2, "little")
         )
 
-    def _write_string(self, value: String) -> None:
-        if value.encoding is not None:
+    def _write_string(self, string: String) -> None:
+        if string.encoding is not None:
             self._write(b"I")
-        self._write(b'"' + _prefix_length(value.content))
-        if value.encoding is not None:
-            self._write_encoding(value.encoding)
+        self._write(b'"' + _prepend_length(string.content))
+        if string.encoding is not None:
+            self._write_encoding(string.encoding)
 
-    def _write_encoding(self, name: str) -> None:
+    def _write_encoding(self, encoding: str) -> None:
         self._write(_encode_long(1))
-        if name in {UTF_8, US_ASCII}:
+        if encoding in {UTF_8, US_ASCII}:
             self._write_symbol(Symbol("E"))
-            self._write(b"T" if name == UTF_8 else b"F")
+            self._write(b"T" if encoding == UTF_8 else b"F")
         else:
             self._write_symbol(Symbol("encoding"))
-            self._write(b'"' + _prefix_length(_encode_utf8(name)))
+            self._write(b'"' + _prepend_length(_encode_utf8(encoding)))
 
     def _write_symbol(self, symbol: Symbol) -> None:
         index = self._symbols.get(symbol.name)
@@ -407,7 +412,7 @@ class _MarshalWriter:
             self._write(b";" + _encode_long(index))
             return
         self._symbols[symbol.name] = len(self._symbols)
-        self._write((b":" if symbol.name.isascii() else b"I:") + _prefix_length(_encode_utf8(symbol.name)))
+        self._write((b":" if symbol.name.isascii() else b"I:") + _prepend_length(_encode_utf8(symbol.name)))
         if not symbol.name.isascii():
             self._write_encoding(UTF_8)
 
@@ -419,7 +424,7 @@ def _encode_utf8(text: str) -> bytes:
         raise MarshalError("cannot serialize text with a lone surrogate; pass bytes instead") from None
 
 
-def _prefix_length(content: bytes) -> bytes:
+def _prepend_length(content: bytes) -> bytes:
     return _encode_long(len(content)) + content
 
 
@@ -434,9 +439,9 @@ def _encode_long(value: int) -> bytes:
         return bytes([value + 5])
     if -124 < value < 0:
         return (value - 5).to_bytes(1, signed=True)
-    for size in range(1, 5):
-        if -(1 << 8 * size) <= value < 1 << 8 * size:
-            signed_size = size if value > 0 else -size
-            twos_complement = value & ((1 << 8 * size) - 1)
-            return signed_size.to_bytes(1, signed=True) + twos_complement.to_bytes(size, "little")
+    for byte_count in range(1, 5):
+        if -(1 << 8 * byte_count) <= value < 1 << 8 * byte_count:
+            signed_byte_count = byte_count if value > 0 else -byte_count
+            twos_complement = value & ((1 << 8 * byte_count) - 1)
+            return signed_byte_count.to_bytes(1, signed=True) + twos_complement.to_bytes(byte_count, "little")
     raise MarshalError(f"the length {value} is too large to serialize")

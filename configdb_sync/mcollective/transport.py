@@ -47,12 +47,12 @@ def connect(host: BrokerHost, deadline: float, clock: MonotonicClock) -> socket.
     """
     addresses = socket.getaddrinfo(host.name, host.port, type=socket.SOCK_STREAM)
     for index, (family, socket_type, protocol, _, address) in enumerate(addresses):
-        remaining = deadline - clock()
-        if remaining <= 0:
+        remaining_seconds = deadline - clock()
+        if remaining_seconds <= 0:
             raise TimeoutError("timed out")
         sock = socket.socket(family, socket_type, protocol)
         try:
-            sock.settimeout(remaining / (len(addresses) - index))
+            sock.settimeout(remaining_seconds / (len(addresses) - index))
             sock.connect(address)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -118,7 +118,7 @@ def _wait_until_ready(sock: socket.socket, event: int, timeout: float) -> bool:
     return bool(poll.poll(max(0.0, timeout) * 1000))
 
 
-def _receive(sock: socket.socket) -> bytes | None:
+def _receive_nonblocking(sock: socket.socket) -> bytes | None:
     """Return the available bytes, ``b""`` at EOF, or None if the read would block. Raises ``OSError``."""
     try:
         return sock.recv(CHUNK_BYTES)
@@ -126,7 +126,7 @@ def _receive(sock: socket.socket) -> bytes | None:
         return None
 
 
-def _send(sock: socket.socket, content: memoryview) -> int:
+def _send_nonblocking(sock: socket.socket, content: memoryview) -> int:
     """Send as much as possible without blocking and return the number of bytes sent. Raises ``OSError``."""
     try:
         return sock.send(content[:CHUNK_BYTES])
@@ -176,8 +176,8 @@ class Inbox(ConnectionListener):  # type: ignore[misc]
 
     def on_error(self, frame: Frame) -> None:
         """Store the text of an ERROR frame."""
-        parts = (str(frame.headers.get("message", "")), (frame.body or b"").decode("utf-8", "backslashreplace"))
-        self.error = ": ".join(part for part in parts if part.strip())
+        texts = (str(frame.headers.get("message", "")), (frame.body or b"").decode("utf-8", "backslashreplace"))
+        self.error = ": ".join(text for text in texts if text.strip())
 
     def on_message(self, frame: Frame) -> None:
         """Append a MESSAGE frame to the queue."""
@@ -230,18 +230,18 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
         while unsent:
             sock = self._require_socket()
             try:
-                sent_bytes = _send(sock, unsent)
+                sent_bytes = _send_nonblocking(sock, unsent)
             except OSError as error:
                 # Read the broker's ERROR frame, if any, because it explains the failure.
                 with suppress(BrokerLostError):
                     self.poll(0)
-                raise self._close_with_error(_describe_socket_error(error)) from error
+                raise self._close_and_build_error(_format_socket_error(error)) from error
             unsent = unsent[sent_bytes:]
             now = self._clock()
             if sent_bytes:
                 last_progress_at = now
             elif now - last_progress_at > self._send_timeout:
-                raise self._close_with_error(f"the broker accepted no data for {self._send_timeout:g} s")
+                raise self._close_and_build_error(f"the broker accepted no data for {self._send_timeout:g} s")
             else:
                 # The broker may not accept more data until we read what it has sent.
                 is_inbox_full = self._inbox.size > _MAX_INBOX_BYTES
@@ -261,16 +261,16 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
         self._has_unread_data = True
         for _ in range(_MAX_READS_PER_POLL):
             try:
-                chunk = _receive(sock)
+                chunk = _receive_nonblocking(sock)
             except OSError as error:
-                raise self._close_with_error(_describe_socket_error(error)) from error
+                raise self._close_and_build_error(_format_socket_error(error)) from error
             if chunk is None:
                 self._has_unread_data = False
                 return
             if not chunk:
-                raise self._close_with_error("the broker closed the connection")
+                raise self._close_and_build_error("the broker closed the connection")
             self.last_received_at = self._clock()
-            self._process_chunk(chunk)
+            self._dispatch_frames(chunk)
 
     def close(self) -> None:
         """Close the socket immediately. Safe to call more than once."""
@@ -291,24 +291,25 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
         """Return whether we are logged in and the socket is open."""
         return self._socket is not None and bool(self.connected)
 
-    def _process_chunk(self, chunk: bytes) -> None:
+    def _dispatch_frames(self, chunk: bytes) -> None:
+        """Pass each frame that ``chunk`` completes to stomp.py. Raises ``BrokerLostError`` for invalid data."""
         try:
-            for raw in self._splitter.feed(chunk):
-                frame = _parse_raw_frame(raw)
-                self.process_frame(frame, raw.head)
+            for raw_frame in self._splitter.feed(chunk):
+                frame = _parse_raw_frame(raw_frame)
+                self.process_frame(frame, raw_frame.head)
         except BrokerLostError:
             raise
         except FrameError as error:
-            raise self._close_with_error(f"the broker sent {error.message}") from error
+            raise self._close_and_build_error(f"the broker sent {error.message}") from error
         except Exception as error:  # raised by stomp.py while handling the frame
-            raise self._close_with_error(f"the broker sent an invalid frame ({type(error).__name__})") from None
+            raise self._close_and_build_error(f"the broker sent an invalid frame ({type(error).__name__})") from None
 
     def _require_socket(self) -> socket.socket:
         if self._socket is None:
             raise BrokerLostError("the connection is closed")
         return self._socket
 
-    def _close_with_error(self, reason: str) -> BrokerLostError:
+    def _close_and_build_error(self, reason: str) -> BrokerLostError:
         self.close()
         return BrokerLostError(reason)
 
@@ -326,14 +327,14 @@ class StompConnection(BaseConnection, Protocol11):  # type: ignore[misc]
             Protocol11.disconnect(self, receipt, headers, **extra_headers)
 
 
-def _parse_raw_frame(raw: RawFrame) -> Frame:
-    frame = parse_frame(raw.head + b"\n\n")
+def _parse_raw_frame(raw_frame: RawFrame) -> Frame:
+    frame = parse_frame(raw_frame.head + b"\n\n")
     if frame is None:
         raise FrameError("a STOMP frame without a command")
-    frame.body = raw.body
-    frame.size = raw.size
+    frame.body = raw_frame.body
+    frame.size = raw_frame.size
     return frame
 
 
-def _describe_socket_error(error: OSError) -> str:
+def _format_socket_error(error: OSError) -> str:
     return f"the connection failed: {error.strerror or error}"

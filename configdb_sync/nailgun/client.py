@@ -43,8 +43,8 @@ NAILGUN = urls.Peer(
 _LOG = logging.getLogger(__name__)
 _VERSION_PATH = "/api/version"
 _LOGIN_HINT = (
-    "set the credentials of a Fuel Keystone user: username and password in the plugin's settings, login in the settings"
-    " file, or OS_AUTH_URL, OS_USERNAME, OS_PASSWORD and OS_PROJECT_NAME"
+    "set the credentials of a Fuel Keystone user: the user name and password in the plugin's settings, 'login' in the"
+    " settings file, or OS_AUTH_URL, OS_USERNAME, OS_PASSWORD and OS_PROJECT_NAME"
 )
 _ADDRESS_HINT = "check that Nailgun is running and that --nailgun is correct"
 
@@ -81,14 +81,14 @@ class NailgunClient:
         timing: Timing | None = None,
     ) -> None:
         self._url = normalize_url(url)
-        self._connect = connect
-        self._login = login
+        self._create_transport = connect
+        self._create_token_source = login
         self._policy = policy
         self._timing = timing
         self._lock = threading.Lock()
         self._session: ApiSession | None = None
         self._version: NailgunVersion | None = None
-        self._custom_data: dict[int, DeploymentData] = {}
+        self._custom_data_by_env: dict[int, DeploymentData] = {}
 
     def __enter__(self) -> NailgunClient:
         return self
@@ -163,14 +163,14 @@ class NailgunClient:
 
     def _get_custom_data(self, env: int) -> DeploymentData:
         """Return the deployment data that an operator uploaded to replace Nailgun's defaults. The result is cached."""
-        if env not in self._custom_data:
+        if env not in self._custom_data_by_env:
             is_customized = self.get_cluster(env).is_customized
-            self._custom_data[env] = (
+            self._custom_data_by_env[env] = (
                 self._get_cluster_resource(env, "orchestrator/deployment?split=1", model.parse_deployment_data)
                 if is_customized
                 else DeploymentData()
             )
-        return self._custom_data[env]
+        return self._custom_data_by_env[env]
 
     def list_links(self, env: int) -> tuple[PluginLink, ...]:
         """Return all links on an environment's dashboard. The result is empty if Nailgun responds with 404."""
@@ -218,6 +218,7 @@ class NailgunClient:
         self._send(self._get_session(), ApiCall("PUT", path, body, idempotent=True, accept=frozenset({404})))
 
     def _get_cluster_resource(self, env: int, resource: str, parse: Callable[[Json], T]) -> T:
+        """GET and parse a resource below an environment. Raises an error if either does not exist."""
         path = f"/api/clusters/{env}/{resource}"
         parsed_body = self._get(path, parse)
         if parsed_body is None:
@@ -248,12 +249,12 @@ class NailgunClient:
                 self._session = self._open_session(self._url)
             return self._session
 
-    def _create_session(self, transport: Transport, token: TokenSource | None) -> ApiSession:
-        return ApiSession(transport, NAILGUN, token, policy=self._policy, timing=self._timing)
+    def _create_session(self, transport: Transport, token_source: TokenSource | None) -> ApiSession:
+        return ApiSession(transport, NAILGUN, token_source, policy=self._policy, timing=self._timing)
 
     def _open_session(self, base_url: str) -> ApiSession:
         """Open a session. The first request has no token, and detects redirects and whether a login is required."""
-        transport = self._connect(base_url)
+        transport = self._create_transport(base_url)
         try:
             call = ApiCall("GET", _VERSION_PATH, idempotent=True, accept=urls.REDIRECT_STATUSES | {401})
             session = self._create_session(transport, None)
@@ -261,19 +262,19 @@ class NailgunClient:
             if response.status not in urls.REDIRECT_STATUSES:
                 return self._authenticate(base_url, transport, session, call, response)
             location = response.headers.get("location", "")
-            target = resolve_redirect(base_url, _VERSION_PATH, location) if base_url == self._url else None
-            if target is None:
-                destination = urls.redact_url(location)[:120] or "an empty location"
+            https_base_url = resolve_redirect(base_url, _VERSION_PATH, location) if base_url == self._url else None
+            if https_base_url is None:
+                redacted_location = urls.redact_url(location)[:120] or "an empty location"
                 raise NailgunResponseError(
-                    f"{session.describe_call(call)} redirects to {destination}; the redirect was not followed, because"
-                    " that would send the token there",
+                    f"{session.describe_call(call)} redirects to {redacted_location}; the redirect was not followed,"
+                    " because that would send the token there",
                     hint="set --nailgun to Nailgun's actual URL",
                 )
         except BaseException:
             transport.close()
             raise
         transport.close()
-        return self._open_session(target)
+        return self._open_session(https_base_url)
 
     def _authenticate(
         self, base_url: str, transport: Transport, session: ApiSession, call: ApiCall, response: HttpResponse
@@ -292,14 +293,14 @@ class NailgunClient:
             self._version = self._parse_response(session, call, response, model.parse_version)
             if not self._version.auth_required:
                 return session
-        token_source = self._login(base_url)
+        token_source = self._create_token_source(base_url)
         if token_source is None:
             raise AccessError(f"Nailgun {base_url} requires a login, but no credentials are set", hint=_LOGIN_HINT)
         if base_url.startswith("http:") and not urls.is_loopback(base_url):
             _LOG.warning(
                 "Nailgun %s does not use TLS, so the token is sent in plain text; use https://<master>:8443", base_url
             )
-        authenticated_session = self._create_session(transport, _GuardedTokenSource(token_source))
+        authenticated_session = self._create_session(transport, _ErrorWrappingTokenSource(token_source))
         if is_unauthorized:
             call = dataclasses.replace(call, accept=frozenset())
             response = self._send(authenticated_session, call)
@@ -344,7 +345,7 @@ class _LoginError(Exception):
 
 
 @dataclasses.dataclass(frozen=True)
-class _GuardedTokenSource:
+class _ErrorWrappingTokenSource:
     """A token source that raises ``_LoginError``, to distinguish login failures from request failures."""
 
     source: TokenSource

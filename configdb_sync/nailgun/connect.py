@@ -77,19 +77,19 @@ def connect(
             ca_option=NAILGUN.ca_option,
         )
 
-    def login(base_url: str) -> TokenSource | None:
-        variables = environ
-        if not variables.get("OS_AUTH_URL") and not variables.get("OS_CLOUD"):
-            if not variables.get("OS_USERNAME") and not variables.get("OS_USER_ID"):
+    def create_token_source(base_url: str) -> TokenSource | None:
+        login_environ = environ
+        if not login_environ.get("OS_AUTH_URL") and not login_environ.get("OS_CLOUD"):
+            if not login_environ.get("OS_USERNAME") and not login_environ.get("OS_USER_ID"):
                 return None
-            variables = {**environ, "OS_AUTH_URL": f"{base_url}/keystone"}
-        variables = {**variables, **get_master_defaults(variables, {get_host(base_url)})}
+            login_environ = {**environ, "OS_AUTH_URL": f"{base_url}/keystone"}
+        login_environ = {**login_environ, **get_master_defaults(login_environ, {get_host(base_url)})}
         # Imported late, because loading keystoneauth takes longer than a small run.
         from configdb_sync.keystone.login import read_login
 
-        keystone_trust = get_keystone_trust(trust, variables, base_url)
+        keystone_trust = get_keystone_trust(trust, login_environ, base_url)
         return read_login(
-            variables, default_ca=keystone_trust.file, ignore_hostname=keystone_trust.ignore_hostname, limits=limits
+            login_environ, default_ca=keystone_trust.file, ignore_hostname=keystone_trust.ignore_hostname, limits=limits
         )
 
-    return NailgunClient(url, create_transport, login, policy, timing)
+    return NailgunClient(url, create_transport, create_token_source, policy, timing)

@@ -172,30 +172,30 @@ class _PluginVersion(msgspec.Struct):
     metadata: dict[str, Json]
 
 
-class _DeploymentEntry(msgspec.Struct):
+class _NodeDeploymentBody(msgspec.Struct):
     uid: int | str
 
 
 def parse_version(body: Json) -> NailgunVersion:
     """Parse the response to ``GET /api/version``."""
-    return _convert(body, NailgunVersion, "the version")
+    return _convert_body(body, NailgunVersion, "the version")
 
 
 def parse_cluster(body: Json) -> Cluster:
     """Parse the response to ``GET /api/clusters/ID``."""
-    cluster = _convert(body, _ClusterBody, "the environment")
+    cluster = _convert_body(body, _ClusterBody, "the environment")
     return Cluster(cluster.id, cluster.name, cluster.status, cluster.is_customized is True)
 
 
 def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:
     """Parse a node list and sort it by ID. Every node must belong to the environment ``env``."""
-    nodes: dict[int, NailgunNode] = {}
-    for node in _convert(body, list[_NodeBody], "the node list"):
+    nodes_by_id: dict[int, NailgunNode] = {}
+    for node in _convert_body(body, list[_NodeBody], "the node list"):
         if node.cluster != env:
             raise ValueError(f"the node list includes a node that is not in environment {env}")
-        if node.id in nodes:
+        if node.id in nodes_by_id:
             raise ValueError(f"the node list includes node {node.id} twice")
-        nodes[node.id] = NailgunNode(
+        nodes_by_id[node.id] = NailgunNode(
             id=node.id,
             fqdn=node.fqdn,
             status=node.status,
@@ -204,27 +204,27 @@ def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:
             roles=node.roles,
             name=node.name if isinstance(node.name, str) else None,
         )
-    return tuple(nodes[node_id] for node_id in sorted(nodes))
+    return tuple(nodes_by_id[node_id] for node_id in sorted(nodes_by_id))
 
 
 def parse_plugin_settings(body: Json, plugin: str) -> PluginSettings | None:
     """Return the settings of a plugin's chosen version from an environment's attributes, or None if it has none."""
-    sections = _convert(body, _AttributesBody, "the attribute list").editable
+    sections = _convert_body(body, _AttributesBody, "the attribute list").editable
     if plugin not in sections:
         return None
-    metadata = _convert(sections[plugin], _PluginSection, "the plugin's section").metadata
-    version = _find_chosen_version(metadata)
+    metadata = _convert_body(sections[plugin], _PluginSection, "the plugin's section").metadata
+    attributes = _find_chosen_attributes(metadata)
     values = {
         name: attribute["value"]
-        for name, attribute in version.items()
+        for name, attribute in attributes.items()
         if name != "metadata" and isinstance(attribute, dict) and "value" in attribute
     }
-    return PluginSettings(metadata.enabled is True, values, version.get("metadata", {}))
+    return PluginSettings(metadata.enabled is True, values, attributes.get("metadata", {}))
 
 
-def _find_chosen_version(plugin: _PluginMetadata) -> dict[str, Json]:
+def _find_chosen_attributes(plugin: _PluginMetadata) -> dict[str, Json]:
     """Return the attributes of the chosen version, or else of the only version, or else an empty dict."""
-    versions = _convert(plugin.versions, list[_PluginVersion], "the plugin's version list")
+    versions = _convert_body(plugin.versions, list[_PluginVersion], "the plugin's version list")
     for version, attributes in zip(versions, plugin.versions, strict=True):
         if version.metadata.get("plugin_id") == plugin.chosen_id:
             return attributes
@@ -234,49 +234,52 @@ def _find_chosen_version(plugin: _PluginMetadata) -> dict[str, Json]:
 def parse_links(body: Json) -> tuple[PluginLink, ...]:
     """Parse an environment's dashboard links. Their texts come from other plugins and are not sanitized."""
     return tuple(
-        PluginLink(_get_text(link.title), _get_text(link.url), _get_text(link.description), link.id)
-        for link in _convert(body, list[_LinkBody], "the link list")
+        PluginLink(_str_or_empty(link.title), _str_or_empty(link.url), _str_or_empty(link.description), link.id)
+        for link in _convert_body(body, list[_LinkBody], "the link list")
     )
 
 
 def parse_notification_id(body: Json) -> int:
     """Return the ID of a newly created notification."""
-    return _convert(body, _NotificationBody, "the notification").id
+    return _convert_body(body, _NotificationBody, "the notification").id
 
 
 def parse_deployment_data(body: Json) -> DeploymentData:
     """Parse deployment data, omitting the master's. Each node must appear once, with its roles merged."""
-    common: dict[str, Json] = {}
-    nodes: dict[str, Mapping[str, Json]] = {}
-    for entry, values in zip(_convert(body, list[_DeploymentEntry], "the deployment data"), body, strict=True):
-        uid = str(entry.uid)
-        if uid in nodes or (uid == COMMON_UID and common):
+    common_values: dict[str, Json] = {}
+    values_by_node: dict[str, Mapping[str, Json]] = {}
+    for parsed_node, values in zip(
+        _convert_body(body, list[_NodeDeploymentBody], "the deployment data"), body, strict=True
+    ):
+        uid = str(parsed_node.uid)
+        if uid in values_by_node or (uid == COMMON_UID and common_values):
             raise ValueError(f"the deployment data includes uid {uid} twice")
         if uid == COMMON_UID:
-            common = {key: value for key, value in values.items() if key != "uid"}
+            common_values = {key: value for key, value in values.items() if key != "uid"}
         elif _UID_PATTERN.fullmatch(uid):
-            nodes[uid] = values
+            values_by_node[uid] = values
         elif uid != MASTER_UID:
             raise ValueError("the deployment data includes a uid that is not a node ID")
-    return DeploymentData(common, nodes)
+    return DeploymentData(common_values, values_by_node)
 
 
-def _convert(body: Json, schema: type[_T], description: str) -> _T:
+def _convert_body(body: Json, schema: type[_T], body_name: str) -> _T:
     # msgspec's messages name only types and fields. That would change if a schema used an Enum or a Literal.
+    """Convert ``body`` to ``schema``. Raises ``ValueError`` with a message that starts with ``body_name``."""
     try:
         return msgspec.convert(body, schema)
     except msgspec.ValidationError as error:
         # In our messages, backticks mark parameters and commands.
-        raise ValueError(f"{description} is invalid: {error}".replace("`", "'")) from None
+        raise ValueError(f"{body_name} is invalid: {error}".replace("`", "'")) from None
     except UnicodeEncodeError:
-        raise ValueError(f"{description} contains invalid Unicode") from None
+        raise ValueError(f"{body_name} contains invalid Unicode") from None
 
 
 def _check_printable(**fields: str) -> None:
     for name, text in fields.items():
         if not text.isprintable():
-            raise ValueError(f"{name} contains unprintable characters")
+            raise ValueError(f"the field '{name}' contains unprintable characters")
 
 
-def _get_text(value: Json) -> str:
+def _str_or_empty(value: Json) -> str:
     return value if isinstance(value, str) else ""

@@ -59,25 +59,25 @@ class Roster:
         """Each node's status by node ID (U14)."""
         return {node.uid: node.status for node in self.nodes}
 
-    def find_ids(self, fqdn: str) -> tuple[str, ...]:
+    def find_ids_by_fqdn(self, fqdn: str) -> tuple[str, ...]:
         """Return the IDs of the nodes with this FQDN. There is at most one, unless Nailgun's data is inconsistent."""
         return tuple(node.uid for node in self._by_fqdn.get(fqdn.lower(), ()))
 
-    def check(self, uid: str, fqdn: str | None) -> None:
+    def check_node_identity(self, uid: str, fqdn: str | None) -> None:
         """Raise ``NodeError`` unless Nailgun has exactly one node with this FQDN, and its ID is ``uid`` (U4)."""
-        scope = f"environment {self.environment} of Nailgun {self.url}"
+        environment_label = f"environment {self.environment} of Nailgun {self.url}"
         if uid == MASTER_UID:
             raise NodeError("this is the Fuel Master, not a node", hint="exclude the master from the sync")
         if fqdn is None:
             raise NodeError("the node has no fqdn fact, so it cannot be found in Nailgun", hint="deploy the node")
-        node_ids = self.find_ids(fqdn)
+        node_ids = self.find_ids_by_fqdn(fqdn)
         if not node_ids:
             raise NodeError(
-                f"{scope} has no node {fqdn}",
+                f"{environment_label} has no node {fqdn}",
                 hint="run `fuel node` to see whether the node belongs to another environment",
             )
         if node_ids != (uid,):
             raise NodeError(
-                f"{scope} lists {fqdn} as {' and '.join(node_ids)}, but the node's uid fact is {uid}",
+                f"{environment_label} lists {fqdn} as {' and '.join(node_ids)}, but the node's uid fact is {uid}",
                 hint="the node was not changed; check whether these files belong to a node that was replaced",
             )

@@ -64,20 +64,20 @@ class DirectoryNodes:
 
     def list_ids(self) -> Sequence[str]:
         """Return the IDs of all ``node-<id>`` directories in natural order. Raises ``SettingsError`` if none exist."""
-        root = escape_name(str(self._root))
+        display_root = escape_name(str(self._root))
         try:
             with os.scandir(self._root) as entries:
-                names = [
+                directory_names = [
                     entry.name
                     for entry in entries
                     if entry.is_symlink() or entry.is_dir(follow_symlinks=False)
                     if entry.name.startswith(_NODE_PREFIX) and entry.name != _NODE_PREFIX
                 ]
         except OSError as error:
-            raise SettingsError(f"cannot list {root}: {error.strerror}", hint=_LAYOUT_HINT) from error
-        if not names:
-            raise SettingsError(f"{root} contains no node-<id> directories", hint=_LAYOUT_HINT)
-        return sorted((escape_name(name.removeprefix(_NODE_PREFIX)) for name in names), key=natural_sort_key)
+            raise SettingsError(f"cannot list {display_root}: {error.strerror}", hint=_LAYOUT_HINT) from error
+        if not directory_names:
+            raise SettingsError(f"{display_root} contains no node-<id> directories", hint=_LAYOUT_HINT)
+        return sorted((escape_name(name.removeprefix(_NODE_PREFIX)) for name in directory_names), key=natural_sort_key)
 
     def read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
         """Read the nodes lazily, so that only one is in memory at a time."""
@@ -96,7 +96,7 @@ class DirectoryNodes:
             if len(content) > self._limits.file_bytes:
                 raise NodeFileError(f"the file would be larger than {self._limits.file_bytes} bytes")
             if expected is None:
-                return self._create(tree, path, content)
+                return self._create_file(tree, path, content)
             with self._open_unchanged_file(tree, path, expected) as (resolved, open_file):
                 return build_node_file(
                     path, resolved.target, content, tree_writing.replace(resolved.dir_fd, open_file, content)
@@ -111,7 +111,7 @@ class DirectoryNodes:
                 tree_writing.remove(resolved.dir_fd, open_file)
             tree_writing.prune_directories(tree, expected.path)
 
-    def _create(self, tree: NodeTree, path: str, content: bytes) -> NodeFile:
+    def _create_file(self, tree: NodeTree, path: str, content: bytes) -> NodeFile:
         try:
             tree_writing.create_directories(tree, path, self._writable.check)
             with tree.resolve(f"{HIERA_DIR}/{path}") as resolved:
@@ -148,6 +148,7 @@ class DirectoryNodes:
             yield resolved, open_file
 
     def _check_writable(self, tree: NodeTree, target: str) -> None:
+        """Raise ``NodeFileError`` unless the ``writable`` setting allows ``target``, directly or as a role file."""
         if self._writable.allows_via_astute_link(target):
             with contextlib.suppress(OSError), tree.resolve(ASTUTE_LINK) as resolved:
                 if resolved.target == target:

@@ -75,28 +75,28 @@ class _RemovalReport(msgspec.Struct):
     error: str | None
 
 
-def build_removal_program(directory: Path) -> bytes:
-    """Assemble the Ruby program from the files below ``directory``, the parent of the ``configdb_sync`` package.
+def build_removal_program(package_parent: Path) -> bytes:
+    """Assemble the Ruby program from the files below ``package_parent``, the parent of the ``configdb_sync`` package.
 
     Raises ``SettingsError`` if a file is missing.
     """
     try:
-        parts = [(directory / RUBY_LIBRARY_DIR / f"{name}.rb").read_bytes() for name in _RUBY_FILES]
+        ruby_sources = [(package_parent / RUBY_LIBRARY_DIR / f"{name}.rb").read_bytes() for name in _RUBY_FILES]
     except OSError as error:
         raise SettingsError(
             f"cannot read the Hiera backend's code: {error.filename}: {error.strerror}",
             hint="run the configdb-sync that is installed with the plugin, or run it from a source checkout",
         ) from error
-    return b"\n".join([*parts, _RUBY_ENTRY_POINT.encode()])
+    return b"\n".join([*ruby_sources, _RUBY_ENTRY_POINT.encode()])
 
 
 def remove_over_bus(
     rpc: Rpc, program: bytes, node_ids: Sequence[str], request: RemovalRequest, *, timeout: float
 ) -> Iterator[RemovalResult | NodeError]:
     """Remove the backend over MCollective and yield one result per node as it arrives. Raises ``BusError``."""
-    command = CommandBuilder(max(1, round(timeout))).run_ruby(program, "/", *request.arguments)
+    command = CommandBuilder(max(1, round(timeout))).build_ruby_command(program, "/", *request.arguments)
     for node_id, output in Agents(rpc, timeout).run_all(command, node_ids):
-        yield output if isinstance(output, NodeError) else _parse_result(node_id, output, request)
+        yield output if isinstance(output, NodeError) else _build_removal_result(node_id, output, request)
 
 
 def remove_in_trees(
@@ -106,15 +106,15 @@ def remove_in_trees(
 
     Raises ``SettingsError`` if Ruby is not installed.
     """
-    ruby = shutil.which("ruby")
-    if ruby is None:
+    ruby_path = shutil.which("ruby")
+    if ruby_path is None:
         raise SettingsError("ruby is not installed", hint="install Ruby, or remove the backend over MCollective")
     for node_id in node_ids:
-        tree = root / f"node-{node_id}"
-        if not is_printable_name(node_id) or "/" in node_id or tree.is_symlink() or not tree.is_dir():
-            yield NodeError(f"{escape_name(str(tree))} is not a node directory", node=node_id)
+        node_dir = root / f"node-{node_id}"
+        if not is_printable_name(node_id) or "/" in node_id or node_dir.is_symlink() or not node_dir.is_dir():
+            yield NodeError(f"{escape_name(str(node_dir))} is not a node directory", node=node_id)
             continue
-        command = [ruby, "-", str(tree), *request.arguments]
+        command = [ruby_path, "-", str(node_dir), *request.arguments]
         try:
             process = subprocess.run(  # noqa: S603  # the program is ours, and the directory is only an argument
                 command, input=program, capture_output=True, check=False, timeout=_LOCAL_TIMEOUT_SECONDS
@@ -122,10 +122,13 @@ def remove_in_trees(
         except subprocess.TimeoutExpired:
             yield NodeError(f"the removal timed out after {_LOCAL_TIMEOUT_SECONDS} s", node=node_id)
         else:
-            yield _parse_result(node_id, CommandOutput(process.stdout, process.stderr, process.returncode), request)
+            yield _build_removal_result(
+                node_id, CommandOutput(process.stdout, process.stderr, process.returncode), request
+            )
 
 
-def _parse_result(node_id: str, output: CommandOutput, request: RemovalRequest) -> RemovalResult | NodeError:
+def _build_removal_result(node_id: str, output: CommandOutput, request: RemovalRequest) -> RemovalResult | NodeError:
+    """Turn a node's output into its result, or into an error if the removal failed or the environment is wrong."""
     report = _parse_report(output.stdout)
     failure = describe_command_failure(output)
     if failure or report is None:

@@ -103,14 +103,16 @@ class MCollectiveNodes:
         if missing_ids := self._awaited_ids.difference(responding_ids):
             responding_ids += self._rpc.discover(timeout=3 * self._discovery_timeout, expected=missing_ids)
         # Fuel's node IDs are numeric. Anything else is an FQDN, which is matched against the nodes' facts later.
-        expected_ids = [name for name in self._expected_ids if name.isascii() and name.isdigit()]
+        expected_ids = [identity for identity in self._expected_ids if identity.isascii() and identity.isdigit()]
         node_ids = {
-            name for name in (*responding_ids, *expected_ids) if name != MASTER_IDENTITY and is_printable_name(name)
+            identity
+            for identity in (*responding_ids, *expected_ids)
+            if identity != MASTER_IDENTITY and is_printable_name(identity)
         }
         if not node_ids:
             raise BusError(
                 f"no node responded on the bus within {self._discovery_timeout:g} s",
-                hint="check that the nodes are up and that mcollective runs on them with the master's psk",
+                hint="check that the nodes are up and run mcollective with the master's pre-shared key (psk)",
                 phase="discovery",
             )
         return sorted(node_ids, key=natural_sort_key)
@@ -119,7 +121,7 @@ class MCollectiveNodes:
         """Read the nodes concurrently and yield each one as its reply arrives."""
         pending_ids = dict.fromkeys(node_ids)
         try:
-            for outcome in self._read(list(pending_ids)):
+            for outcome in self._read_in_batches(list(pending_ids)):
                 del pending_ids[outcome.node_id if isinstance(outcome, NodeSnapshot) else outcome.node or ""]
                 yield outcome
         except BusError as error:
@@ -127,7 +129,8 @@ class MCollectiveNodes:
             for node_id in pending_ids:
                 yield NodeError(error.message, hint=error.hint, node=node_id, phase="read")
 
-    def _read(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
+    def _read_in_batches(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
+        """Run the first command on all nodes, and follow-up commands in small batches. Raises ``BusError``."""
         first_command = RemoteNodeReader("", self._commands, self._limits).build_first_command()
         follow_ups: _FollowUps = {}
         for node_id, output in self._agents.run_all(first_command, node_ids):
@@ -138,6 +141,7 @@ class MCollectiveNodes:
         yield from self._run_follow_ups(follow_ups)
 
     def _run_follow_ups(self, follow_ups: _FollowUps) -> Iterator[NodeSnapshot | NodeError]:
+        """Keep running each node's next command until its read is finished, and yield its snapshot or error."""
         while follow_ups:
             next_follow_ups: _FollowUps = {}
             commands = {node_id: command for node_id, (_, command) in follow_ups.items()}
@@ -173,11 +177,11 @@ def _advance_reader(
     reader: RemoteNodeReader, output: CommandOutput | NodeError, follow_ups: _FollowUps
 ) -> Iterator[NodeSnapshot | NodeError]:
     """Yield a node's snapshot or error if it is finished. Otherwise add its next command to ``follow_ups``."""
-    step = output if isinstance(output, NodeError) else reader.feed(output)
-    if isinstance(step, str):
-        follow_ups[reader.node_id] = (reader, step)
+    next_step = output if isinstance(output, NodeError) else reader.feed(output)
+    if isinstance(next_step, str):
+        follow_ups[reader.node_id] = (reader, next_step)
     else:
-        yield step
+        yield next_step
 
 
 @contextlib.contextmanager
@@ -209,35 +213,40 @@ def check_over_bus(rpc: Rpc, node_ids: Sequence[str], *, timeout: float, now: Ca
 
     ``timeout`` is in seconds and applies to each of the two agents. ``now`` returns the Unix time.
     """
-    checks: dict[str, NodeCheck] = {}
-    command = CommandBuilder(max(1, round(timeout))).read([HIERA_DIR.encode()], contents=False)
+    checks_by_node: dict[str, NodeCheck] = {}
+    command = CommandBuilder(max(1, round(timeout))).build_read_command([HIERA_DIR.encode()], contents=False)
     for outcome in rpc.call(SHELL_AGENT, SHELL_ACTION, {"cmd": command}, node_ids, timeout=timeout):
-        checks[outcome.identity] = _check_listing(outcome, now())
-    reachable_ids = [node_id for node_id in node_ids if isinstance(checks[node_id].error, NotDeployedError | None)]
+        checks_by_node[outcome.identity] = _build_node_check(outcome, now())
+    reachable_ids = [
+        node_id for node_id in node_ids if isinstance(checks_by_node[node_id].error, NotDeployedError | None)
+    ]
     for outcome in Agents(rpc, timeout).upload(_PROBE_PATH, b"never written", reachable_ids, overwrite=False):
         if not isinstance(outcome, ErrorReply) or outcome.code != _ABORTED_STATUS:
             error = get_agent_error(outcome) or NodeError(
                 "the agent accepted an upload that it should have rejected", node=outcome.identity
             )
             error.message = f"the {UPLOAD_AGENT} agent is not working: {error.message}"
-            checks[outcome.identity] = NodeCheck(outcome.identity, error=error)
-    return [checks[node_id] for node_id in node_ids]
+            checks_by_node[outcome.identity] = NodeCheck(outcome.identity, error=error)
+    return [checks_by_node[node_id] for node_id in node_ids]
 
 
-def _check_listing(outcome: Outcome, now: float) -> NodeCheck:
+def _build_node_check(outcome: Outcome, now: float) -> NodeCheck:
+    """Build a node's health check from its reply to the listing command. ``now`` is the Unix time."""
     output = parse_command_output(outcome)
     if isinstance(output, NodeError):
         return NodeCheck(outcome.identity, error=output)
     sent_at = outcome.sent_at if isinstance(outcome, Reply) else 0
     try:
-        return NodeCheck(outcome.identity, _count_files(outcome.identity, output), sent_at - now if sent_at else 0.0)
+        return NodeCheck(
+            outcome.identity, _count_settings_files(outcome.identity, output), sent_at - now if sent_at else 0.0
+        )
     except NodeError as error:
         return NodeCheck(outcome.identity, error=error)
     except OutputError as error:
         return NodeCheck(outcome.identity, error=NodeError(str(error), node=outcome.identity))
 
 
-def _count_files(node_id: str, output: CommandOutput) -> int:
+def _count_settings_files(node_id: str, output: CommandOutput) -> int:
     """Count the settings files in a listing. Raises ``NodeError`` or ``OutputError`` if listing them failed."""
     failure = describe_command_failure(output)
     if failure is not None:

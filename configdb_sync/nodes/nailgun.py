@@ -54,7 +54,7 @@ class NailgunNodes:
     @cached_property
     def data(self) -> Mapping[str, NodeData]:
         """The deployment data by node ID, fetched on first use. Raises the errors of ``NailgunClient``."""
-        shared_values: dict[str, Json] = {}
+        values_by_hash: dict[str, Json] = {}
         data_by_node: dict[str, NodeData] = {}
         node_ids = self.list_ids()
         for start in range(0, len(node_ids), _NODES_PER_REQUEST):
@@ -63,7 +63,7 @@ class NailgunNodes:
             )
             for node_id, values in batch.items():
                 data_by_node[node_id] = {
-                    key: shared_values.setdefault(hash_value(value), value) for key, value in values.items()
+                    key: values_by_hash.setdefault(hash_value(value), value) for key, value in values.items()
                 }
         return data_by_node
 

@@ -162,8 +162,8 @@ def _escape_char(char: str) -> str:
     if unicodedata.category(char) not in _UNPRINTABLE_CATEGORIES:
         return char
     # The surrogateescape handler maps invalid UTF-8 bytes to these code points.
-    code = ord(char) - 0xDC00 if 0xDC80 <= ord(char) <= 0xDCFF else ord(char)
-    return f"\\x{code:02x}" if code < 0x100 else f"\\u{code:04x}"
+    code_point = ord(char) - 0xDC00 if 0xDC80 <= ord(char) <= 0xDCFF else ord(char)
+    return f"\\x{code_point:02x}" if code_point < 0x100 else f"\\u{code_point:04x}"
 
 
 def check_path(path: str) -> None:
@@ -222,24 +222,27 @@ def describe_os_error(error: OSError) -> str:
     return os.strerror(error.errno) if error.errno else str(error)
 
 
-def build_file_error(error: OSError, action: str, *, node: str, file: str) -> NodeFileError:
+def build_file_error(error: OSError, action: str, *, node_id: str, path: str) -> NodeFileError:
     """Convert an ``OSError`` into a ``NodeFileError``. ``action`` is ``read``, ``written`` or ``removed``."""
     return NodeFileError(
-        f"cannot be {action}: {describe_os_error(error)}", hint=ERRNO_HINTS.get(error.errno or 0), node=node, file=file
+        f"cannot be {action}: {describe_os_error(error)}",
+        hint=ERRNO_HINTS.get(error.errno or 0),
+        node=node_id,
+        file=path,
     )
 
 
 @contextlib.contextmanager
 def annotate_file_errors(node_id: str, path: str, action: str) -> Iterator[None]:
     """Add the node and file to errors raised in the block, and convert ``OSError`` into ``NodeFileError``."""
-    file = escape_name(path)
+    escaped_path = escape_name(path)
     try:
         yield
     except NodeFileError as error:
-        error.node, error.file = node_id, file
+        error.node, error.file = node_id, escaped_path
         raise
     except OSError as error:
-        raise build_file_error(error, action, node=node_id, file=file) from error
+        raise build_file_error(error, action, node_id=node_id, path=escaped_path) from error
 
 
 def build_changed_error() -> FileChangedError:
@@ -280,14 +283,16 @@ def build_missing_hiera_error(node_id: str, hiera_yaml: bytes | None) -> NodeErr
     return error_type(f"{HIERA_DIR} does not exist", hint="deploy the node", node=node_id)
 
 
-def build_file_too_large_error(limit: int) -> NodeFileError:
+def build_file_too_large_error(max_bytes: int) -> NodeFileError:
     """Return the error for a file that exceeds the size limit."""
-    return NodeFileError(f"the file is larger than {limit} bytes", hint="check whether it is really a settings file")
+    return NodeFileError(
+        f"the file is larger than {max_bytes} bytes", hint="check whether it is really a settings file"
+    )
 
 
-def build_node_too_large_error(limit: int) -> NodeFileError:
+def build_node_too_large_error(max_bytes: int) -> NodeFileError:
     """Return the error for a file that takes a node's files over their total size limit."""
-    return NodeFileError(f"the file was not read, because the node's files exceed {limit} bytes in total")
+    return NodeFileError(f"the file was not read, because the node's files exceed {max_bytes} bytes in total")
 
 
 def build_concurrent_write_error() -> NodeFileError:

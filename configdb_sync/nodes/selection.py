@@ -66,14 +66,14 @@ class SelectedNodes:
         """Yield one result for each node, starting with those that are skipped without being read."""
         readable_ids = []
         for node_id in node_ids:
-            if skipped_node := self._skip_unavailable(node_id):
+            if skipped_node := self._build_skip_if_unavailable(node_id):
                 yield skipped_node
             else:
                 readable_ids.append(node_id)
         if readable_ids:
-            yield from map(self._skip_undeployed, self.source.read(readable_ids))
+            yield from map(self._replace_with_skip_if_undeployed, self.source.read(readable_ids))
 
-    def _skip_unavailable(self, node_id: str) -> SkippedNode | None:
+    def _build_skip_if_unavailable(self, node_id: str) -> SkippedNode | None:
         """Return a ``SkippedNode`` if the node cannot be synced now or cannot be reached, and None otherwise."""
         node = self.roster.by_id.get(node_id) if self.roster else None
         if node is not None and (reason := get_skip_reason(node)):
@@ -86,7 +86,7 @@ class SelectedNodes:
             node_id, {}, {}, f"Nailgun lists the node, but the node was not found at {self.location}", node.fqdn
         )
 
-    def _skip_undeployed(self, outcome: NodeSnapshot | NodeError) -> NodeSnapshot | NodeError:
+    def _replace_with_skip_if_undeployed(self, outcome: NodeSnapshot | NodeError) -> NodeSnapshot | NodeError:
         """Return a ``SkippedNode`` for an undeployed node that the user did not select, and otherwise ``outcome``."""
         node_id = outcome.node_id if isinstance(outcome, NodeSnapshot) else outcome.node or ""
         node = self.roster.by_id.get(node_id) if self.roster else None

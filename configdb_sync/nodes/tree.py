@@ -67,12 +67,12 @@ class NodeTree:
         that way. Raises ``OSError`` with ENOENT for a missing parent directory, ELOOP, ENOTDIR or EACCES.
         """
         with _DirectoryStack(self._root_fd) as stack:
-            resolved = _walk(stack, path)
+            resolved = _resolve_path(stack, path)
             for _ in range(MAX_LINKS):
                 link_target = _read_flattened_link(resolved)
                 if link_target is None or not self._is_file(link_target):
                     break
-                resolved = _walk(stack, link_target)
+                resolved = _resolve_path(stack, link_target)
             else:
                 raise OSError(errno.ELOOP, os.strerror(errno.ELOOP))
             yield resolved
@@ -81,14 +81,14 @@ class NodeTree:
     def open_directory(self, path: str) -> Iterator[OpenDirectory]:
         """Open the directory at ``path`` for the duration of the context. Raises the same errors as ``resolve``."""
         with _DirectoryStack(self._root_fd) as stack:
-            resolved = _walk(stack, path)
+            resolved = _resolve_path(stack, path)
             if resolved.name != ".":
                 stack.push(resolved.name)
             yield OpenDirectory(self, path, stack)
 
     def _is_file(self, path: str) -> bool:
         with suppress(OSError), _DirectoryStack(self._root_fd) as stack:
-            return _walk(stack, path).is_file
+            return _resolve_path(stack, path).is_file
         return False
 
 
@@ -123,7 +123,7 @@ class _DirectoryStack:
 
     def __init__(self, root_fd: int) -> None:
         self._root_fd = root_fd
-        self._entries: list[tuple[str, int]] = []
+        self._names_and_descriptors: list[tuple[str, int]] = []
 
     def __enter__(self) -> _DirectoryStack:
         return self
@@ -133,35 +133,38 @@ class _DirectoryStack:
 
     @property
     def dir_fd(self) -> int:
-        if not self._entries:
+        if not self._names_and_descriptors:
             return self._root_fd
-        _, descriptor = self._entries[-1]
+        _, descriptor = self._names_and_descriptors[-1]
         return descriptor
 
     def build_path(self, name: str) -> str:
-        return "/" + "/".join([*(component for component, _ in self._entries), name])
+        """Return the absolute node path of ``name`` in the current directory."""
+        return "/" + "/".join([*(component for component, _ in self._names_and_descriptors), name])
 
     def push(self, name: str) -> None:
-        self._entries.append((name, os.open(name, DIRECTORY_OPEN_FLAGS, dir_fd=self.dir_fd)))
+        """Open the subdirectory ``name`` and make it the current directory."""
+        self._names_and_descriptors.append((name, os.open(name, DIRECTORY_OPEN_FLAGS, dir_fd=self.dir_fd)))
 
     def pop(self) -> None:
-        if self._entries:
-            _, descriptor = self._entries.pop()
+        """Close the current directory and return to its parent. Does nothing at the root."""
+        if self._names_and_descriptors:
+            _, descriptor = self._names_and_descriptors.pop()
             os.close(descriptor)
 
     def reset(self) -> None:
-        while self._entries:
+        while self._names_and_descriptors:
             self.pop()
 
 
-def _walk(stack: _DirectoryStack, path: str) -> ResolvedPath:
+def _resolve_path(stack: _DirectoryStack, path: str) -> ResolvedPath:
     """Resolve ``path`` from the root of the tree, leaving ``stack`` at the directory that contains the result."""
     stack.reset()
-    remaining = deque(path.split("/"))
+    remaining_components = deque(path.split("/"))
     link_count = 0
     is_symlink = False
-    while remaining:
-        component = remaining.popleft()
+    while remaining_components:
+        component = remaining_components.popleft()
         if component in {"", "."}:
             continue
         if component == "..":
@@ -172,12 +175,12 @@ def _walk(stack: _DirectoryStack, path: str) -> ResolvedPath:
             link_count += 1
             if link_count > MAX_LINKS:
                 raise OSError(errno.ELOOP, os.strerror(errno.ELOOP))
-            is_symlink = is_symlink or not _has_components(remaining)
+            is_symlink = is_symlink or not _has_components(remaining_components)
             link_target = os.readlink(component, dir_fd=stack.dir_fd)
             if link_target.startswith("/"):
                 stack.reset()
-            remaining.extendleft(reversed(link_target.split("/")))
-        elif _has_components(remaining):
+            remaining_components.extendleft(reversed(link_target.split("/")))
+        elif _has_components(remaining_components):
             stack.push(component)
         else:
             return ResolvedPath(stack.dir_fd, component, stack.build_path(component), file_stat, is_symlink)
@@ -186,6 +189,7 @@ def _walk(stack: _DirectoryStack, path: str) -> ResolvedPath:
 
 
 def _has_components(components: Iterable[str]) -> bool:
+    """Return whether any component is more than an empty string or ``.``."""
     return any(component not in {"", "."} for component in components)
 
 

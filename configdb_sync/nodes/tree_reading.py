@@ -54,16 +54,16 @@ def open_regular_file(resolved: ResolvedPath) -> Iterator[int]:
         os.close(descriptor)
 
 
-def read_stable_content(descriptor: int, limit: int) -> tuple[bytes, os.stat_result]:
+def read_stable_content(descriptor: int, max_bytes: int) -> tuple[bytes, os.stat_result]:
     """Return the content and ``stat`` result of an open regular file.
 
-    Raises ``NodeFileError`` if it is larger than ``limit`` bytes or is being written in place, as Astute's
+    Raises ``NodeFileError`` if it is larger than ``max_bytes`` bytes or is being written in place, as Astute's
     ``uploadfile`` agent does.
     """
     for _ in range(_READ_ATTEMPTS):
         stat_before = os.fstat(descriptor)
-        if stat_before.st_size > limit:
-            raise node_files.build_file_too_large_error(limit)
+        if stat_before.st_size > max_bytes:
+            raise node_files.build_file_too_large_error(max_bytes)
         content = _read_up_to(descriptor, stat_before.st_size + 1)
         stat_after = os.fstat(descriptor)
         is_unchanged = (stat_before.st_size, stat_before.st_mtime_ns) == (stat_after.st_size, stat_after.st_mtime_ns)
@@ -122,21 +122,23 @@ class _TreeReader:
         self._entry_count = 0
 
     def record_error(self, path: str, error: NodeFileError | OSError) -> None:
-        file = escape_name(path)
+        escaped_path = escape_name(path)
         if isinstance(error, OSError):
-            error = node_files.build_file_error(error, "read", node=self._node_id, file=file)
-        error.node, error.file = self._node_id, file
-        self.errors[file] = error
+            error = node_files.build_file_error(error, "read", node_id=self._node_id, path=escaped_path)
+        error.node, error.file = self._node_id, escaped_path
+        self.errors[escaped_path] = error
 
-    def read_directory(self, prefix: str, ancestors: tuple[_Inode, ...]) -> None:
-        """Read a directory recursively. ``ancestors`` holds the inodes of its parent directories, to detect loops."""
+    def read_directory(self, relative_dir: str, ancestor_inodes: tuple[_Inode, ...]) -> None:
+        """Read a directory recursively. ``ancestor_inodes`` identifies its parent directories, to detect loops."""
         try:
-            with self._tree.open_directory(f"{HIERA_DIR}/{prefix}") as directory:
-                entries, inode = self._list_directory(directory.descriptor, ancestors)
-                self._read_files(directory, prefix, [name for name, _ in entries if name.endswith(YAML_SUFFIX)])
+            with self._tree.open_directory(f"{HIERA_DIR}/{relative_dir}") as directory:
+                names_and_modes, inode = self._list_directory(directory.descriptor, ancestor_inodes)
+                self._read_files(
+                    directory, relative_dir, [name for name, _ in names_and_modes if name.endswith(YAML_SUFFIX)]
+                )
         except (OSError, NodeFileError) as error:
-            if prefix:
-                self.record_error(prefix, error)
+            if relative_dir:
+                self.record_error(relative_dir, error)
                 return
             if isinstance(error, FileNotFoundError):
                 raise node_files.build_missing_hiera_error(self._node_id, _read_hiera_yaml(self._tree)) from error
@@ -144,17 +146,17 @@ class _TreeReader:
             raise NodeError(
                 f"{HIERA_DIR} cannot be listed: {reason}", hint="check the directory on the node", node=self._node_id
             ) from error
-        for name, mode in entries:
-            path = prefix + name
+        for name, mode in names_and_modes:
+            path = relative_dir + name
             if name.endswith(YAML_SUFFIX):
                 continue
             if stat.S_ISDIR(mode) or (stat.S_ISLNK(mode) and self._is_directory_link(path)):
                 if is_printable_name(name):
-                    self.read_directory(path + "/", (*ancestors, inode))
+                    self.read_directory(path + "/", (*ancestor_inodes, inode))
                 else:
                     self.record_error(path + "/", NodeFileError(UNPRINTABLE_NAME_MESSAGE))
 
-    def _list_directory(self, dir_fd: int, ancestors: tuple[_Inode, ...]) -> tuple[list[tuple[str, int]], _Inode]:
+    def _list_directory(self, dir_fd: int, ancestor_inodes: tuple[_Inode, ...]) -> tuple[list[tuple[str, int]], _Inode]:
         """Return a directory's (name, mode) pairs and its inode. Raises ``NodeFileError`` for a loop or a limit."""
         names = sorted(os.listdir(dir_fd))
         self._entry_count += len(names)
@@ -165,11 +167,11 @@ class _TreeReader:
             )
         file_stat = os.fstat(dir_fd)
         inode = (file_stat.st_dev, file_stat.st_ino)
-        if inode in ancestors:
+        if inode in ancestor_inodes:
             raise NodeFileError("the symlink points to one of its parent directories")
-        if len(ancestors) > self._limits.depth:
+        if len(ancestor_inodes) > self._limits.depth:
             raise NodeFileError(f"the directory is nested more than {self._limits.depth} directories deep")
-        return [(name, _get_mode(dir_fd, name)) for name in names], inode
+        return [(name, _get_mode_or_zero(dir_fd, name)) for name in names], inode
 
     def _is_directory_link(self, path: str) -> bool:
         """Return whether a symlink points to a directory. Broken links count too, since they may have hidden one."""
@@ -179,9 +181,10 @@ class _TreeReader:
         except OSError:
             return True
 
-    def _read_files(self, directory: OpenDirectory, prefix: str, names: Sequence[str]) -> None:
+    def _read_files(self, directory: OpenDirectory, relative_dir: str, names: Sequence[str]) -> None:
+        """Read the named files into ``files``, recording an error for each one that cannot be read."""
         for name in names:
-            path = prefix + name
+            path = relative_dir + name
             try:
                 if not is_printable_name(path):
                     raise NodeFileError(UNPRINTABLE_NAME_MESSAGE)
@@ -199,6 +202,6 @@ class _TreeReader:
             return node_files.build_node_file(path, resolved.target, content, file_stat)
 
 
-def _get_mode(dir_fd: int, name: str) -> int:
+def _get_mode_or_zero(dir_fd: int, name: str) -> int:
     file_stat = lstat_or_none(dir_fd, name)
     return 0 if file_stat is None else file_stat.st_mode

@@ -48,9 +48,9 @@ class OpenFile:
     sha256: str
 
 
-def inspect_file(descriptor: int, name: str, limit: int) -> OpenFile:
-    """Hash an open regular file of at most ``limit`` bytes. Raises the errors of ``read_stable_content``."""
-    content, file_stat = read_stable_content(descriptor, limit)
+def inspect_file(descriptor: int, name: str, max_bytes: int) -> OpenFile:
+    """Hash an open regular file of at most ``max_bytes`` bytes. Raises the errors of ``read_stable_content``."""
+    content, file_stat = read_stable_content(descriptor, max_bytes)
     return OpenFile(descriptor, name, file_stat, hashlib.sha256(content).hexdigest())
 
 
@@ -64,7 +64,7 @@ def replace(dir_fd: int, open_file: OpenFile, content: bytes) -> os.stat_result:
         raise build_hard_link_error(open_file.file_stat.st_nlink)
     with _create_temp_file(dir_fd) as (temp_name, descriptor):
         _write_all(descriptor, content)
-        _set_owner(descriptor, open_file.file_stat.st_uid, open_file.file_stat.st_gid)
+        _preserve_owner(descriptor, open_file.file_stat.st_uid, open_file.file_stat.st_gid)
         _copy_xattrs(descriptor, open_file.descriptor)
         os.fchmod(descriptor, stat.S_IMODE(open_file.file_stat.st_mode))
         os.fsync(descriptor)
@@ -154,6 +154,7 @@ def _list_parents(path: str) -> list[str]:
 
 
 def _create_directory(resolved: ResolvedPath) -> None:
+    """Create a directory with its parent's owner and mode, and put our marker file in it."""
     with contextlib.suppress(FileExistsError):
         os.mkdir(resolved.name, 0o700, dir_fd=resolved.dir_fd)
         new_dir_fd = os.open(resolved.name, DIRECTORY_OPEN_FLAGS, dir_fd=resolved.dir_fd)
@@ -185,6 +186,7 @@ def _remove_marked_directory(resolved: ResolvedPath) -> bool:
 
 @contextlib.contextmanager
 def _create_temp_file(dir_fd: int) -> Iterator[tuple[str, int]]:
+    """Create a private file and yield its name and descriptor. On exit, remove it unless it was renamed."""
     name = f".configdb-sync.{secrets.token_hex(8)}.tmp"
     flags = os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
     descriptor = os.open(name, flags, 0o600, dir_fd=dir_fd)
@@ -224,6 +226,7 @@ def _check_unchanged(dir_fd: int, open_file: OpenFile) -> None:
 
 
 def _get_stat_signature(file_stat: os.stat_result) -> tuple[int, ...]:
+    """Return the ``stat`` fields that change when a file is replaced or modified."""
     inode = file_stat.st_dev, file_stat.st_ino
     return (*inode, file_stat.st_mode, file_stat.st_uid, file_stat.st_gid, file_stat.st_size, file_stat.st_mtime_ns)
 
@@ -232,12 +235,12 @@ def _inherit_owner(descriptor: int, dir_fd: int) -> None:
     """Give a new file or directory the owner and group of its parent, if we have permission to."""
     parent_stat = os.fstat(dir_fd)
     with contextlib.suppress(PermissionError):
-        _chown(descriptor, parent_stat.st_uid, parent_stat.st_gid)
+        _chown_if_different(descriptor, parent_stat.st_uid, parent_stat.st_gid)
 
 
-def _set_owner(descriptor: int, owner: int, group: int) -> None:
+def _preserve_owner(descriptor: int, owner: int, group: int) -> None:
     try:
-        _chown(descriptor, owner, group)
+        _chown_if_different(descriptor, owner, group)
     except PermissionError as error:
         raise NodeFileError(
             f"the file is owned by {owner}:{group}, and only root can preserve that",
@@ -245,27 +248,27 @@ def _set_owner(descriptor: int, owner: int, group: int) -> None:
         ) from error
 
 
-def _chown(descriptor: int, owner: int, group: int) -> None:
+def _chown_if_different(descriptor: int, owner: int, group: int) -> None:
     file_stat = os.fstat(descriptor)
     if (file_stat.st_uid, file_stat.st_gid) != (owner, group):
         os.fchown(descriptor, owner, group)
 
 
-def _copy_xattrs(descriptor: int, source_fd: int) -> None:
+def _copy_xattrs(destination_fd: int, source_fd: int) -> None:
     """Copy extended attributes, such as the SELinux label and the ACL, if the file system supports them."""
-    source_xattrs, current_xattrs = _read_xattrs(source_fd), _read_xattrs(descriptor)
+    source_xattrs, current_xattrs = _read_xattrs(source_fd), _read_xattrs(destination_fd)
     for name, value in source_xattrs.items():
         if current_xattrs.get(name) == value:
             continue
         try:
-            os.setxattr(descriptor, name, value)
+            os.setxattr(destination_fd, name, value)
         except PermissionError as error:
             raise NodeFileError(
                 f"cannot preserve the extended attribute {name}: {error.strerror}", hint="run as root"
             ) from error
     if _ACL_XATTR in current_xattrs and _ACL_XATTR not in source_xattrs:
         # The new file inherited the directory's default ACL, but the old file had none.
-        os.removexattr(descriptor, _ACL_XATTR)
+        os.removexattr(destination_fd, _ACL_XATTR)
 
 
 def _read_xattrs(descriptor: int) -> dict[str, bytes]:

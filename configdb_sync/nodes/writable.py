@@ -51,7 +51,7 @@ class WritablePaths:
         """Return the error for a file that may not be written."""
         return NodeFileError(
             f"the path resolves to {escape_name(target)}, which may not be written",
-            hint=f"the writable setting allows {', '.join(self.setting)}",
+            hint=f"the 'writable' setting allows {', '.join(self.setting)}",
         )
 
 
@@ -63,13 +63,13 @@ def parse_writable_setting(setting: Sequence[str] = DEFAULT_WRITABLE, env: int |
     try:
         setting = checked_places(list(setting))
     except ValueError as error:
-        raise SettingsError("the writable setting is invalid", hint=str(error)) from None
-    entries = [
-        entry.replace(ENV_PLACEHOLDER, str(env)) for entry in setting if env is not None or ENV_PLACEHOLDER not in entry
+        raise SettingsError("the 'writable' setting is invalid", hint=str(error)) from None
+    paths = [
+        path.replace(ENV_PLACEHOLDER, str(env)) for path in setting if env is not None or ENV_PLACEHOLDER not in path
     ]
-    partitions = [entry.partition(ROLE_PLACEHOLDER) for entry in entries]
+    split_paths = [path.partition(ROLE_PLACEHOLDER) for path in paths]
     return WritablePaths(
-        paths=tuple(prefix for prefix, role, _ in partitions if not role),
-        role_patterns=tuple((prefix, suffix) for prefix, role, suffix in partitions if role),
-        setting=tuple(entries),
+        paths=tuple(prefix for prefix, role, _ in split_paths if not role),
+        role_patterns=tuple((prefix, suffix) for prefix, role, suffix in split_paths if role),
+        setting=tuple(paths),
     )

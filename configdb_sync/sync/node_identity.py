@@ -45,7 +45,7 @@ class NodeIdentifier:
                 file=base_files,
             )
         if self.roster is not None:
-            self.roster.check(facts.uid, facts.fqdn)
+            self.roster.check_node_identity(facts.uid, facts.fqdn)
 
     def list_data_sources(self, layout: Layout, base: Mapping[str, Json]) -> tuple[DataSource, ...]:
         """Return the data sources of a node with these facts. Raises ``SettingsError`` for an invalid entry."""

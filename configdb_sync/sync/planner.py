@@ -122,7 +122,7 @@ class NodePlanner:
         ):
             return None, remote
         if context.roster is not None:
-            context.roster.check(node_id, fingerprint.node.fqdn)
+            context.roster.check_node_identity(node_id, fingerprint.node.fqdn)
         context.remote.claim_level(fingerprint.node.levels, node_id)
         context.remote.require(fingerprint.required_sources)
         plan = NodePlan(

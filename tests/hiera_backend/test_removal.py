@@ -158,7 +158,7 @@ def test_setting_help_and_docs_mention_the_command(cli: CommandLine) -> None:
 
 
 def test_program_fits_in_a_command_line() -> None:
-    command = CommandBuilder().run_ruby(build_removal_program(ROOT), "/", "5", "no", "remove")
+    command = CommandBuilder().build_ruby_command(build_removal_program(ROOT), "/", "5", "no", "remove")
     assert len(command) < MAX_ARGUMENT_BYTES // 2
 
 

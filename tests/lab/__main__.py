@@ -69,22 +69,22 @@ def lab(
     if mco_config is not None:
         run_simulator(load_bus_settings(read_settings({"mco_config": mco_config}, os.environ)), trees, faults)
         return
-    _check_available()
+    _require_prerequisites()
     with laboratory.run_laboratory([]) as running_lab:
         click.echo(f"configdb-sync doctor --mco-config {running_lab.config}")
         run_simulator(running_lab.build_settings(), trees, faults)
 
 
-def _check_available() -> None:
+def _require_prerequisites() -> None:
     reason = laboratory.find_missing_prerequisite()
     if reason is not None:
         raise click.ClickException(reason)
 
 
-def _run_daemons(count: int, *, debug: bool) -> None:
-    _check_available()
-    node_ids = [str(number) for number in range(1, count + 1)]
-    with laboratory.run_laboratory(node_ids, level="debug" if debug else "info") as running_lab:
+def _run_daemons(node_count: int, *, debug: bool) -> None:
+    _require_prerequisites()
+    node_ids = [str(number) for number in range(1, node_count + 1)]
+    with laboratory.run_laboratory(node_ids, log_level="debug" if debug else "info") as running_lab:
         click.echo(f"configdb-sync doctor --mco-config {running_lab.config}")
         for node in running_lab.nodes.values():
             click.echo(f"node {node.node_id}: /etc is {node.etc}, its log is {node.directory}/mcollective.log")

@@ -136,6 +136,7 @@ def create_broker(directory: Path, password: str) -> Broker:
 
 
 def _build_definitions(password: str) -> object:
+    """Return the content of RabbitMQ's ``definitions.json``: Fuel's vhost, user and exchanges."""
     exchange = {"vhost": VHOST, "durable": True, "auto_delete": False, "internal": False, "arguments": {}}
     return {
         "vhosts": [{"name": "/"}, {"name": VHOST}],

@@ -41,10 +41,10 @@ class Laboratory:
 
     def build_settings(self, *, tls: bool = False, **changes: object) -> BusSettings:
         """Return client settings for this bus, with ``changes`` applied."""
-        trust = BrokerTLS(ca=(str(self.broker.authority.certificate),)) if tls else None
+        tls_settings = BrokerTLS(ca=(str(self.broker.authority.certificate),)) if tls else None
         port = self.broker.tls_port if tls else self.broker.stomp_port
         settings = BusSettings(
-            hosts=(BrokerHost("127.0.0.1", port, brokers.USER, self.broker.password, trust),),
+            hosts=(BrokerHost("127.0.0.1", port, brokers.USER, self.broker.password, tls_settings),),
             signer=Signer("master", self.psk.encode()),
             limits=BusLimits(connect_timeout=5, attempts=2),
         )
@@ -101,7 +101,7 @@ def find_missing_prerequisite() -> str | None:
 
 
 @contextlib.contextmanager
-def run_laboratory(node_ids: Sequence[str] = NODE_IDS, *, level: str = "info") -> Iterator[Laboratory]:
+def run_laboratory(node_ids: Sequence[str] = NODE_IDS, *, log_level: str = "info") -> Iterator[Laboratory]:
     """Run a laboratory with the given nodes, and delete it on exit."""
     directory = Path(tempfile.mkdtemp(prefix="lab-", dir="/tmp"))
     with contextlib.ExitStack() as stack:
@@ -124,7 +124,7 @@ def run_laboratory(node_ids: Sequence[str] = NODE_IDS, *, level: str = "info") -
         )
         (directory / "client.cfg").chmod(0o600)
         nodes = {
-            node_id: create_node(directory / f"nodes/{node_id}", node_id, common_config, level=level, psk=psk)
+            node_id: create_node(directory / f"nodes/{node_id}", node_id, common_config, log_level=log_level, psk=psk)
             for node_id in node_ids
         }
         laboratory = Laboratory(directory, psk, broker, nodes)

@@ -84,34 +84,36 @@ class Node:
         return "".join(path.read_text(errors="replace") for path in sorted(self.directory.glob("mcollective.log*")))
 
 
-def create_node(directory: Path, node_id: str, common_config: Sequence[str], *, level: str = "info", psk: str) -> Node:
+def create_node(
+    directory: Path, node_id: str, common_config: Sequence[str], *, log_level: str = "info", psk: str
+) -> Node:
     """Configure a node in ``directory`` without starting it. ``common_config`` holds the shared config lines."""
     daemon = find_daemon()
     assert daemon is not None
-    library = directory.parent / "plugins/mcollective/agent"
-    if not library.exists():
-        library.mkdir(parents=True)
+    agents_dir = directory.parent / "plugins/mcollective/agent"
+    if not agents_dir.exists():
+        agents_dir.mkdir(parents=True)
         agent_files = [path for path in AGENTS_DIR.glob("*.rb") if path.name != "ruby3.rb"]
         for path in (*AGENTS_DIR.glob("*.ddl"), *agent_files):
-            shutil.copy(path, library)
+            shutil.copy(path, agents_dir)
     directory.mkdir(parents=True)
-    lines = [
+    config_lines = [
         *common_config,
-        f"libdir = {library.parents[1]}",
+        f"libdir = {agents_dir.parents[1]}",
         f"identity = {node_id}",
         f"plugin.psk = {psk}",
-        f"loglevel = {level}",
+        f"loglevel = {log_level}",
         f"logfile = {directory}/mcollective.log",
         "daemonize = 0",
     ]
-    (directory / "server.cfg").write_text("\n".join(lines) + "\n")
+    (directory / "server.cfg").write_text("\n".join(config_lines) + "\n")
     etc = directory / "root/etc"
     shutil.copytree("/etc", etc, symlinks=True, ignore=_IGNORED_ETC_FILES, ignore_dangling_symlinks=True)
-    mounts = [f"mount --bind '{directory}/root/{name}' /{name}" for name in ("etc", *PRIVATE_DIRS)]
-    start_daemon = (
+    mount_commands = [f"mount --bind '{directory}/root/{name}' /{name}" for name in ("etc", *PRIVATE_DIRS)]
+    daemon_command = (
         f"exec '{find_system_ruby()}' -r'{AGENTS_DIR}/ruby3.rb' '{daemon.program}' --config '{directory}/server.cfg'"
     )
-    command = ["unshare", "-m", "--propagation", "private", "sh", "-ec", "\n".join([*mounts, start_daemon])]
+    command = ["unshare", "-m", "--propagation", "private", "sh", "-ec", "\n".join([*mount_commands, daemon_command])]
     environ = {"PATH": PATH, "HOME": "/root", "LANG": "C"}
     if daemon.library is not None:
         environ["RUBYLIB"] = str(daemon.library)

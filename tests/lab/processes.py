@@ -84,8 +84,8 @@ class Program:
             if not self.is_running:
                 break
             time.sleep(0.05)
-        tail = self.log.read_bytes()[-2000:].decode(errors="replace")
-        raise RuntimeError(f"{name} did not start: {tail}")
+        log_tail = self.log.read_bytes()[-2000:].decode(errors="replace")
+        raise RuntimeError(f"{name} did not start: {log_tail}")
 
 
 def is_listening(port: int) -> bool:

@@ -28,10 +28,10 @@ from tests.lab.certificates import create_authority
 from tests.lab.laboratory import Laboratory
 
 NODE_IDS = ("1", "2", "3", "4")
-SHELL = ("execute_shell_command", "execute")
+SHELL_ACTION = ("execute_shell_command", "execute")
 pytestmark = pytest.mark.usefixtures("temporary_state")
-DOCTOR = (sys.executable, "-m", "configdb_sync", "doctor", "--format", "json", "--mco-config")
-UPLOAD = ("uploadfile", "upload")
+DOCTOR_COMMAND = (sys.executable, "-m", "configdb_sync", "doctor", "--format", "json", "--mco-config")
+UPLOAD_ACTION = ("uploadfile", "upload")
 
 
 @pytest.fixture
@@ -40,7 +40,7 @@ def rpc(laboratory: Laboratory) -> Iterator[BusRpc]:
         yield client
 
 
-def build_upload(path: str, content: bytes, **changes: object) -> dict[str, object]:
+def build_upload_inputs(path: str, content: bytes, **changes: object) -> dict[str, object]:
     """Return the inputs for the upload action."""
     inputs: dict[str, object] = {"path": path, "content": content, "overwrite": True, "parents": False}
     return inputs | {"user_owner": "root", "group_owner": "root", "permissions": "0600"} | changes
@@ -53,7 +53,7 @@ def index_by_identity(outcomes: Iterator[Outcome]) -> dict[str, Outcome]:
 
 
 def run_command(rpc: BusRpc, command: bytes | str, identity: str = "1") -> dict[str, object]:
-    (outcome,) = rpc.call(*SHELL, {"cmd": command}, [identity], timeout=60)
+    (outcome,) = rpc.call(*SHELL_ACTION, {"cmd": command}, [identity], timeout=60)
     assert isinstance(outcome, Reply), outcome
     return dict(outcome.data)
 
@@ -66,9 +66,10 @@ def test_all_nodes_reply_to_a_ping(rpc: BusRpc) -> None:
 def test_command_runs_in_each_nodes_private_directories(laboratory: Laboratory, rpc: BusRpc) -> None:
     for node in laboratory.nodes.values():
         (node.hiera / "astute.yaml").write_text(f"uid: '{node.node_id}'\n")
-    outcomes = index_by_identity(rpc.call(*SHELL, {"cmd": "cat /etc/hiera/astute.yaml"}, NODE_IDS, timeout=60))
+    outcomes = index_by_identity(rpc.call(*SHELL_ACTION, {"cmd": "cat /etc/hiera/astute.yaml"}, NODE_IDS, timeout=60))
     assert outcomes == {
-        name: Reply(name, {"stdout": f"uid: '{name}'\n".encode(), "stderr": b"", "exit_code": 0}) for name in NODE_IDS
+        node_id: Reply(node_id, {"stdout": f"uid: '{node_id}'\n".encode(), "stderr": b"", "exit_code": 0})
+        for node_id in NODE_IDS
     }
 
 
@@ -93,30 +94,31 @@ def test_shell_agent_reports_exit_codes_and_output(rpc: BusRpc) -> None:
 def test_upload_arrives_unchanged(laboratory: Laboratory, rpc: BusRpc) -> None:
     all_bytes = bytes(range(256)) * 1000
     requests = {
-        name: build_upload("/etc/hiera/a file", all_bytes + name.encode(), permissions="0640") for name in NODE_IDS
+        node_id: build_upload_inputs("/etc/hiera/a file", all_bytes + node_id.encode(), permissions="0640")
+        for node_id in NODE_IDS
     }
-    outcomes = index_by_identity(rpc.call_each(*UPLOAD, requests, timeout=60))
-    assert outcomes == {name: Reply(name, {"msg": b"File was uploaded!"}) for name in NODE_IDS}
-    for name, node in laboratory.nodes.items():
+    outcomes = index_by_identity(rpc.call_each(*UPLOAD_ACTION, requests, timeout=60))
+    assert outcomes == {node_id: Reply(node_id, {"msg": b"File was uploaded!"}) for node_id in NODE_IDS}
+    for node_id, node in laboratory.nodes.items():
         path = node.hiera / "a file"
-        assert path.read_bytes() == all_bytes + name.encode()
+        assert path.read_bytes() == all_bytes + node_id.encode()
         assert path.stat().st_mode & 0o7777 == 0o640
 
 
 @pytest.mark.parametrize(
     ("inputs", "code", "text"),
     [
-        (build_upload("/etc/hiera/there", b"x", overwrite=False), 1, "already exists"),
-        (build_upload("/etc/hiera/none/x", b"x"), 1, "does not exist"),
-        (build_upload("/etc/hiera/x", b""), 4, "content"),
-        (build_upload("/etc/hiera/x", b"\n\n"), 4, "content"),
-        (build_upload("/etc/hiera/$x", b"x"), 4, "path"),
-        (build_upload("/etc/hiera/" + "x" * 250, b"x"), 4, "path"),
-        (build_upload("/etc/hiera/x", b"x", permissions="600x"), 4, "permissions"),
-        (build_upload("/etc/hiera/x", b"x", overwrite="true"), 4, "overwrite"),
+        (build_upload_inputs("/etc/hiera/there", b"x", overwrite=False), 1, "already exists"),
+        (build_upload_inputs("/etc/hiera/none/x", b"x"), 1, "does not exist"),
+        (build_upload_inputs("/etc/hiera/x", b""), 4, "content"),
+        (build_upload_inputs("/etc/hiera/x", b"\n\n"), 4, "content"),
+        (build_upload_inputs("/etc/hiera/$x", b"x"), 4, "path"),
+        (build_upload_inputs("/etc/hiera/" + "x" * 250, b"x"), 4, "path"),
+        (build_upload_inputs("/etc/hiera/x", b"x", permissions="600x"), 4, "permissions"),
+        (build_upload_inputs("/etc/hiera/x", b"x", overwrite="true"), 4, "overwrite"),
         ({"path": "/etc/hiera/x"}, 4, "needs a content argument"),
-        (build_upload("/etc/hiera/x", b"x", user_owner="nobody-here"), 5, "nobody-here"),
-        (build_upload("/etc/hiera/directory", b"x"), 5, "Is a directory"),
+        (build_upload_inputs("/etc/hiera/x", b"x", user_owner="nobody-here"), 5, "nobody-here"),
+        (build_upload_inputs("/etc/hiera/directory", b"x"), 5, "Is a directory"),
     ],
 )
 def test_rejected_upload_returns_status_code_and_message(
@@ -124,7 +126,7 @@ def test_rejected_upload_returns_status_code_and_message(
 ) -> None:
     (laboratory.nodes["2"].hiera / "there").write_text("old")
     (laboratory.nodes["2"].hiera / "directory").mkdir()
-    (outcome,) = rpc.call(*UPLOAD, inputs, ["2"], timeout=60)
+    (outcome,) = rpc.call(*UPLOAD_ACTION, inputs, ["2"], timeout=60)
     assert isinstance(outcome, ErrorReply)
     assert outcome.code == code
     assert text in outcome.text
@@ -141,16 +143,16 @@ def test_unknown_action_fails_and_unknown_agent_times_out(rpc: BusRpc) -> None:
 
 def test_stopped_node_times_out_while_the_others_reply(laboratory: Laboratory, rpc: BusRpc) -> None:
     laboratory.nodes["3"].process.kill()
-    outcomes = index_by_identity(rpc.call(*SHELL, {"cmd": "true"}, [*NODE_IDS, "99"], timeout=8))
-    assert {name for name, outcome in outcomes.items() if isinstance(outcome, NoReply)} == {"3", "99"}
-    assert {name for name, outcome in outcomes.items() if isinstance(outcome, Reply)} == {"1", "2", "4"}
+    outcomes = index_by_identity(rpc.call(*SHELL_ACTION, {"cmd": "true"}, [*NODE_IDS, "99"], timeout=8))
+    assert {node_id for node_id, outcome in outcomes.items() if isinstance(outcome, NoReply)} == {"3", "99"}
+    assert {node_id for node_id, outcome in outcomes.items() if isinstance(outcome, Reply)} == {"1", "2", "4"}
 
 
 def test_wrong_psk_times_out_and_is_logged_by_the_node(laboratory: Laboratory) -> None:
     settings = laboratory.build_settings()
     wrong_settings = replace(settings, signer=replace(settings.signer, psk=b"CANARY-wrong"))
     with BusRpc(wrong_settings) as rpc:
-        (outcome,) = rpc.call(*SHELL, {"cmd": "true"}, ["1"], timeout=1)
+        (outcome,) = rpc.call(*SHELL_ACTION, {"cmd": "true"}, ["1"], timeout=1)
     assert isinstance(outcome, NoReply)
     assert "psk" in outcome.reason
     assert "CANARY" not in outcome.reason
@@ -169,7 +171,7 @@ def test_clock_skew_matters_only_with_a_short_ttl(laboratory: Laboratory) -> Non
     settings = laboratory.build_settings()
     for ttl, expected_type in ((1, NoReply), (settings.signer.ttl, Reply)):
         with BusRpc(replace(settings, signer=replace(settings.signer, ttl=ttl)), LaggingClock()) as rpc:
-            (outcome,) = rpc.call(*SHELL, {"cmd": "true"}, ["1"], timeout=2 if expected_type is NoReply else 60)
+            (outcome,) = rpc.call(*SHELL_ACTION, {"cmd": "true"}, ["1"], timeout=2 if expected_type is NoReply else 60)
         assert isinstance(outcome, expected_type), ttl
 
 
@@ -194,18 +196,18 @@ def test_missing_exchange_is_reported_with_the_brokers_message(laboratory: Labor
     settings = laboratory.build_settings()
     other_settings = replace(settings, signer=replace(settings.signer, collective="other"))
     with BusRpc(other_settings) as rpc, pytest.raises(BrokerLostError, match="not_found") as error:
-        list(rpc.call(*SHELL, {"cmd": "true"}, ["1"], timeout=5))
+        list(rpc.call(*SHELL_ACTION, {"cmd": "true"}, ["1"], timeout=5))
     assert "no exchange 'other_directed'" in str(error.value)
 
 
-def test_tls_with_the_right_ca(laboratory: Laboratory) -> None:
+def test_large_messages_arrive_over_tls_with_the_right_ca(laboratory: Laboratory) -> None:
     """U12."""
     large_content = bytes(range(256)) * 4000
     (laboratory.nodes["1"].hiera / "x").write_bytes(large_content)
     with BusRpc(laboratory.build_settings(tls=True)) as rpc:
         assert rpc.discover(timeout=60, expected=NODE_IDS) == list(NODE_IDS)
         assert run_command(rpc, "cat /etc/hiera/x")["stdout"] == large_content
-        (outcome,) = rpc.call(*UPLOAD, build_upload("/etc/hiera/y", large_content * 3), ["1"], timeout=60)
+        (outcome,) = rpc.call(*UPLOAD_ACTION, build_upload_inputs("/etc/hiera/y", large_content * 3), ["1"], timeout=60)
     assert isinstance(outcome, Reply)
     assert (laboratory.nodes["1"].hiera / "y").read_bytes() == large_content * 3
 
@@ -234,7 +236,7 @@ def test_tls_with_the_wrong_ca_fails_before_the_login(laboratory: Laboratory, tm
         assert rpc.discover(timeout=60, expected=NODE_IDS) == list(NODE_IDS)
 
 
-def test_tls_mismatch_with_the_port_fails_the_handshake(laboratory: Laboratory) -> None:
+def test_tls_on_the_plain_port_and_the_reverse_fail_the_handshake(laboratory: Laboratory) -> None:
     plain_settings, tls_settings = laboratory.build_settings(), laboratory.build_settings(tls=True)
     mismatched_hosts = (
         replace(plain_settings.hosts[0], port=tls_settings.hosts[0].port),
@@ -260,7 +262,7 @@ def test_missing_ca_file_is_reported(laboratory: Laboratory) -> None:
         rpc.discover(timeout=1)
 
 
-def test_broker_restart_during_calls(laboratory: Laboratory) -> None:
+def test_only_a_call_with_a_long_timeout_survives_a_broker_restart(laboratory: Laboratory) -> None:
     """B04, B17: a call with a long timeout recovers, and one with a short timeout reports the broker."""
     command = "test -e /etc/hiera/begun && exec echo done; touch /etc/hiera/begun; sleep 30"
     outcomes: list[Outcome] = []
@@ -269,7 +271,7 @@ def test_broker_restart_during_calls(laboratory: Laboratory) -> None:
     def call_nodes(timeout: float) -> None:
         try:
             with BusRpc(laboratory.build_settings()) as rpc:
-                outcomes.extend(rpc.call(*SHELL, {"cmd": command}, NODE_IDS, timeout=timeout))
+                outcomes.extend(rpc.call(*SHELL_ACTION, {"cmd": command}, NODE_IDS, timeout=timeout))
         except BusError as error:
             errors.append(error)
 
@@ -302,7 +304,7 @@ def test_broker_restart_during_calls(laboratory: Laboratory) -> None:
 
 def test_request_just_below_the_size_limit_is_delivered(laboratory: Laboratory, rpc: BusRpc) -> None:
     content = b"x" * 3_900_000
-    (outcome,) = rpc.call(*UPLOAD, build_upload("/etc/hiera/big", content), ["1"], timeout=60)
+    (outcome,) = rpc.call(*UPLOAD_ACTION, build_upload_inputs("/etc/hiera/big", content), ["1"], timeout=60)
     assert isinstance(outcome, Reply)
     assert (laboratory.nodes["1"].hiera / "big").stat().st_size == len(content)
 
@@ -313,7 +315,7 @@ def test_secrets_stay_out_of_logs_errors_and_the_process_list(
     caplog.set_level(logging.DEBUG)
     secrets = (laboratory.psk, laboratory.broker.password)
     with subprocess.Popen(
-        [*DOCTOR, str(laboratory.config), "--mco-timeout", "5"],
+        [*DOCTOR_COMMAND, str(laboratory.config), "--mco-timeout", "5"],
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
@@ -325,14 +327,14 @@ def test_secrets_stay_out_of_logs_errors_and_the_process_list(
     assert process.returncode == 0, err
     assert tuple(get_node_results(json.loads(out))) == NODE_IDS
     with BusRpc(laboratory.build_settings()) as rpc:
-        list(rpc.call(*SHELL, {"cmd": "true"}, ["1", "99"], timeout=1))
+        list(rpc.call(*SHELL_ACTION, {"cmd": "true"}, ["1", "99"], timeout=1))
     visible_text = command_line + out + err + caplog.text + repr(laboratory.build_settings())
     assert not any(secret in visible_text for secret in secrets)
 
 
-def test_doctor_names_the_missing_node(laboratory: Laboratory) -> None:
+def test_doctor_reports_the_node_that_does_not_reply(laboratory: Laboratory) -> None:
     process = subprocess.run(
-        [*DOCTOR, str(laboratory.config), "--node", "1,2,3,4,99", "--mco-timeout", "5"],
+        [*DOCTOR_COMMAND, str(laboratory.config), "--node", "1,2,3,4,99", "--mco-timeout", "5"],
         capture_output=True,
         text=True,
         check=False,
@@ -354,12 +356,16 @@ def test_tls_settings_come_from_client_cfg(laboratory: Laboratory, tmp_path: Pat
         "none": ("", 8, "cannot be verified"),
         "fallback": ("plugin.rabbitmq.pool.1.ssl.fallback = 1\n", 0, "TLS without verification"),
     }
-    for name, (lines, code, expected_text) in cases.items():
-        file = tmp_path / f"{name}.cfg"
-        file.write_text(tls_config + lines)
+    for case_name, (extra_config, exit_code, expected_text) in cases.items():
+        file = tmp_path / f"{case_name}.cfg"
+        file.write_text(tls_config + extra_config)
         process = subprocess.run(
-            [*DOCTOR, str(file), "--node", ",".join(NODE_IDS)], capture_output=True, text=True, check=False, timeout=60
+            [*DOCTOR_COMMAND, str(file), "--node", ",".join(NODE_IDS)],
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=60,
         )
-        assert process.returncode == code, process.stderr
+        assert process.returncode == exit_code, process.stderr
         assert expected_text in process.stdout + process.stderr
         assert laboratory.psk not in process.stderr

@@ -70,6 +70,7 @@ class Peer:
         return ReceivedFrame(command, {name: value.replace("\\c", ":") for name, value in headers.items()}, body)
 
     def _fill_buffer(self) -> bool:
+        """Receive more data into the buffer. Return False at EOF."""
         chunk = self.sock.recv(1 << 16)
         self._buffer += chunk
         return bool(chunk)
@@ -156,6 +157,7 @@ class FakeBroker:
         return build_settings(self.port, limits=BusLimits(**{"connect_timeout": 30, "attempts": 1} | limits), **changes)
 
     def _serve(self, listener: socket.socket) -> None:
+        """Accept connections until the listener is shut down, running each one's script in a thread."""
         threads = []
         while True:
             try:
@@ -168,12 +170,12 @@ class FakeBroker:
             script = self.scripts[min(self.connections, len(self.scripts) - 1)]
             self.connections += 1
             self._peers.append(peer)
-            threads.append(threading.Thread(target=self._run, args=(script, peer)))
+            threads.append(threading.Thread(target=self._run_script, args=(script, peer)))
             threads[-1].start()
         for thread in threads:
             thread.join(TIMEOUT_SECONDS)
 
-    def _run(self, script: Script, peer: Peer) -> None:
+    def _run_script(self, script: Script, peer: Peer) -> None:
         try:
             script(peer)
         except OSError:

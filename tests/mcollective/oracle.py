@@ -18,9 +18,11 @@ class Oracle:
     process: subprocess.Popen[str]
 
     def load(self, raw: bytes) -> tuple[str, bytes] | None:
+        """Have Ruby parse a Marshal dump."""
         return self._query(f"load {raw.hex()}")
 
     def generate(self, seed: int) -> tuple[str, bytes]:
+        """Have Ruby generate a random value from ``seed``."""
         response = self._query(f"generate {seed}")
         assert response is not None
         return response
@@ -37,8 +39,8 @@ class Oracle:
         return description, bytes.fromhex(hex_dump)
 
 
-def describe(value: RubyValue) -> str:
-    """Describe a value in the same notation as ``oracle.rb``."""
+def to_oracle_notation(value: RubyValue) -> str:
+    """Return a value as text in the notation that ``oracle.rb`` prints."""
     match value:
         case None:
             return "n"
@@ -55,9 +57,10 @@ def describe(value: RubyValue) -> str:
         case Symbol():
             return f"y{value.name.encode().hex()}"
         case list():
-            return f"[{','.join(map(describe, value))}]"
+            return f"[{','.join(map(to_oracle_notation, value))}]"
         case dict():
-            return f"{{{','.join(f'{describe(key)}>{describe(item)}' for key, item in value.items())}}}"
+            pairs = (f"{to_oracle_notation(key)}>{to_oracle_notation(element)}" for key, element in value.items())
+            return f"{{{','.join(pairs)}}}"
     raise AssertionError(type(value))
 
 

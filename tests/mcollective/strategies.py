@@ -6,7 +6,9 @@ from hypothesis import strategies as st
 
 from configdb_sync.mcollective.marshal import RubyValue, String, Symbol
 
-names = st.one_of(st.sampled_from(["cmd", "stdout", "é", "日本", "E", "encoding", ""]), st.text(max_size=8)).map(Symbol)
+symbols = st.one_of(st.sampled_from(["cmd", "stdout", "é", "日本", "E", "encoding", ""]), st.text(max_size=8)).map(
+    Symbol
+)
 _ENCODINGS = (None, None, "UTF-8", "UTF-8", "US-ASCII", "ISO-8859-1")
 
 
@@ -37,16 +39,16 @@ def values(draw: st.DrawFn, depth: int = 4) -> RubyValue:
     if kind == "string":
         return draw(strings())
     if kind == "symbol":
-        return draw(names)
+        return draw(symbols)
     count = draw(st.integers(0, 4))
     if kind == "array":
         return [draw(values(depth - 1)) for _ in range(count)]
-    entries: dict[object, tuple[RubyValue, RubyValue]] = {}
+    pairs_by_key: dict[object, tuple[RubyValue, RubyValue]] = {}
     for _ in range(count):
-        key = draw(st.one_of(names, strings(), integers()))
+        key = draw(st.one_of(symbols, strings(), integers()))
         # Ruby treats Strings with the same characters as the same key.
-        entries[key.content if isinstance(key, String) else key] = (key, draw(values(depth - 1)))
-    return dict(entries.values())
+        pairs_by_key[key.content if isinstance(key, String) else key] = (key, draw(values(depth - 1)))
+    return dict(pairs_by_key.values())
 
 
 mutations = st.lists(

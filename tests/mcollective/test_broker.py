@@ -36,21 +36,21 @@ def call_nodes(rpc: BusRpc, *identities: str, timeout: float = 60) -> list[objec
 
 
 def test_b01_binary_bodies_arrive_unchanged() -> None:
-    raw = bytes.fromhex("04082206ff")
+    marshaled_bytes = bytes.fromhex("04082206ff")
 
-    def send(peer: Peer) -> None:
+    def send_binary_messages(peer: Peer) -> None:
         peer.accept_login()
-        peer.send("MESSAGE", {"subscription": "x"}, raw)
+        peer.send("MESSAGE", {"subscription": "x"}, marshaled_bytes)
         peer.send("MESSAGE", {"subscription": "x"}, bytes(range(256)) * 100)
         peer.read()
 
-    with run_broker(send) as broker:
+    with run_broker(send_binary_messages) as broker:
         connection = BrokerConnection(broker.build_settings().hosts[0], broker.build_settings(), time.monotonic, "x")
         first, second = connection.receive(TIMEOUT_SECONDS), connection.receive(TIMEOUT_SECONDS)
         connection.close()
     assert first is not None
     assert type(first.body) is bytes
-    assert first.body == raw
+    assert first.body == marshaled_bytes
     assert second is not None
     assert second.body == bytes(range(256)) * 100
 
@@ -59,13 +59,13 @@ def test_b01_binary_bodies_arrive_unchanged() -> None:
 def test_other_stomp_version_is_rejected(version: str | None) -> None:
     """We require 1.1, because 1.2 escapes headers differently and 1.0 does not escape them."""
 
-    def accept(peer: Peer) -> None:
+    def accept_with_version(peer: Peer) -> None:
         peer.read()
         peer.send("CONNECTED", {"heart-beat": "0,0", **({} if version is None else {"version": version})})
         peer.read()
 
     pattern = r"speaks STOMP \S{1,20}, not 1\.1 .*use a broker with STOMP 1\.1"
-    with run_broker(accept) as broker, pytest.raises(IncompatibleBrokerError, match=pattern):
+    with run_broker(accept_with_version) as broker, pytest.raises(IncompatibleBrokerError, match=pattern):
         BusRpc(broker.build_settings()).discover(timeout=1)
 
 
@@ -88,13 +88,13 @@ def test_b02_silent_broker_times_out() -> None:
 
 def test_b02_connect_timeout_covers_the_whole_handshake() -> None:
 
-    def drip(peer: Peer) -> None:
+    def send_newlines_slowly(peer: Peer) -> None:
         while True:
             peer.send_raw(b"\n")
             time.sleep(0.05)
 
     with (
-        run_broker(drip) as broker,
+        run_broker(send_newlines_slowly) as broker,
         pytest.raises(BrokerUnreachableError, match=r"sent nothing for 0\.3 s") as error,
         BusRpc(broker.build_settings(connect_timeout=0.3)) as rpc,
     ):
@@ -102,7 +102,7 @@ def test_b02_connect_timeout_covers_the_whole_handshake() -> None:
     assert error.value.phase == "handshake"
 
 
-def refuse(peer: Peer) -> None:
+def refuse_login(peer: Peer) -> None:
     peer.read()
     # Some brokers echo the credentials.
     peer.send("ERROR", {"message": "Bad CONNECT"}, f"Access refused for user 'mcollective' ({PASSWORD})\n".encode())
@@ -111,7 +111,7 @@ def refuse(peer: Peer) -> None:
 
 def test_b03_rejected_login_is_reported_and_not_retried() -> None:
     """The error has the broker's message but not the password, although the broker keeps the socket open."""
-    with run_broker(refuse) as broker:
+    with run_broker(refuse_login) as broker:
         with pytest.raises(LoginRefusedError) as error, BusRpc(broker.build_settings(attempts=5)) as rpc:
             call_nodes(rpc)
         assert broker.connections == 1
@@ -146,15 +146,19 @@ def test_disconnect_during_login_is_retried() -> None:
     ],
 )
 def test_non_stomp_peer_raises_bus_error(noise: bytes) -> None:
-    def send(peer: Peer) -> None:
+    def send_noise(peer: Peer) -> None:
         peer.read()
         peer.send_raw(noise)
 
-    with run_broker(send) as broker, BusRpc(broker.build_settings(connect_timeout=1)) as rpc, pytest.raises(BusError):
+    with (
+        run_broker(send_noise) as broker,
+        BusRpc(broker.build_settings(connect_timeout=1)) as rpc,
+        pytest.raises(BusError),
+    ):
         call_nodes(rpc, timeout=0.5)
 
 
-def test_b17_refused_connection_is_retried_and_names_the_settings() -> None:
+def test_b17_refused_connection_is_retried_and_the_error_names_the_options() -> None:
     with socket.socket() as sock:
         sock.bind(("127.0.0.1", 0))
         port = sock.getsockname()[1]
@@ -181,11 +185,11 @@ def test_b17_unresponsive_host_times_out() -> None:
     assert error.value.phase == "connect"
 
 
-def test_failover_to_the_next_host() -> None:
+def test_next_host_is_used_if_the_first_is_unreachable() -> None:
     with socket.socket() as sock, run_broker(reply_to_all) as broker:
         sock.bind(("127.0.0.1", 0))
-        pool = build_settings(sock.getsockname()[1], broker.port, limits=broker.build_settings().limits)
-        with BusRpc(pool) as rpc:
+        settings = build_settings(sock.getsockname()[1], broker.port, limits=broker.build_settings().limits)
+        with BusRpc(settings) as rpc:
             assert len(call_nodes(rpc, "1", "2")) == 2
 
 
@@ -202,7 +206,7 @@ def test_error_names_every_unreachable_host() -> None:
         assert f"127.0.0.1:{port}" in str(error.value)
 
 
-def test_connect_frame_headers() -> None:
+def test_connect_frame_has_the_expected_headers() -> None:
     headers = []
 
     def record_login(peer: Peer) -> None:
@@ -255,11 +259,11 @@ def test_reply_queue_is_subscribed_if_the_connector_requires_it() -> None:
 
 
 def test_failed_subscription_names_the_phase() -> None:
-    def hang_up(peer: Peer) -> None:
+    def send_access_refused(peer: Peer) -> None:
         peer.accept_login()
         peer.send("ERROR", {"message": "access_refused"})
 
-    with run_broker(hang_up) as broker:
+    with run_broker(send_access_refused) as broker:
         connection = BrokerConnection(broker.build_settings().hosts[0], broker.build_settings(), time.monotonic, "x")
         deadline = time.monotonic() + TIMEOUT_SECONDS
         while connection.is_usable and time.monotonic() < deadline:
@@ -366,20 +370,22 @@ def test_broker_that_stops_reading_times_out() -> None:
 
 
 def test_large_messages_in_both_directions_do_not_deadlock() -> None:
-    size = 12 << 20
+    request_bytes = 12 << 20
 
-    def flood(peer: Peer) -> None:
+    def send_before_reading(peer: Peer) -> None:
         peer.accept_login()
         peer.send("MESSAGE", {}, b"y" * (4 << 20))
         frame = peer.read()
         assert frame is not None
-        assert len(frame.body) == size
+        assert len(frame.body) == request_bytes
         peer.send("MESSAGE", {}, b"end")
         peer.read()
 
-    with run_broker(flood) as broker:
+    with run_broker(send_before_reading) as broker:
         connection = BrokerConnection(broker.build_settings().hosts[0], broker.build_settings(), time.monotonic, "x")
-        connection.send(broker.build_settings().connector.route_to_node("1", connection.reply_queue), b"x" * size)
+        connection.send(
+            broker.build_settings().connector.route_to_node("1", connection.reply_queue), b"x" * request_bytes
+        )
         first, second = connection.receive(TIMEOUT_SECONDS), connection.receive(TIMEOUT_SECONDS)
         connection.close()
     assert first is not None

@@ -11,44 +11,44 @@ from configdb_sync.mcollective.transport import BrokerLostError
 from tests.mcollective.fake import PASSWORD, PSK, Peer, ReceivedFrame, run_broker
 
 
-def read_first_frames(peer: Peer) -> list[ReceivedFrame]:
+def accept_and_read_subscribe_and_send(peer: Peer) -> list[ReceivedFrame]:
     """Accept the login, and return the client's first SUBSCRIBE and SEND frames."""
     peer.accept_login()
-    received = [frame for frame in (peer.read(), peer.read()) if frame is not None]
-    assert [frame.command for frame in received] == ["SUBSCRIBE", "SEND"]
-    return received
+    received_frames = [frame for frame in (peer.read(), peer.read()) if frame is not None]
+    assert [frame.command for frame in received_frames] == ["SUBSCRIBE", "SEND"]
+    return received_frames
 
 
-def deliver(peer: Peer, frame: ReceivedFrame) -> None:
+def echo_frame(peer: Peer, frame: ReceivedFrame) -> None:
     destination = frame.headers["destination"]
     peer.send("MESSAGE", {"subscription": "x", "destination": destination, "message-id": "1"}, frame.body)
 
 
 def test_check_uses_both_exchanges_and_ignores_other_messages() -> None:
-    received: list[ReceivedFrame] = []
+    received_frames: list[ReceivedFrame] = []
 
     def echo_twice(peer: Peer) -> None:
-        received.extend(read_first_frames(peer))
+        received_frames.extend(accept_and_read_subscribe_and_send(peer))
         peer.send("MESSAGE", {"subscription": "x", "destination": "/y", "message-id": "0"}, b"another's")
-        deliver(peer, received[-1])
-        received.extend(frame for frame in (peer.read(), peer.read()) if frame is not None)
-        deliver(peer, received[-1])
+        echo_frame(peer, received_frames[-1])
+        received_frames.extend(frame for frame in (peer.read(), peer.read()) if frame is not None)
+        echo_frame(peer, received_frames[-1])
         peer.read()
 
     with run_broker(echo_twice) as broker:
         description = check_broker(broker.build_settings().hosts[0], broker.build_settings(), SystemClock(), "doctor-1")
     assert description == f"127.0.0.1:{broker.port} (without TLS)"
-    assert [frame.headers["destination"] for frame in received] == [
+    assert [frame.headers["destination"] for frame in received_frames] == [
         *["/exchange/mcollective_directed/doctor-1"] * 2,
         *["/exchange/mcollective_broadcast/doctor-1"] * 2,
     ]
-    assert not any(secret in f"{received}" for secret in (PSK, PASSWORD))
+    assert not any(secret in f"{received_frames}" for secret in (PSK, PASSWORD))
 
 
 def test_undelivered_message_fails_the_check() -> None:
     def echo_once(peer: Peer) -> None:
-        _, sent_frame = read_first_frames(peer)
-        deliver(peer, sent_frame)
+        _, sent_frame = accept_and_read_subscribe_and_send(peer)
+        echo_frame(peer, sent_frame)
         while peer.read() is not None:
             pass
 
@@ -59,10 +59,13 @@ def test_undelivered_message_fails_the_check() -> None:
 
 
 def test_missing_exchange_fails_the_check() -> None:
-    def refuse(peer: Peer) -> None:
-        read_first_frames(peer)
+    def report_missing_exchange(peer: Peer) -> None:
+        accept_and_read_subscribe_and_send(peer)
         peer.send("ERROR", {"message": "not_found"}, f"no exchange; {PASSWORD}".encode())
 
-    with run_broker(refuse) as broker, pytest.raises(BrokerLostError, match="not_found: no exchange") as caught:
+    with (
+        run_broker(report_missing_exchange) as broker,
+        pytest.raises(BrokerLostError, match="not_found: no exchange") as caught,
+    ):
         check_broker(broker.build_settings().hosts[0], broker.build_settings(), SystemClock(), "doctor-1")
     assert PASSWORD not in str(caught.value)

@@ -41,7 +41,7 @@ plugin.yaml = /etc/mcollective/facts.yaml
 """
 
 
-def parse_config(
+def write_and_read_config(
     directory: Path,
     text: str = FUEL_CONFIG,
     environ: Mapping[str, str] | None = None,
@@ -56,7 +56,7 @@ def parse_config(
 
 
 def test_fuel_config_is_parsed(tmp_path: Path) -> None:
-    settings = parse_config(tmp_path)
+    settings = write_and_read_config(tmp_path)
     assert settings.hosts == (BrokerHost("10.20.0.2", 61613, "mcollective", "CANARY-password"),)
     assert settings.signer.psk == b"CANARY-psk=with=signs"
     assert (settings.signer.identity, settings.signer.caller, settings.signer.ttl) == ("master", "uid=0", 4294957)
@@ -69,15 +69,15 @@ def test_fuel_config_is_parsed(tmp_path: Path) -> None:
     assert set(settings.secrets) == {"CANARY-psk=with=signs", "CANARY-password"}
 
 
-def remove_options(*prefixes: str) -> str:
+def build_config_without(*prefixes: str) -> str:
     """Return ``FUEL_CONFIG`` without the lines that start with any of ``prefixes``."""
     return "".join(line for line in FUEL_CONFIG.splitlines(True) if not line.startswith(prefixes))
 
 
 def test_missing_options_use_their_defaults(tmp_path: Path) -> None:
-    settings = parse_config(
+    settings = write_and_read_config(
         tmp_path,
-        remove_options(
+        build_config_without(
             "identity", "ttl", "main_coll", "coll", "plugin.rabbitmq.vhost", "plugin.rabbitmq.pool.1.port"
         ).replace("plugin.rabbitmq.heartbeat_interval = 30\n", ""),
     )
@@ -94,28 +94,30 @@ def test_whitespace_and_comments_are_handled_like_ruby(tmp_path: Path) -> None:
         .replace("plugin.psk = ", "plugin.psk   =   ")
         .replace("\n", "\r\n")
     )
-    settings = parse_config(tmp_path, "\n   \n#plugin.psk = no\nno sign\n" + text)
+    settings = write_and_read_config(tmp_path, "\n   \n#plugin.psk = no\nno sign\n" + text)
     assert settings.signer.ttl == 77
     assert settings.signer.psk == b"CANARY-psk=with=signs"
 
 
 def test_psk_may_contain_any_bytes(tmp_path: Path) -> None:
     text = FUEL_CONFIG.replace("CANARY-psk=with=signs", "é\udcff\u2028x")
-    assert parse_config(tmp_path, text).signer.psk == "é".encode() + b"\xff" + "\u2028x".encode()
+    assert write_and_read_config(tmp_path, text).signer.psk == "é".encode() + b"\xff" + "\u2028x".encode()
 
 
 def test_later_lines_and_plugin_files_take_precedence(tmp_path: Path) -> None:
     text = FUEL_CONFIG + "plugin.rabbitmq.vhost = one\nplugin.rabbitmq.vhost = two\n"
-    assert parse_config(tmp_path, text).vhost == "two"
+    assert write_and_read_config(tmp_path, text).vhost == "two"
     assert (
-        parse_config(tmp_path, text, plugins={"rabbitmq.cfg": "# x\nvhost = three\n", "odd": "vhost = no"}).vhost
+        write_and_read_config(
+            tmp_path, text, plugins={"rabbitmq.cfg": "# x\nvhost = three\n", "odd": "vhost = no"}
+        ).vhost
         == "three"
     )
 
 
 def test_environment_variables_take_precedence(tmp_path: Path) -> None:
     text = FUEL_CONFIG + "plugin.rabbitmq.pool.1.ssl = 1\nplugin.rabbitmq.pool.1.ssl.cert = /a\n"
-    settings = parse_config(
+    settings = write_and_read_config(
         tmp_path,
         text,
         {
@@ -139,7 +141,7 @@ def test_each_pool_host_has_its_own_tls_settings(tmp_path: Path) -> None:
     )
     text += "plugin.rabbitmq.pool.2.ssl.ca = /ca/one, /ca/two\nplugin.rabbitmq.pool.2.ssl.fallback = 1\n"
     text += "plugin.rabbitmq.pool.2.ssl.ciphers = HIGH\nplugin.rabbitmq.pool.3.ssl.fallback = 1\n"
-    settings = parse_config(tmp_path, text)
+    settings = write_and_read_config(tmp_path, text)
     assert [str(host) for host in settings.hosts] == ["10.20.0.2:61613", "mq2:61614", "mq3:61614"]
     assert [host.tls for host in settings.hosts] == [
         None,
@@ -151,12 +153,12 @@ def test_each_pool_host_has_its_own_tls_settings(tmp_path: Path) -> None:
     assert "mq3:61614: TLS without verification" in settings.warnings[0]
 
 
-def test_optional_features(tmp_path: Path) -> None:
+def test_optional_settings_are_parsed(tmp_path: Path) -> None:
     text = (
         FUEL_CONFIG
         + "plugin.rabbitmq.base64 = y\nplugin.rabbitmq.agents_multiplex = True\nplugin.psk.callertype = identity\n"
     )
-    settings = parse_config(tmp_path, text.replace("interval = 30", "interval = 5"))
+    settings = write_and_read_config(tmp_path, text.replace("interval = 30", "interval = 5"))
     assert settings.base64
     assert settings.multiplex
     assert settings.heartbeat == 30  # shorter intervals are raised to the minimum
@@ -166,14 +168,17 @@ def test_optional_features(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        (remove_options("connector"), "connector is 'activemq'"),
-        (FUEL_CONFIG.replace("provider = psk", "provider = ssl"), "securityprovider is 'ssl'"),
-        (remove_options("plugin.psk"), "has no plugin.psk (add the option to the file or set MCOLLECTIVE_PSK)"),
-        (remove_options("plugin.rabbitmq.pool.size"), "has no plugin.rabbitmq.pool.size"),
-        (remove_options("plugin.rabbitmq.pool.1.host"), "has no plugin.rabbitmq.pool.1.host"),
+        (build_config_without("connector"), "'connector' is 'activemq'"),
+        (FUEL_CONFIG.replace("provider = psk", "provider = ssl"), "'securityprovider' is 'ssl'"),
         (
-            remove_options("plugin.rabbitmq.pool.1.pass"),
-            "pool.1.password (add the option to the file or set STOMP_PASSWORD)",
+            build_config_without("plugin.psk"),
+            "has no plugin.psk option (add the option to the file or set MCOLLECTIVE_PSK)",
+        ),
+        (build_config_without("plugin.rabbitmq.pool.size"), "has no plugin.rabbitmq.pool.size"),
+        (build_config_without("plugin.rabbitmq.pool.1.host"), "has no plugin.rabbitmq.pool.1.host"),
+        (
+            build_config_without("plugin.rabbitmq.pool.1.pass"),
+            "pool.1.password option (add the option to the file or set STOMP_PASSWORD)",
         ),
         (FUEL_CONFIG + "plugin.rabbitmq.pool.size = 0\n", "plugin.rabbitmq.pool.size is '0'"),
         (FUEL_CONFIG + "plugin.rabbitmq.pool.size = 999999\n", "plugin.rabbitmq.pool.size is '999999'"),
@@ -182,14 +187,14 @@ def test_optional_features(tmp_path: Path) -> None:
         (FUEL_CONFIG + "plugin.rabbitmq.base64 = 2\n", "plugin.rabbitmq.base64 is '2'"),
         (FUEL_CONFIG + "ttl = -1\n", "ttl is '-1'"),
         (FUEL_CONFIG + "ttl = \u0661\n", "ttl is"),
-        (FUEL_CONFIG + "identity = a/b\n", "identity is 'a/b'"),
+        (FUEL_CONFIG + "identity = a/b\n", "'identity' is 'a/b'"),
         (FUEL_CONFIG + "plugin.rabbitmq.use_reply_exchange = 1\n", "use_reply_exchange is set"),
-        ("", "connector is 'activemq'"),
+        ("", "'connector' is 'activemq'"),
     ],
 )
 def test_invalid_config_error_names_the_option_but_no_secret(tmp_path: Path, text: str, message: str) -> None:
     with pytest.raises(SettingsError) as error:
-        parse_config(tmp_path, text)
+        write_and_read_config(tmp_path, text)
     assert message in str(error.value)
     assert "client.cfg" in str(error.value)
     assert "CANARY" not in f"{error.value!s} {error.value!r}"
@@ -210,7 +215,7 @@ def test_destinations_match_mcollective() -> None:
     assert connector.route_to_all("discovery", reply_queue).destination == "/exchange/mcollective_broadcast/discovery"
 
 
-def test_custom_collective_and_multiplexed_broadcast() -> None:
+def test_custom_collective_and_multiplexing_change_the_broadcast_destination() -> None:
     connector = RabbitMQConnector("master", 60, collective="other", multiplex=True)
     assert (
         connector.route_to_all("discovery", connector.build_reply_queue("x")).destination == "/exchange/other_broadcast"

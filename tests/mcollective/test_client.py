@@ -19,7 +19,7 @@ from configdb_sync.mcollective.envelope import Envelope
 from configdb_sync.mcollective.marshal import MarshalError, dumps
 from configdb_sync.mcollective.outcomes import UNREADABLE_REPLY_CODE, ErrorReply, NoReply, Outcome, Reply, ReplyCounts
 from configdb_sync.mcollective.transport import BrokerLostError
-from tests.mcollective import fake as fakes
+from tests.mcollective import broker as fakes
 from tests.mcollective.fake import TIMEOUT_SECONDS, FakeBroker, Peer, ReceivedFrame, reply_to_all, run_broker
 from tests.support.clocks import FastForwardClock
 
@@ -32,10 +32,10 @@ def _check_thread_leaks() -> Iterator[None]:
 
 
 def call_nodes(
-    fake: FakeBroker, *identities: str, timeout: float = 60, clock: FastForwardClock | None = None, **changes: Any
+    broker: FakeBroker, *identities: str, timeout: float = 60, clock: FastForwardClock | None = None, **changes: Any
 ) -> tuple[dict[str, Outcome], ReplyCounts]:
     """Call the nodes, assert that each has exactly one outcome, and return the outcomes and the counters."""
-    with BusRpc(fake.build_settings(**changes), clock) as rpc:
+    with BusRpc(broker.build_settings(**changes), clock) as rpc:
         outcomes = list(rpc.call("agent", "do", {"x": b"1"}, identities, timeout=timeout))
     assert sorted(outcome.identity for outcome in outcomes) == sorted(identities)
     return {outcome.identity: outcome for outcome in outcomes}, rpc.counts
@@ -50,8 +50,8 @@ def test_each_node_gets_one_request_and_its_own_reply() -> None:
             frames.append(frame)
             peer.send_reply(frame, data={"who": frame.identity})
 
-    with run_broker(record_and_reply) as fake:
-        outcomes, counts = call_nodes(fake, "1", "2", "3")
+    with run_broker(record_and_reply) as broker:
+        outcomes, counts = call_nodes(broker, "1", "2", "3")
     assert outcomes == {identity: Reply(identity, {"who": identity.encode()}) for identity in "123"}
     assert counts == ReplyCounts()
     assert [frame.headers["destination"] for frame in frames] == [f"/exchange/mcollective_directed/{n}" for n in "123"]
@@ -64,17 +64,17 @@ def test_each_node_gets_one_request_and_its_own_reply() -> None:
 
 
 def test_duplicate_identity_is_called_once() -> None:
-    with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(reply_to_all) as broker, BusRpc(broker.build_settings()) as rpc:
         assert len(list(rpc.call("a", "b", {}, ["1", "1"], timeout=60))) == 1
 
 
 def test_call_each_sends_different_inputs() -> None:
-    def echo(peer: Peer) -> None:
+    def reply_with_request_size(peer: Peer) -> None:
         peer.accept_login()
         for frame in peer.iter_requests():
             peer.send_reply(frame, data={"size": len(frame.request.body)})
 
-    with run_broker(echo) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(reply_with_request_size) as broker, BusRpc(broker.build_settings()) as rpc:
         requests = {"1": {"content": b"x"}, "2": {"content": b"x" * 1000}}
         sizes = {
             outcome.identity: outcome.data["size"]
@@ -96,7 +96,7 @@ def test_b04_reconnect_resends_only_to_pending_nodes() -> None:
         original_requests.extend(frames)
         peer.send_reply(frames[0])
 
-    def serve(peer: Peer) -> None:
+    def reply_to_old_and_new_id(peer: Peer) -> None:
         peer.accept_login()
         old_request_id = original_requests[0].request.request_id
         for frame in peer.iter_calls("1", "2", "3"):
@@ -104,8 +104,8 @@ def test_b04_reconnect_resends_only_to_pending_nodes() -> None:
             peer.send_reply(frame, request_id=old_request_id, data={"n": "old"})
             peer.send_reply(frame)
 
-    with run_broker(drop_connection, serve) as fake:
-        outcomes, counts = call_nodes(fake, "1", "2", "3")
+    with run_broker(drop_connection, reply_to_old_and_new_id) as broker:
+        outcomes, counts = call_nodes(broker, "1", "2", "3")
     assert all(outcome == Reply(outcome.identity, {"n": 1}) for outcome in outcomes.values())
     assert [frame.identity for frame in resent_requests] == ["2", "3"]
     assert resent_requests[0].request.request_id != original_requests[0].request.request_id
@@ -125,7 +125,7 @@ def test_b04_requests_are_resent_once_nodes_have_reconnected() -> None:
         for _ in range(3):
             next(requests)
 
-    def serve(peer: Peer) -> None:
+    def reconnect_nodes_one_by_one(peer: Peer) -> None:
         peer.accept_login()
         ping_count = 0
         for frame in peer.iter_requests():
@@ -141,8 +141,8 @@ def test_b04_requests_are_resent_once_nodes_have_reconnected() -> None:
                 if ping_count == 2:
                     clock.advance()
 
-    with run_broker(drop_connection, serve) as fake:
-        outcomes, _ = call_nodes(fake, "1", "2", "3", clock=clock)
+    with run_broker(drop_connection, reconnect_nodes_one_by_one) as broker:
+        outcomes, _ = call_nodes(broker, "1", "2", "3", clock=clock)
     assert resent_requests == [(1, "1"), (2, "2")]
     assert isinstance(outcomes["1"], Reply)
     assert isinstance(outcomes["2"], Reply)
@@ -156,9 +156,9 @@ def test_call_times_out_despite_a_flood_of_unrelated_messages() -> None:
         while True:
             peer.send_reply(frame, sender="77", body=dumps("pong"))
 
-    with run_broker(flood) as fake:
-        outcomes, _ = call_nodes(fake, "1", timeout=0.5)
-        with BusRpc(fake.build_settings()) as rpc:
+    with run_broker(flood) as broker:
+        outcomes, _ = call_nodes(broker, "1", timeout=0.5)
+        with BusRpc(broker.build_settings()) as rpc:
             # On a busy machine, the flood may not start before the timeout.
             assert set(rpc.discover(timeout=0.5, expected=["1"])) <= {"77"}
     assert isinstance(outcomes["1"], NoReply)
@@ -177,7 +177,7 @@ def test_replies_that_arrive_while_the_caller_is_busy_are_accepted() -> None:
         all_sent.set()
         peer.read()
 
-    with run_broker(reply_to_batch) as fake, BusRpc(fake.build_settings(), clock) as rpc:
+    with run_broker(reply_to_batch) as broker, BusRpc(broker.build_settings(), clock) as rpc:
         outcomes = []
         for outcome in rpc.call("a", "b", {}, identities, timeout=60):
             outcomes.append(outcome)
@@ -193,14 +193,14 @@ def test_b04_only_reconnects_without_progress_count_toward_the_limit() -> None:
         peer.accept_login()
         calls = peer.iter_calls(*identities)
         # Read everything first, because closing a socket with unread data resets it and may discard the reply.
-        frames = [next(calls) for _ in pending]
+        frames = [next(calls) for _ in pending_ids]
         peer.send_reply(frames[0])
-        pending.remove(frames[0].identity)
+        pending_ids.remove(frames[0].identity)
 
     identities = [str(number) for number in range(8)]
-    pending = list(identities)
-    with run_broker(reply_once) as fake:
-        outcomes, counts = call_nodes(fake, *identities, reconnects=3)
+    pending_ids = list(identities)
+    with run_broker(reply_once) as broker:
+        outcomes, counts = call_nodes(broker, *identities, reconnects=3)
     assert all(isinstance(outcome, Reply) for outcome in outcomes.values())
     assert counts.lost_connections >= 7
 
@@ -212,15 +212,15 @@ def test_b04_login_is_retried_while_the_broker_restarts() -> None:
         peer.accept_login()
         peer.read()
 
-    def refuse(peer: Peer) -> None:
+    def refuse_login(peer: Peer) -> None:
         peer.read()
         peer.send("ERROR", {"message": "Bad CONNECT"}, b"Virtual host 'mcollective' access denied")
 
-    with run_broker(drop_connection, refuse, refuse, reply_to_all) as fake:
-        outcomes, _ = call_nodes(fake, "1", "2")
+    with run_broker(drop_connection, refuse_login, refuse_login, reply_to_all) as broker:
+        outcomes, _ = call_nodes(broker, "1", "2")
     assert all(isinstance(outcome, Reply) for outcome in outcomes.values())
-    with run_broker(drop_connection, refuse) as fake, pytest.raises(LoginRefusedError):
-        call_nodes(fake, "1", "2", timeout=0.5)
+    with run_broker(drop_connection, refuse_login) as broker, pytest.raises(LoginRefusedError):
+        call_nodes(broker, "1", "2", timeout=0.5)
 
 
 def test_b04_call_fails_after_too_many_reconnects() -> None:
@@ -228,9 +228,9 @@ def test_b04_call_fails_after_too_many_reconnects() -> None:
         peer.accept_login()
         peer.read()
 
-    with run_broker(drop_connection) as fake, pytest.raises(BrokerLostError, match="no reply from 2 nodes") as error:
-        call_nodes(fake, "1", "2", reconnects=2)
-    assert fake.connections == 3
+    with run_broker(drop_connection) as broker, pytest.raises(BrokerLostError, match="no reply from 2 nodes") as error:
+        call_nodes(broker, "1", "2", reconnects=2)
+    assert broker.connections == 3
     assert error.value.phase == "call"
 
 
@@ -241,7 +241,7 @@ def test_unrepeatable_request_is_not_resent() -> None:
         first, _ = next(requests), next(requests)
         peer.send_reply(first)
 
-    with run_broker(drop_connection, reply_to_all) as fake, BusRpc(fake.build_settings(window=2)) as rpc:
+    with run_broker(drop_connection, reply_to_all) as broker, BusRpc(broker.build_settings(window=2)) as rpc:
         outcomes = {
             outcome.identity: outcome
             for outcome in rpc.call("a", "b", {}, ["1", "2", "3", "4"], timeout=60, repeatable=False)
@@ -266,8 +266,8 @@ def test_b08_duplicate_reply_does_not_hide_a_silent_node() -> None:
         clock.advance()
         peer.read()
 
-    with run_broker(reply_twice) as fake:
-        outcomes, counts = call_nodes(fake, "1", "2", "3", clock=clock)
+    with run_broker(reply_twice) as broker:
+        outcomes, counts = call_nodes(broker, "1", "2", "3", clock=clock)
     assert isinstance(outcomes["1"], Reply)
     assert isinstance(outcomes["2"], Reply)
     assert isinstance(outcomes["3"], NoReply)
@@ -285,8 +285,8 @@ def test_unsolicited_forged_and_late_replies_are_counted_and_discarded() -> None
         peer.send_reply(frame)
         peer.read()
 
-    with run_broker(send_invalid_replies) as fake:
-        outcomes, counts = call_nodes(fake, "1")
+    with run_broker(send_invalid_replies) as broker:
+        outcomes, counts = call_nodes(broker, "1")
     assert outcomes == {"1": Reply("1", {"n": 1})}
     assert counts == ReplyCounts(unsolicited=1, forged=1, late=1)
 
@@ -304,8 +304,8 @@ def test_b10_unreadable_message_fails_only_its_node() -> None:
             if frame.identity == "3":
                 clock.advance()
 
-    with run_broker(truncate_reply) as fake:
-        outcomes, counts = call_nodes(fake, "1", "2", "3", clock=clock)
+    with run_broker(truncate_reply) as broker:
+        outcomes, counts = call_nodes(broker, "1", "2", "3", clock=clock)
     assert isinstance(outcomes["1"], Reply)
     assert isinstance(outcomes["3"], Reply)
     outcome = outcomes["2"]
@@ -328,13 +328,13 @@ def test_b10_unreadable_message_fails_only_its_node() -> None:
 def test_b15_unreadable_body_fails_its_node_immediately(body: bytes) -> None:
     """B10: the signature is valid, so the reply is genuine and there is no point in waiting for another."""
 
-    def send(peer: Peer) -> None:
+    def reply_with_body(peer: Peer) -> None:
         peer.accept_login()
         for frame in peer.iter_requests():
             peer.send_reply(frame, body=body)
 
-    with run_broker(send) as fake:
-        outcomes, _ = call_nodes(fake, "1", timeout=60)
+    with run_broker(reply_with_body) as broker:
+        outcomes, _ = call_nodes(broker, "1", timeout=60)
     outcome = outcomes["1"]
     assert isinstance(outcome, ErrorReply)
     assert outcome.code == UNREADABLE_REPLY_CODE
@@ -352,8 +352,8 @@ def test_oversized_reply_fails_only_its_node() -> None:
             if frame.identity == "3":
                 clock.advance()
 
-    with run_broker(send_oversized_reply) as fake:
-        outcomes, counts = call_nodes(fake, "1", "2", "3", clock=clock, frame_bytes=1 << 20)
+    with run_broker(send_oversized_reply) as broker:
+        outcomes, counts = call_nodes(broker, "1", "2", "3", clock=clock, frame_bytes=1 << 20)
     outcome = outcomes["2"]
     assert isinstance(outcome, NoReply)
     assert "size limit" in outcome.reason
@@ -368,10 +368,10 @@ def test_b11_ttl_is_sent_and_mentioned_on_timeout() -> None:
         peer.accept_login()
         requests.extend(frame.request for frame in peer.iter_requests())
 
-    with run_broker(record_requests) as fake:
-        outcomes, _ = call_nodes(fake, "1", timeout=0.3)
-        signer = replace(fake.build_settings().signer, ttl=60)
-        call_nodes(fake, "1", timeout=0.3, signer=signer)
+    with run_broker(record_requests) as broker:
+        outcomes, _ = call_nodes(broker, "1", timeout=0.3)
+        signer = replace(broker.build_settings().signer, ttl=60)
+        call_nodes(broker, "1", timeout=0.3, signer=signer)
     assert [request.ttl for request in requests] == [4294957, 60]
     assert abs(requests[0].sent_at - time.time()) < TIMEOUT_SECONDS
     assert isinstance(outcomes["1"], NoReply)
@@ -393,15 +393,15 @@ def reply_in_base64(peer: Peer, clock: FastForwardClock | None = None) -> None:
 
 
 def test_b13_base64_is_used_in_both_directions() -> None:
-    with run_broker(reply_in_base64) as fake:
-        outcomes, _ = call_nodes(fake, "1", base64=True)
+    with run_broker(reply_in_base64) as broker:
+        outcomes, _ = call_nodes(broker, "1", base64=True)
     assert isinstance(outcomes["1"], Reply)
 
 
 def test_b13_unexpected_base64_names_the_setting() -> None:
     clock = FastForwardClock()
-    with run_broker(lambda peer: reply_in_base64(peer, clock)) as fake:
-        outcomes, counts = call_nodes(fake, "1", clock=clock)
+    with run_broker(lambda peer: reply_in_base64(peer, clock)) as broker:
+        outcomes, counts = call_nodes(broker, "1", clock=clock)
     outcome = outcomes["1"]
     assert isinstance(outcome, NoReply)
     assert "in base64, but plugin.rabbitmq.base64 is not set" in outcome.reason
@@ -418,8 +418,8 @@ def test_b13_missing_base64_names_the_setting() -> None:
             peer.send_message(frame, fakes.build_reply(decoded_frame, frame.identity))
             clock.advance()
 
-    with run_broker(reply_without_base64) as fake:
-        outcomes, _ = call_nodes(fake, "1", clock=clock, base64=True)
+    with run_broker(reply_without_base64) as broker:
+        outcomes, _ = call_nodes(broker, "1", clock=clock, base64=True)
     assert isinstance(outcomes["1"], NoReply)
     assert "plugin.rabbitmq.base64 is set" in outcomes["1"].reason
 
@@ -435,18 +435,18 @@ def test_b18_silent_node_does_not_affect_the_others() -> None:
             if frame.identity == "3":
                 clock.advance()
 
-    with run_broker(reply_selectively) as fake:
-        outcomes, _ = call_nodes(fake, "1", "2", "3", clock=clock)
+    with run_broker(reply_selectively) as broker:
+        outcomes, _ = call_nodes(broker, "1", "2", "3", clock=clock)
     assert isinstance(outcomes["1"], Reply)
     assert isinstance(outcomes["2"], NoReply)
     assert outcomes["3"] == ErrorReply("3", 5, "no such thing")
 
 
 def test_requests_in_flight_are_limited_to_the_window() -> None:
-    batches = 0
+    batch_count = 0
 
     def reply_in_batches(peer: Peer) -> None:
-        nonlocal batches
+        nonlocal batch_count
         peer.accept_login()
         in_flight: list[ReceivedFrame] = []
         for frame in peer.iter_requests():
@@ -456,15 +456,15 @@ def test_requests_in_flight_are_limited_to_the_window() -> None:
                 readable, _, _ = select.select([peer.sock], [], [], 0.05)
                 assert not readable
                 assert not peer._buffer.strip()
-                batches += 1
+                batch_count += 1
                 while in_flight:
                     peer.send_reply(in_flight.pop())
 
-    with run_broker(reply_in_batches) as fake:
+    with run_broker(reply_in_batches) as broker:
         # A long timeout prevents slots from being freed without a reply.
-        outcomes, _ = call_nodes(fake, *map(str, range(60)), window=10, timeout=1000)
+        outcomes, _ = call_nodes(broker, *map(str, range(60)), window=10, timeout=1000)
     assert all(isinstance(outcome, Reply) for outcome in outcomes.values())
-    assert batches == 6
+    assert batch_count == 6
 
 
 def test_silent_nodes_do_not_block_the_window() -> None:
@@ -474,9 +474,9 @@ def test_silent_nodes_do_not_block_the_window() -> None:
 
     def reply_selectively(peer: Peer) -> None:
         peer.accept_login()
-        remaining, silent_count = 200, 0
+        remaining_requests, silent_count = 200, 0
         for frame in peer.iter_requests():
-            remaining -= 1
+            remaining_requests -= 1
             if frame.identity not in silent_ids:
                 peer.send_reply(frame)
             else:
@@ -484,16 +484,16 @@ def test_silent_nodes_do_not_block_the_window() -> None:
             if silent_count == 10 and frame.identity in silent_ids:
                 # Silent nodes now fill the window. Their slots are freed after a twentieth of the timeout.
                 clock.advance(3.1)
-            if not remaining:
+            if not remaining_requests:
                 clock.advance()
 
-    with run_broker(reply_selectively) as fake:
-        outcomes, _ = call_nodes(fake, *map(str, range(200)), window=10, timeout=60, clock=clock)
+    with run_broker(reply_selectively) as broker:
+        outcomes, _ = call_nodes(broker, *map(str, range(200)), window=10, timeout=60, clock=clock)
     assert {identity for identity, outcome in outcomes.items() if isinstance(outcome, NoReply)} == silent_ids
 
 
 def test_calls_can_be_nested_and_abandoned() -> None:
-    with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(reply_to_all) as broker, BusRpc(broker.build_settings()) as rpc:
         pairs: list[tuple[str, str]] = []
         for outer in rpc.call("a", "b", {}, ["1", "2", "3"], timeout=60):
             inner = rpc.call("a", "c", {}, ["4", "5"], timeout=60)
@@ -505,7 +505,7 @@ def test_calls_can_be_nested_and_abandoned() -> None:
 
 
 def test_calls_can_run_in_threads() -> None:
-    with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(reply_to_all) as broker, BusRpc(broker.build_settings()) as rpc:
         outcomes_by_thread: dict[int, list[Outcome]] = {}
 
         def run_call(number: int) -> None:
@@ -534,10 +534,10 @@ def test_reused_connection_discards_replies_to_the_previous_call() -> None:
             peer.send_reply(delayed_frames[0], data={"n": "late"})
             peer.send_reply(frame)
 
-    with run_broker(reply_late) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(reply_late) as broker, BusRpc(broker.build_settings()) as rpc:
         (first,) = rpc.call("a", "b", {}, ["1"], timeout=0.3)
         (second,) = rpc.call("a", "b", {}, ["1"], timeout=60)
-        assert fake.connections == 1
+        assert broker.connections == 1
     assert isinstance(first, NoReply)
     assert second == Reply("1", {"n": 1})
     assert rpc.counts == ReplyCounts(late=1)
@@ -548,44 +548,47 @@ def test_lost_idle_connection_is_replaced_silently() -> None:
         peer.accept_login()
         peer.send_reply(next(peer.iter_requests()))
 
-    with run_broker(reply_once) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(reply_once) as broker, BusRpc(broker.build_settings()) as rpc:
         for number in range(3):
             assert [type(outcome) for outcome in rpc.call("a", "b", {}, ["1"], timeout=60)] == [Reply]
             deadline = time.monotonic() + TIMEOUT_SECONDS
-            while fake.closed_connections <= number:
+            while broker.closed_connections <= number:
                 assert time.monotonic() < deadline
                 time.sleep(0.01)
         assert rpc.counts.lost_connections == 0
 
 
 def test_call_without_nodes_does_not_connect() -> None:
-    with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(reply_to_all) as broker, BusRpc(broker.build_settings()) as rpc:
         assert list(rpc.call("a", "b", {}, [], timeout=5)) == []
-        assert fake.connections == 0
+        assert broker.connections == 0
 
 
 @pytest.mark.parametrize("identity", ["", "../x", "a/b", "a b", "a\nb", "é", "x" * 300, "*", "#"])
 def test_invalid_identity_is_rejected_before_connecting(identity: str) -> None:
     with (
-        run_broker(reply_to_all) as fake,
-        BusRpc(fake.build_settings()) as rpc,
+        run_broker(reply_to_all) as broker,
+        BusRpc(broker.build_settings()) as rpc,
         pytest.raises(BusError, match="not a valid MCollective identity"),
     ):
         rpc.call("a", "b", {}, ["1", identity], timeout=5)
-    assert fake.connections == 0
+    assert broker.connections == 0
 
 
 def test_oversized_request_is_rejected_before_connecting() -> None:
-    with run_broker(reply_to_all) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(reply_to_all) as broker, BusRpc(broker.build_settings()) as rpc:
         with pytest.raises(MarshalError, match="limit of 4000000") as error:
             rpc.call_each("a", "b", {"1": {}, "2": {"content": b"x" * 4_000_000}}, timeout=5)
         assert error.value.node == "2"
         with pytest.raises(MarshalError):
             rpc.call("a", "b", {"x": 1.5}, ["1"], timeout=5)
         # Base64 grows this request from 3.2 MB to 4.2 MB.
-        with BusRpc(fake.build_settings(base64=True)) as base64_rpc, pytest.raises(MarshalError, match="request is 42"):
+        with (
+            BusRpc(broker.build_settings(base64=True)) as base64_rpc,
+            pytest.raises(MarshalError, match="request is 42"),
+        ):
             base64_rpc.call("a", "b", {"content": b"x" * 3_200_000}, ["1"], timeout=5)
-    assert fake.connections == 0
+    assert broker.connections == 0
 
 
 def send_pongs(peer: Peer, frame: Any, *identities: str) -> None:
@@ -607,7 +610,7 @@ def test_discovery_returns_the_nodes_that_reply() -> None:
             if len(frames) == 1:
                 clock.advance(58)
 
-    with run_broker(reply_to_pings) as fake, BusRpc(fake.build_settings(), clock) as rpc:
+    with run_broker(reply_to_pings) as broker, BusRpc(broker.build_settings(), clock) as rpc:
         assert rpc.discover(timeout=60) == ["2", "10", "master"]
         assert rpc.discover(timeout=60, expected=["2", "10"]) == ["2", "10"]
     assert frames[0].headers["destination"] == "/exchange/mcollective_broadcast/discovery"
@@ -626,11 +629,11 @@ def test_discovery_survives_a_lost_connection() -> None:
         for frame in peer.iter_requests():
             send_pongs(peer, frame, "1")
 
-    with run_broker(drop_connection, reply_to_pings) as fake, BusRpc(fake.build_settings()) as rpc:
+    with run_broker(drop_connection, reply_to_pings) as broker, BusRpc(broker.build_settings()) as rpc:
         assert rpc.discover(timeout=60, expected=["1"]) == ["1"]
     with (
-        run_broker(drop_connection) as fake,
-        BusRpc(fake.build_settings(reconnects=1)) as rpc,
+        run_broker(drop_connection) as broker,
+        BusRpc(broker.build_settings(reconnects=1)) as rpc,
         pytest.raises(BrokerLostError),
     ):
         rpc.discover(timeout=0.3)

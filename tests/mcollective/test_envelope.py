@@ -84,17 +84,17 @@ def test_output_strings_are_returned_as_bytes() -> None:
 def test_body_is_not_parsed_before_the_signature_is_verified(monkeypatch: pytest.MonkeyPatch) -> None:
     parsed_dumps = []
 
-    def spy(raw: bytes, limits: marshal.MarshalLimits = marshal.DEFAULT_LIMITS) -> RubyValue:
+    def record_and_load(raw: bytes, limits: marshal.MarshalLimits = marshal.DEFAULT_LIMITS) -> RubyValue:
         parsed_dumps.append(raw)
         return marshal.loads(raw, limits)
 
-    monkeypatch.setattr(envelope, "loads", spy)
+    monkeypatch.setattr(envelope, "loads", record_and_load)
     with pytest.raises(ForgedMessageError, match="pre-shared key"):
         envelope.parse_reply(REPLY, replace(MASTER, psk=b"other"))
     assert parsed_dumps == [REPLY]
 
 
-def _modify_reply(**fields: RubyValue) -> bytes:
+def _build_modified_reply(**fields: RubyValue) -> bytes:
     """Return the sample reply with some fields replaced. A value of ``...`` removes the field."""
     merged_fields = to_dict(marshal.loads(REPLY)) | fields
     return dumps({Symbol(name): value for name, value in merged_fields.items() if value is not ...})
@@ -103,28 +103,28 @@ def _modify_reply(**fields: RubyValue) -> bytes:
 @pytest.mark.parametrize(
     "raw",
     [
-        _modify_reply(body=...),
-        _modify_reply(hash=...),
-        _modify_reply(hash=1),
-        _modify_reply(body=Symbol("a")),
-        _modify_reply(senderid=...),
-        _modify_reply(senderid=String(b"../../etc")),
-        _modify_reply(senderid=String(b"")),
-        _modify_reply(senderid=String(b"1" * 300)),
-        _modify_reply(senderid=String("\uff11".encode(), "UTF-8")),
-        _modify_reply(requestid=None),
-        _modify_reply(requestid=[]),
-        _modify_reply(senderagent=7),
-        _modify_reply(msgtime="now"),
-        _modify_reply(filter=[1]),
-        _modify_reply(filter={String(b"agent"): 1}),
+        _build_modified_reply(body=...),
+        _build_modified_reply(hash=...),
+        _build_modified_reply(hash=1),
+        _build_modified_reply(body=Symbol("a")),
+        _build_modified_reply(senderid=...),
+        _build_modified_reply(senderid=String(b"../../etc")),
+        _build_modified_reply(senderid=String(b"")),
+        _build_modified_reply(senderid=String(b"1" * 300)),
+        _build_modified_reply(senderid=String("\uff11".encode(), "UTF-8")),
+        _build_modified_reply(requestid=None),
+        _build_modified_reply(requestid=[]),
+        _build_modified_reply(senderagent=7),
+        _build_modified_reply(msgtime="now"),
+        _build_modified_reply(filter=[1]),
+        _build_modified_reply(filter={String(b"agent"): 1}),
         dumps([1]),
         dumps(None),
         b"\x04\x08{",
         b"",
     ],
 )
-def test_malformed_reply_error_shows_only_the_size(raw: bytes) -> None:
+def test_malformed_reply_error_shows_the_size_but_not_the_content(raw: bytes) -> None:
     with pytest.raises(UnreadableMessageError) as error:
         envelope.parse_reply(raw, MASTER)
     assert f"{len(raw)} bytes" in str(error.value)

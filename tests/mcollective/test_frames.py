@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from configdb_sync.mcollective.frames import MAX_HEAD_BYTES, FrameError, FrameSplitter, RawFrame
 
 
-def split(content: bytes, chunk_sizes: list[int], limit: int = 1 << 20) -> list[RawFrame]:
+def split_into_frames(content: bytes, chunk_sizes: list[int], limit: int = 1 << 20) -> list[RawFrame]:
     """Feed ``content`` to a splitter in chunks of the given sizes (if empty, all at once) and return the frames."""
     splitter = FrameSplitter(limit)
     frames = []
@@ -40,12 +40,12 @@ def test_frames_are_reassembled_from_any_chunking(
     parts: list[tuple[bytes, bytes, bytes]], sizes: list[int], with_length: bool
 ) -> None:
     content = b"\n"
-    for head, body, end in parts:
+    for head, body, trailing_newlines in parts:
         if with_length or b"\0" in body:
-            content += head + b"\ncontent-length:%d\n\n" % len(body) + body + b"\0" + end
+            content += head + b"\ncontent-length:%d\n\n" % len(body) + body + b"\0" + trailing_newlines
         else:
-            content += head + b"\n\n" + body + b"\0" + end
-    frames = split(content, sizes)
+            content += head + b"\n\n" + body + b"\0" + trailing_newlines
+    frames = split_into_frames(content, sizes)
     assert [(frame.head.split(b"\ncontent-length")[0], frame.body) for frame in frames] == [
         (head, body) for head, body, _ in parts
     ]
@@ -57,11 +57,11 @@ def test_frames_are_reassembled_from_any_chunking(
 def test_arbitrary_bytes_raise_only_frame_error(content: bytes, sizes: list[int]) -> None:
     for prefix in (b"", b"MESSAGE\n", b"MESSAGE\ncontent-length:", b"MESSAGE\ncontent-length:3\n\n"):
         with contextlib.suppress(FrameError):
-            split(prefix + content, sizes, limit=50)
+            split_into_frames(prefix + content, sizes, limit=50)
 
 
 def test_crlf_line_endings_are_accepted() -> None:
-    (frame,) = split(b"MESSAGE\r\ncontent-length:2\r\n\r\n\0a\0", [1])
+    (frame,) = split_into_frames(b"MESSAGE\r\ncontent-length:2\r\n\r\n\0a\0", [1])
     assert (frame.head, frame.body) == (b"MESSAGE\r\ncontent-length:2", b"\0a")
 
 
@@ -80,7 +80,7 @@ def test_crlf_line_endings_are_accepted() -> None:
 def test_invalid_stomp_is_rejected(content: bytes) -> None:
     for size in (1, 7, len(content)):
         with pytest.raises(FrameError):
-            split(content, [size])
+            split_into_frames(content, [size])
 
 
 @pytest.mark.parametrize("with_length", [True, False])
@@ -119,5 +119,5 @@ def test_huge_content_length_allocates_nothing() -> None:
 def test_body_of_nul_bytes_is_split_in_linear_time() -> None:
     # Rescanning the buffer for NUL after every chunk would take hours for this input.
     content = b"MESSAGE\ncontent-length:%d\n\n" % (8 << 20) + b"\0" * (8 << 20) + b"\0"
-    (frame,) = split(content, [1024], limit=16 << 20)
+    (frame,) = split_into_frames(content, [1024], limit=16 << 20)
     assert frame.size == 8 << 20

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from configdb_sync.mcollective.marshal import MarshalError, MarshalLimits, RubyValue, String, Symbol, dumps, loads
 from tests.mcollective import oracle
-from tests.mcollective.oracle import Oracle, describe
+from tests.mcollective.oracle import Oracle, to_oracle_notation
 from tests.mcollective.strategies import apply_mutations, mutations, values
 from tests.mcollective.vectors import REPLY, REPLY_BODY, REQUEST, REQUEST_BODY
 
@@ -36,8 +36,8 @@ def test_values_round_trip_through_ruby(ruby: Oracle, value: RubyValue) -> None:
     response = ruby.load(our_dump)
     assert response is not None
     description, ruby_dump = response
-    assert description == describe(value)
-    assert describe(loads(ruby_dump)) == describe(value)
+    assert description == to_oracle_notation(value)
+    assert to_oracle_notation(loads(ruby_dump)) == to_oracle_notation(value)
     # Ruby writes links for strings that it interns, such as keys and encoding names.
     if b"@" not in ruby_dump:
         assert ruby_dump == our_dump
@@ -47,7 +47,7 @@ def test_values_round_trip_through_ruby(ruby: Oracle, value: RubyValue) -> None:
 @oracle_settings
 def test_object_links_from_ruby_are_resolved(ruby: Oracle, seed: int) -> None:
     description, dump = ruby.generate(seed)
-    assert describe(loads(dump)) == description
+    assert to_oracle_notation(loads(dump)) == description
 
 
 @given(value=values(), changes=mutations)
@@ -63,7 +63,7 @@ def test_corrupt_data_that_we_accept_means_the_same_to_ruby(
     response = ruby.load(raw)
     if response is not None and "encoding" not in str(raw):
         description, _ = response
-        assert description == describe(parsed_value)
+        assert description == to_oracle_notation(parsed_value)
 
 
 @given(raw=st.one_of(st.binary(max_size=200), st.binary(max_size=200).map(lambda rest: b"\x04\x08" + rest)))

@@ -33,11 +33,11 @@ def build_tls_settings(authority: Authority, port: int, timeout: float = 30, att
 
 @contextlib.contextmanager
 def run_tls_server(
-    certificate: tuple[Path, Path], received: list[bytes], configure: Callable[[ssl.SSLContext], None] | None = None
+    key_pair: tuple[Path, Path], received: list[bytes], configure: Callable[[ssl.SSLContext], None] | None = None
 ) -> Iterator[int]:
     """Accept one TLS connection and append its data to ``received``. Later connections are never accepted."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(*certificate)
+    context.load_cert_chain(*key_pair)
     if configure is not None:
         configure(context)
 

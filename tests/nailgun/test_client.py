@@ -98,7 +98,7 @@ def test_missing_environment_is_distinguished_from_an_empty_one(
         create_client(small_nailgun.url).get_deployment_data(6, ["1"])
     with pytest.raises(EnvironmentMismatchError):
         create_client(small_nailgun.url).get_plugin_settings(6, "x")
-    small_nailgun.handlers["/clusters/6"] = _build_handler("<h1>no</h1>", 404, "text/html")
+    small_nailgun.handlers["/clusters/6"] = _respond_with("<h1>no</h1>", 404, "text/html")
     with pytest.raises(EnvironmentMismatchError):
         create_client(small_nailgun.url).get_cluster(6)
     small_nailgun.nodes = []
@@ -132,7 +132,9 @@ def test_missing_credentials_error_names_the_settings(nailgun: Nailgun, create_c
     assert nailgun.requests == [("/api/version", None)]
 
 
-def test_rejected_token_error_points_to_the_wrong_keystone(nailgun: Nailgun, create_client: ClientFactory) -> None:
+def test_rejected_token_error_suggests_checking_the_keystone_url(
+    nailgun: Nailgun, create_client: ClientFactory
+) -> None:
     with pytest.raises(AccessError, match=r"401.*this master's Keystone") as caught:
         create_client(nailgun.url, FixedToken("CANARY-token")).list_nodes(nailgun.env)
     assert get_exit_code(caught.value) is ExitCode.ACCESS
@@ -143,7 +145,7 @@ def test_rejected_token_error_points_to_the_wrong_keystone(nailgun: Nailgun, cre
 def test_no_token_is_sent_for_other_auth_schemes(
     small_nailgun: Nailgun, create_client: ClientFactory, challenge: str
 ) -> None:
-    small_nailgun.handlers["/version"] = _build_handler("", 401, "text/html", WWW_Authenticate=challenge)
+    small_nailgun.handlers["/version"] = _respond_with("", 401, "text/html", WWW_Authenticate=challenge)
     with pytest.raises(NailgunResponseError, match="does not accept Keystone tokens"):
         create_client(small_nailgun.url, FixedToken("CANARY")).get_version()
     assert {token for _, token in small_nailgun.requests} == {None}
@@ -174,7 +176,7 @@ def test_non_admin_user_is_read_only_since_newton(nailgun: Nailgun, create_clien
     assert [stored_link["url"] for stored_link in nailgun.links] == ["http://x"]
 
 
-def test_unreachable_nailgun(create_client: ClientFactory) -> None:
+def test_unreachable_nailgun_error_names_the_url_option(create_client: ClientFactory) -> None:
     with pytest.raises(NailgunUnavailableError, match="--nailgun") as caught:
         create_client("http://127.0.0.1:9").list_nodes(5)
     assert get_exit_code(caught.value) is ExitCode.NODES
@@ -189,9 +191,10 @@ def test_transient_failure_is_retried(small_nailgun: Nailgun, create_client: Cli
     assert len(create_client(small_nailgun.url).list_nodes(5)) == 3
 
 
-def _build_handler(
+def _respond_with(
     body: str | bytes, status: int = 200, content_type: str = "application/json", **headers: str
 ) -> Callable[[Any], Response]:
+    """Return a request handler that always sends this response. Underscores in header names become hyphens."""
     response_headers = {name.replace("_", "-"): value for name, value in headers.items()}
     return lambda _: Response(body, status, response_headers, content_type=content_type)
 
@@ -200,44 +203,44 @@ VALID_NODE = {"id": 1, "cluster": 5, "fqdn": "a.b", "status": "ready", "online":
 VALID_NODE |= {"pending_addition": False, "roles": []}
 
 
-def _build_node_handler(**changes: Any) -> Callable[[Any], Response]:
-    return _build_handler(json.dumps([{**VALID_NODE, **changes}]))
+def _respond_with_node(**changes: Any) -> Callable[[Any], Response]:
+    return _respond_with(json.dumps([{**VALID_NODE, **changes}]))
 
 
 @pytest.mark.parametrize(
     "handler",
     [
-        _build_handler("<html>Welcome</html>", content_type="text/html"),
-        _build_handler("<html>Welcome</html>"),
-        _build_handler('[{"id": 1,'),
-        _build_handler(""),
-        _build_handler(b"\xff\xfe["),
-        _build_handler("NaN"),
-        _build_handler('"' + "x" * (2 << 20) + '"'),
-        _build_handler("[" * 5000 + "]" * 5000),
-        _build_handler("{}"),
-        _build_handler("[null]"),
-        _build_handler("[[]]"),
-        _build_handler("[1]"),
-        _build_handler(b"[]", Content_Encoding="gzip"),
-        _build_handler("[]", 204),
-        _build_handler("[]", 418),
-        _build_handler("[]", 302, Location="http://elsewhere.example/"),
-        _build_node_handler(id="1"),
-        _build_node_handler(id=True),
-        _build_node_handler(id=-1),
-        _build_node_handler(id=10**30),
-        _build_node_handler(cluster=6),
-        _build_node_handler(cluster=None),
-        _build_node_handler(fqdn=["x"]),
-        _build_node_handler(fqdn="a\nb"),
-        _build_node_handler(fqdn="x" * 300),
-        _build_node_handler(status=None),
-        _build_node_handler(online="yes"),
-        _build_node_handler(pending_deletion=0),
-        _build_node_handler(roles="compute"),
-        _build_node_handler(roles=[1]),
-        _build_handler(json.dumps([VALID_NODE, VALID_NODE])),
+        _respond_with("<html>Welcome</html>", content_type="text/html"),
+        _respond_with("<html>Welcome</html>"),
+        _respond_with('[{"id": 1,'),
+        _respond_with(""),
+        _respond_with(b"\xff\xfe["),
+        _respond_with("NaN"),
+        _respond_with('"' + "x" * (2 << 20) + '"'),
+        _respond_with("[" * 5000 + "]" * 5000),
+        _respond_with("{}"),
+        _respond_with("[null]"),
+        _respond_with("[[]]"),
+        _respond_with("[1]"),
+        _respond_with(b"[]", Content_Encoding="gzip"),
+        _respond_with("[]", 204),
+        _respond_with("[]", 418),
+        _respond_with("[]", 302, Location="http://elsewhere.example/"),
+        _respond_with_node(id="1"),
+        _respond_with_node(id=True),
+        _respond_with_node(id=-1),
+        _respond_with_node(id=10**30),
+        _respond_with_node(cluster=6),
+        _respond_with_node(cluster=None),
+        _respond_with_node(fqdn=["x"]),
+        _respond_with_node(fqdn="a\nb"),
+        _respond_with_node(fqdn="x" * 300),
+        _respond_with_node(status=None),
+        _respond_with_node(online="yes"),
+        _respond_with_node(pending_deletion=0),
+        _respond_with_node(roles="compute"),
+        _respond_with_node(roles=[1]),
+        _respond_with(json.dumps([VALID_NODE, VALID_NODE])),
     ],
 )
 def test_malformed_node_list_error_names_the_url_but_not_the_content(
@@ -282,7 +285,7 @@ def test_deployment_data_with_invalid_uids_is_rejected(
     small_nailgun: Nailgun, create_client: ClientFactory, body: Any
 ) -> None:
     """U21."""
-    small_nailgun.handlers[f"/clusters/{small_nailgun.env}/orchestrator/deployment/defaults"] = _build_handler(
+    small_nailgun.handlers[f"/clusters/{small_nailgun.env}/orchestrator/deployment/defaults"] = _respond_with(
         json.dumps(body)
     )
     with pytest.raises(NailgunResponseError):
@@ -300,14 +303,14 @@ def test_malformed_attributes_are_rejected(small_nailgun: Nailgun, create_client
 def test_invalid_version_fails_before_the_token_is_sent(
     small_nailgun: Nailgun, create_client: ClientFactory, body: Any
 ) -> None:
-    small_nailgun.handlers["/version"] = _build_handler(json.dumps(body))
+    small_nailgun.handlers["/version"] = _respond_with(json.dumps(body))
     with pytest.raises(NailgunResponseError):
         create_client(small_nailgun.url, FixedToken("CANARY")).list_nodes(5)
     assert {token for _, token in small_nailgun.requests} == {None}
 
 
 def test_response_for_another_environment_is_rejected(small_nailgun: Nailgun, create_client: ClientFactory) -> None:
-    small_nailgun.handlers["/clusters/6"] = _build_handler(json.dumps(small_nailgun.cluster))
+    small_nailgun.handlers["/clusters/6"] = _respond_with(json.dumps(small_nailgun.cluster))
     with pytest.raises(NailgunResponseError, match="environment 5"):
         create_client(small_nailgun.url).get_cluster(6)
 
@@ -353,7 +356,7 @@ class TestRedirects:
     ) -> None:
         client = create_client(small_nailgun.url)
         client.get_version()
-        small_nailgun.handlers["/nodes"] = _build_handler(
+        small_nailgun.handlers["/nodes"] = _respond_with(
             "", 301, Location=f"{small_nailgun.url.replace('http', 'https')}/api/nodes?cluster_id=5"
         )
         with pytest.raises(NailgunResponseError):

@@ -79,7 +79,7 @@ def test_link_with_invalid_texts_is_tolerated_but_one_without_an_id_is_not(
         create_client(small_nailgun.url).list_links(5)
 
 
-def test_dashboard_link_command(tmp_path: Path) -> None:
+def test_dashboard_link_command_creates_and_removes_the_link(tmp_path: Path) -> None:
     small_nailgun, cli = create_small_nailgun(), CommandLine(tmp_path / "state")
     with serve_with_login(small_nailgun) as url:
         command = ("admin", "dashboard-link", "--env", 5, "--nailgun", url)
@@ -120,7 +120,7 @@ def run_deployment(tmp_path: Path, url: str, *extra_options: str, stage: str = "
     return result.out.splitlines()[-1]
 
 
-def create_cloud_nailgun() -> Nailgun:
+def create_example_cloud_nailgun() -> Nailgun:
     nailgun = create_small_nailgun(1)
     for node in nailgun.nodes:
         node["fqdn"] = f"node-{node['id']}.cloud.example.com"
@@ -128,7 +128,7 @@ def create_cloud_nailgun() -> Nailgun:
 
 
 def test_deployment_creates_and_removes_the_link(tmp_path: Path) -> None:
-    nailgun = create_cloud_nailgun()
+    nailgun = create_example_cloud_nailgun()
     with serve_with_login(nailgun) as url:
         run_deployment(tmp_path, url, "--page-url", PAGE_URL)
         assert list_our_urls(nailgun) == [build_page_url(PAGE_URL, 1)]
@@ -138,8 +138,8 @@ def test_deployment_creates_and_removes_the_link(tmp_path: Path) -> None:
         assert list_our_urls(nailgun) == []
 
 
-def test_link_is_skipped_when_time_is_short(tmp_path: Path) -> None:
-    nailgun = create_cloud_nailgun()
+def test_link_is_not_created_if_the_time_limit_is_nearly_used_up(tmp_path: Path) -> None:
+    nailgun = create_example_cloud_nailgun()
     with serve_with_login(nailgun) as url:
         run_deployment(tmp_path, url, "--page-url", PAGE_URL, "--time-limit", "40")
     assert nailgun.links == []
@@ -147,7 +147,7 @@ def test_link_is_skipped_when_time_is_short(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("status", [400, 403, 404, 500])
 def test_link_errors_do_not_fail_the_deployment(tmp_path: Path, status: int) -> None:
-    nailgun = create_cloud_nailgun()
+    nailgun = create_example_cloud_nailgun()
     nailgun.handlers["/clusters/1/plugin_links"] = lambda _: Response("<html>", status, content_type="text/html")
     with serve_with_login(nailgun) as url:
         last_line = run_deployment(tmp_path, url, "--page-url", PAGE_URL)

@@ -28,16 +28,18 @@ POLICY = RetryPolicy(attempts=1)
 @pytest.fixture
 def mock_http() -> Iterator[responses.RequestsMock]:
     with responses.RequestsMock(assert_all_requests_are_fired=False) as mock:
-        mock.add_callback(responses.GET, f"{NAILGUN}/api/version", handle_version, content_type="application/json")
+        mock.add_callback(
+            responses.GET, f"{NAILGUN}/api/version", respond_to_version_request, content_type="application/json"
+        )
         yield mock
 
 
-def handle_version(request: object) -> tuple[int, dict[str, str], str]:
+def respond_to_version_request(request: object) -> tuple[int, dict[str, str], str]:
     has_token = "X-Auth-Token" in request.headers  # type: ignore[attr-defined]
     return (200, {}, '{"release": "9.0", "auth_required": true}') if has_token else (401, {}, "Authentication required")
 
 
-def count_nodes(environ: dict[str, str]) -> int:
+def log_in_and_count_nodes(environ: dict[str, str]) -> int:
     with connect(NAILGUN, environ=environ, policy=POLICY, timing=fake_timing()) as client:
         return len(client.list_nodes(5))
 
@@ -46,14 +48,16 @@ def test_keystone_token_is_used_and_renewed_when_revoked(mock_http: responses.Re
     keystone = FakeKeystone(mock_http)
     tokens: list[str] = []
 
-    def handle_nodes(request: object) -> tuple[int, dict[str, str], str]:
+    def accept_only_second_token(request: object) -> tuple[int, dict[str, str], str]:
         tokens.append(request.headers.get("X-Auth-Token"))  # type: ignore[attr-defined]
         is_valid = tokens[-1] == "CANARY-2"
         return (200, {}, body) if is_valid else (401, {}, "{}")
 
     body = json.dumps(create_small_nailgun().nodes)
-    mock_http.add_callback(responses.GET, f"{NAILGUN}/api/nodes", handle_nodes, content_type="application/json")
-    assert count_nodes(ENVIRON) == 3
+    mock_http.add_callback(
+        responses.GET, f"{NAILGUN}/api/nodes", accept_only_second_token, content_type="application/json"
+    )
+    assert log_in_and_count_nodes(ENVIRON) == 3
     assert tokens == ["CANARY-1", "CANARY-2"]
     assert keystone.issued == 2
 
@@ -62,7 +66,7 @@ def test_rejected_login_is_reported_as_a_keystone_error(mock_http: responses.Req
     mock_http.get(KEYSTONE, json={})
     mock_http.post(f"{KEYSTONE}/auth/tokens", status=401, json={})
     with pytest.raises(AccessError, match=r"^Keystone .* refused the login") as caught:
-        count_nodes(ENVIRON)
+        log_in_and_count_nodes(ENVIRON)
     assert "CANARY" not in str(caught.value)
 
 
@@ -70,7 +74,7 @@ def test_unavailable_keystone_is_reported_as_a_keystone_error(mock_http: respons
     mock_http.get(KEYSTONE, status=503)
     mock_http.post(f"{KEYSTONE}/auth/tokens", status=503)
     with pytest.raises(UnavailableError, match=r"^Keystone"):
-        count_nodes(ENVIRON)
+        log_in_and_count_nodes(ENVIRON)
 
 
 def test_keystone_on_nailguns_host_uses_the_same_ca_file(
@@ -100,10 +104,10 @@ def test_keystone_on_nailguns_host_uses_the_same_ca_file(
     ]
 
 
-PATHS = ("/keystone", "/keystone/", "/keystone/v3", "/keystone/v3/", "/keystone/v2.0")
+KEYSTONE_PATHS = ("/keystone", "/keystone/", "/keystone/v3", "/keystone/v3/", "/keystone/v2.0")
 
 
-@pytest.mark.parametrize("path", [*PATHS, None])
+@pytest.mark.parametrize("path", [*KEYSTONE_PATHS, None])
 def test_configured_auth_url_is_used_instead_of_the_advertised_one(nailgun: Nailgun, path: str | None) -> None:
     """U5: v3 and v2.0 on all releases. The default is the Keystone behind Nailgun's web server."""
     environ = {**nailgun.login, "OS_AUTH_URL": f"{nailgun.url}{path}"}
@@ -179,12 +183,12 @@ def test_auth_url_of_another_service_is_rejected(small_nailgun: Nailgun, path: s
 @pytest.mark.parametrize(
     "body", ["[]", '"x"', "7", "null", "{}", '{"versions": 1}', '{"version": 1}', '{"versions": [1]}']
 )
-def test_json_from_another_service_is_rejected(mock_http: responses.RequestsMock, body: str) -> None:
+def test_json_from_a_service_other_than_keystone_is_rejected(mock_http: responses.RequestsMock, body: str) -> None:
     for address in (KEYSTONE, f"{KEYSTONE}/"):
         mock_http.get(address, body=body, content_type="application/json")
     mock_http.post(f"{KEYSTONE}/auth/tokens", body=body, content_type="application/json")
     with pytest.raises(UnexpectedResponseError, match="Keystone"):
-        count_nodes(ENVIRON)
+        log_in_and_count_nodes(ENVIRON)
 
 
 def test_missing_password_is_reported(small_nailgun: Nailgun) -> None:

@@ -74,11 +74,11 @@ def master(
 def test_doctor_reports_nailgun_and_keystone(cli: CommandLine, master: Master) -> None:
     result = cli("doctor", *master.build_options("--format", "json"))
     assert result.code == ExitCode.OK, result.out
-    details = {row["name"]: row["message"] for row in result.json["checks"]}
-    assert f"Fuel {master.nailgun.version['release']} at {master.http_url}" in details["Nailgun"]
-    count = len(master.nailgun.nodes)
-    assert f"{count} of {count} nodes can be synced" in details["Nailgun"]
-    assert "logged in" in details["Keystone"]
+    messages_by_check = {row["name"]: row["message"] for row in result.json["checks"]}
+    assert f"Fuel {master.nailgun.version['release']} at {master.http_url}" in messages_by_check["Nailgun"]
+    node_count = len(master.nailgun.nodes)
+    assert f"{node_count} of {node_count} nodes can be synced" in messages_by_check["Nailgun"]
+    assert "logged in" in messages_by_check["Keystone"]
 
 
 def test_deployment_stages_check_nodes_and_create_the_link(
@@ -105,7 +105,7 @@ def test_deployment_stages_check_nodes_and_create_the_link(
     assert (removal.code, removal.out, nailgun.links) == (ExitCode.OK, "Removed the dashboard link.\n", [])
 
 
-def test_sync_from_nailgun(cli: CommandLine, master: Master) -> None:
+def test_sync_from_nailgun_uploads_the_deployment_data_once(cli: CommandLine, master: Master) -> None:
     """U21: with the deployment data of real environments."""
     arguments = (*master.build_options("--from", "nailgun"), "--format", "json")
     plan = cli("plan", *arguments)
@@ -114,7 +114,7 @@ def test_sync_from_nailgun(cli: CommandLine, master: Master) -> None:
     assert sync.code == ExitCode.OK, sync.out
     assert sync.json["uploads"] == plan.json["uploads"] > 0
     node_id = str(master.nailgun.nodes[0]["id"])
-    source = "astute" if master.nailgun.version["release"] == "9.0" else "node"
+    data_source = "astute" if master.nailgun.version["release"] == "9.0" else "node"
     values: Any = cli(
         "config",
         "get",
@@ -123,7 +123,7 @@ def test_sync_from_nailgun(cli: CommandLine, master: Master) -> None:
         "--level",
         f"nodes={node_id}",
         "--data-source",
-        source,
+        data_source,
         "--format",
         "json",
     ).json

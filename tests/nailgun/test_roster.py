@@ -31,13 +31,13 @@ def test_provisioned_node_is_not_skipped(status: str) -> None:
         ({"online": False}, "offline"),
     ],
 )
-def test_skip_reasons(change: dict[str, object], reason: str) -> None:
+def test_unavailable_node_is_skipped_with_a_reason(change: dict[str, object], reason: str) -> None:
     assert reason in (get_skip_reason(replace(NODE, **change)) or "")  # type: ignore[arg-type]
 
 
 def test_fqdn_lookup_ignores_case() -> None:
-    assert ROSTER.find_ids("NODE-1.Example.com") == ("46",)
-    ROSTER.check("46", "node-1.EXAMPLE.com")
+    assert ROSTER.find_ids_by_fqdn("NODE-1.Example.com") == ("46",)
+    ROSTER.check_node_identity("46", "node-1.EXAMPLE.com")
 
 
 @pytest.mark.parametrize(
@@ -52,14 +52,14 @@ def test_fqdn_lookup_ignores_case() -> None:
 )
 def test_facts_that_contradict_nailgun_raise_node_error(uid: str, fqdn: str | None, reason: str) -> None:
     with pytest.raises(NodeError, match=reason):
-        ROSTER.check(uid, fqdn)
+        ROSTER.check_node_identity(uid, fqdn)
 
 
 def test_duplicate_fqdn_is_an_error_for_both_nodes() -> None:
     roster = Roster("http://master:8000", 16, (NODE, replace(OTHER, fqdn=NODE.fqdn)))
     for uid in ("46", "47"):
         with pytest.raises(NodeError, match="46 and 47"):
-            roster.check(uid, NODE.fqdn)
+            roster.check_node_identity(uid, NODE.fqdn)
 
 
 def test_statuses_are_keyed_by_node_id() -> None:

@@ -25,7 +25,7 @@ KERNEL_MAX_ARGUMENT_BYTES = 128 << 10
 """Linux's limit for one argument, which applies to the whole script of ``sh -c``."""
 
 
-def run(
+def run_command(
     command: str, path: str = PATH, prefix: Sequence[str] = (), environ: Mapping[str, str] | None = None
 ) -> CommandOutput:
     """Run a command like the agent does: with ``/bin/sh``, no input and a minimal environment."""
@@ -41,20 +41,20 @@ def run(
     return CommandOutput(process.stdout, process.stderr, exit_code)
 
 
-def read(
+def read_node(
     root: Path, limits: ReadLimits | None = None, prefix: Sequence[str] = ()
 ) -> tuple[NodeSnapshot | NodeError, int]:
     """Read the node at ``root`` and return the result and the number of commands. ``prefix`` wraps each command."""
     limits = limits or ReadLimits()
     reader = RemoteNodeReader("46", CommandBuilder(root=str(root), max_file_bytes=limits.file_bytes), limits)
-    outcome: str | NodeSnapshot | NodeError = reader.build_first_command()
-    count = 0
-    while isinstance(outcome, str):
-        count += 1
-        output = run(outcome, prefix=prefix)
+    next_step: str | NodeSnapshot | NodeError = reader.build_first_command()
+    command_count = 0
+    while isinstance(next_step, str):
+        command_count += 1
+        output = run_command(next_step, prefix=prefix)
         assert len(output.stdout) < MAX_MESSAGE_BYTES
-        outcome = reader.feed(output)
-    return outcome, count
+        next_step = reader.feed(output)
+    return next_step, command_count
 
 
 @dataclass
@@ -76,15 +76,15 @@ class ShellRpc(SequentialRpc):
         if outcome is not None:
             return outcome
         if agent != "execute_shell_command":
-            return upload(identity, data)
-        output = run(data["cmd"], self.path, environ=self.environ)
+            return emulate_upload(identity, data)
+        output = run_command(data["cmd"], self.path, environ=self.environ)
         return Reply(identity, {"stdout": output.stdout, "stderr": output.stderr, "exit_code": output.exit_code})
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         return ["master", "46"]
 
 
-def upload(identity: str, data: Mapping[str, Any]) -> Outcome:
+def emulate_upload(identity: str, data: Mapping[str, Any]) -> Outcome:
     """Emulate the ``uploadfile`` agent, including its errors."""
     path = Path(data["path"])
     assert len(data["content"]) < MAX_MESSAGE_BYTES

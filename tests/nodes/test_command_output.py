@@ -32,7 +32,7 @@ from configdb_sync.nodes.remote.command_output import (
 )
 from configdb_sync.nodes.remote.commands import MAX_CHUNK_BATCH_BYTES, CommandBuilder
 from configdb_sync.nodes.remote.reading import RemoteNodeReader
-from tests.nodes.shell import KERNEL_MAX_ARGUMENT_BYTES, ShellRpc, read
+from tests.nodes.shell import KERNEL_MAX_ARGUMENT_BYTES, ShellRpc, read_node
 
 HEADER = b"configdb-sync 1\0"
 HIERA_TARGET = b"t /etc/hiera\0/etc/hiera\0"
@@ -89,17 +89,17 @@ def test_arbitrary_listing_parses_or_raises_output_error(content: bytes, content
 
 def test_endless_symlinks_stop_at_the_request_limit() -> None:
     reader = RemoteNodeReader("46", CommandBuilder(), ReadLimits(requests=10))
-    outcome: object = reader.build_first_command()
+    next_step: object = reader.build_first_command()
     for number in range(20):
         link = b"/etc/hiera/l%d" % number
         link_records = b"f d 755 0 0 1 1.5 1 9%d %s\0t %s\0/x\n.\0" % (number, link, link)
         content = b"".join([HEADER, HIERA_TARGET, FILE_TARGET, BROKEN_FILE_TARGET, HIERA_ENTRY, link_records, b"end"])
-        outcome = reader.feed(CommandOutput(encode_output(content), b"", 0))
-        if not isinstance(outcome, str):
+        next_step = reader.feed(CommandOutput(encode_output(content), b"", 0))
+        if not isinstance(next_step, str):
             break
     assert number < 12
-    assert isinstance(outcome, NodeSnapshot)
-    assert list(outcome.errors)[-1].startswith("l")
+    assert isinstance(next_step, NodeSnapshot)
+    assert list(next_step.errors)[-1].startswith("l")
 
 
 def test_listing_without_a_directory_target_yields_no_files() -> None:
@@ -117,17 +117,17 @@ def test_listing_without_a_directory_target_yields_no_files() -> None:
 )
 def test_reader_terminates_on_arbitrary_output(outputs: list[bytes], stderr: bytes, code: int) -> None:
     reader = RemoteNodeReader("46", CommandBuilder(), ReadLimits(requests=20))
-    outcome: object = reader.build_first_command()
+    next_step: object = reader.build_first_command()
     for index in range(100):
-        outcome = reader.feed(
+        next_step = reader.feed(
             CommandOutput(encode_output(outputs[index % len(outputs)]), stderr, code if index > 2 else 0)
         )
-        if not isinstance(outcome, str):
+        if not isinstance(next_step, str):
             break
-    assert isinstance(outcome, (NodeSnapshot, NodeError))
-    if isinstance(outcome, NodeSnapshot):
-        assert not set(outcome.files) & set(outcome.errors)
-        for path, file in outcome.files.items():
+    assert isinstance(next_step, (NodeSnapshot, NodeError))
+    if isinstance(next_step, NodeSnapshot):
+        assert not set(next_step.files) & set(next_step.errors)
+        for path, file in next_step.files.items():
             assert path.endswith(".yaml")
             assert file.target.startswith("/")
             assert ".." not in path.split("/")
@@ -160,11 +160,11 @@ def test_decompression_bomb_stops_at_the_limit() -> None:
     assert (len(output.content), output.is_complete) == (1_000_000, False)
 
 
-STATE = b"f 644 0 0 5 1.5 1 3"
-lines = st.lists(
+FILE_STATE = b"f 644 0 0 5 1.5 1 3"
+chunk_line_lists = st.lists(
     st.one_of(
         st.sampled_from(
-            [b"", STATE, b"d 755 0 0 5 1.5 1 3", encode_output(b"a: 1\n"), encode_output(b"a"), b"?", b"0" * 64]
+            [b"", FILE_STATE, b"d 755 0 0 5 1.5 1 3", encode_output(b"a: 1\n"), encode_output(b"a"), b"?", b"0" * 64]
         ),
         st.just(hashlib.sha256(b"a: 1\n").hexdigest().encode()),
         st.just(base64.b64encode(b"head: /x: Input/output error\n")),
@@ -176,7 +176,7 @@ lines = st.lists(
 
 
 @settings(max_examples=150, deadline=None)
-@given(st.lists(lines, min_size=1, max_size=20))
+@given(st.lists(chunk_line_lists, min_size=1, max_size=20))
 def test_arbitrary_chunks_never_yield_unverified_content(rounds: list[list[bytes]]) -> None:
     download = ChunkedDownload("/etc/hiera/a.yaml", max_bytes=100, attempts_left=3, size=5)
     for chunk_lines in rounds:
@@ -201,7 +201,7 @@ def test_planned_chunks_fit_in_one_message_and_one_command(files: list[tuple[int
     assert chunks
     assert all(chunk.length > 0 for chunk in chunks)
     assert sum(chunk.length for chunk in chunks) <= MAX_CHUNK_BATCH_BYTES
-    assert len(CommandBuilder().read_chunks(chunks).encode()) < KERNEL_MAX_ARGUMENT_BYTES
+    assert len(CommandBuilder().build_chunks_command(chunks).encode()) < KERNEL_MAX_ARGUMENT_BYTES
 
 
 @given(st.binary(max_size=100), st.integers(0, 5))
@@ -246,7 +246,7 @@ def test_arbitrary_names_and_contents_are_read(files: dict[bytes, bytes]) -> Non
         hiera.mkdir(parents=True)
         for name, content in files.items():
             Path(os.fsdecode(os.fsencode(hiera) + b"/" + name + b".yaml")).write_bytes(content)
-        snapshot, command_count = read(Path(directory))
+        snapshot, command_count = read_node(Path(directory))
         assert isinstance(snapshot, NodeSnapshot)
         assert command_count == 1
         assert len(snapshot.files) + len(snapshot.errors) == len(files)
@@ -260,7 +260,7 @@ def test_more_files_than_fit_in_one_argument_list_are_read(tmp_path: Path) -> No
     directory.mkdir(parents=True)
     for index in range(file_count):
         (directory / f"{index:06}.yaml").write_text(f"number: {index}\n")
-    snapshot, _ = read(tmp_path)
+    snapshot, _ = read_node(tmp_path)
     assert isinstance(snapshot, NodeSnapshot)
     assert len(snapshot.files) == file_count
     assert not snapshot.errors

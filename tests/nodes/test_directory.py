@@ -25,7 +25,7 @@ from tests.nodes.trees import (
     open_nodes,
     read_node,
     read_node_file,
-    snapshot,
+    snapshot_tree,
 )
 from tests.support.fixtures import make_writable, require_data
 
@@ -77,36 +77,36 @@ def test_deleted_root_is_an_error_for_each_node(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("link_style", ["links", "absolute links", "flattened links"])
 def test_write_replaces_the_target_and_keeps_the_symlinks(tmp_path: Path, link_style: str) -> None:
-    node = create_node(tmp_path, absolute=link_style == "absolute links")
+    node_dir = create_node(tmp_path, absolute=link_style == "absolute links")
     if link_style == "flattened links":
         for path, text in (
             ("etc/hiera/astute.yaml", "../astute.yaml"),
             ("etc/astute.yaml", "fuel/cluster/16/astute.yaml"),
         ):
-            (node / path).unlink()
-            (node / path).write_text(text)
-    target = node / "etc/fuel/cluster/16/astute.yaml"
+            (node_dir / path).unlink()
+            (node_dir / path).write_text(text)
+    target = node_dir / "etc/fuel/cluster/16/astute.yaml"
     target.chmod(0o600)
-    before = snapshot(tmp_path)
+    before = snapshot_tree(tmp_path)
     descriptor_count = count_open_descriptors()
     nodes = open_nodes(tmp_path)
     written_file = nodes.write("46", "astute.yaml", NEW_CONTENT, read_node_file(nodes, "astute.yaml"))
     assert count_open_descriptors() == descriptor_count
-    after = snapshot(tmp_path)
+    after = snapshot_tree(tmp_path)
     changed_paths = {path for path in before | after if before.get(path) != after.get(path)}
     assert changed_paths == {"node-46/etc/fuel/cluster/16/astute.yaml"}
     assert (target.read_bytes(), stat.S_IMODE(target.stat().st_mode)) == (NEW_CONTENT, 0o600)
     assert written_file == read_node_file(nodes, "astute.yaml")
     restored_file = nodes.write("46", "astute.yaml", ASTUTE, written_file)
-    assert snapshot(tmp_path) == before
+    assert snapshot_tree(tmp_path) == before
     assert restored_file.content == ASTUTE
 
 
 def test_file_changed_or_deleted_after_reading_is_not_overwritten(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     nodes = open_nodes(tmp_path)
     file = read_node_file(nodes, "astute.yaml")
-    target = node / "etc/fuel/cluster/16/astute.yaml"
+    target = node_dir / "etc/fuel/cluster/16/astute.yaml"
     target.write_bytes(b"theirs: 1\n")
     with pytest.raises(FileChangedError, match=r"node 46, file astute\.yaml: the file was changed after it was read"):
         nodes.write("46", "astute.yaml", NEW_CONTENT, file)
@@ -115,37 +115,37 @@ def test_file_changed_or_deleted_after_reading_is_not_overwritten(tmp_path: Path
     for call in (lambda: nodes.write("46", "astute.yaml", NEW_CONTENT, file), lambda: nodes.remove("46", file)):
         with pytest.raises(FileChangedError):
             call()
-    shutil.rmtree(node / "etc/fuel")
+    shutil.rmtree(node_dir / "etc/fuel")
     with pytest.raises(FileChangedError):
         nodes.write("46", "astute.yaml", NEW_CONTENT, file)
-    assert not (node / "etc/fuel").exists()
+    assert not (node_dir / "etc/fuel").exists()
 
 
 def test_retargeted_symlink_counts_as_a_change(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     nodes = open_nodes(tmp_path)
     file = read_node_file(nodes, "astute.yaml")
-    other_file = node / "etc/fuel/cluster/16/other.yaml"
+    other_file = node_dir / "etc/fuel/cluster/16/other.yaml"
     other_file.write_bytes(ASTUTE)
-    (node / "etc/astute.yaml").unlink()
-    (node / "etc/astute.yaml").symlink_to("fuel/cluster/16/other.yaml")
+    (node_dir / "etc/astute.yaml").unlink()
+    (node_dir / "etc/astute.yaml").symlink_to("fuel/cluster/16/other.yaml")
     with pytest.raises(FileChangedError):
         nodes.write("46", "astute.yaml", NEW_CONTENT, file)
     assert other_file.read_bytes() == ASTUTE
 
 
 def test_only_writable_paths_are_written(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    (node / "etc/shadow").write_bytes(b"x: 1\n")
-    (node / "etc/hiera-more").mkdir()
-    (node / "etc/hiera-more/x.yaml").write_bytes(b"x: 1\n")
-    hiera = node / "etc/hiera"
+    node_dir = create_node(tmp_path)
+    (node_dir / "etc/shadow").write_bytes(b"x: 1\n")
+    (node_dir / "etc/hiera-more").mkdir()
+    (node_dir / "etc/hiera-more/x.yaml").write_bytes(b"x: 1\n")
+    hiera = node_dir / "etc/hiera"
     (hiera / "shadow.yaml").symlink_to("/etc/shadow")
     (hiera / "beside.yaml").symlink_to("../hiera-more/x.yaml")
     (hiera / "directory").symlink_to("../hiera-more")
     nodes = open_nodes(tmp_path)
     files = read_node(nodes).files
-    before = snapshot(tmp_path)
+    before = snapshot_tree(tmp_path)
     for path in ("shadow.yaml", "beside.yaml"):
         with pytest.raises(
             NodeFileError, match=rf"node 46, file {path}: .*resolves to /etc/.*, which may not be written"
@@ -157,21 +157,21 @@ def test_only_writable_paths_are_written(tmp_path: Path) -> None:
     other_environment = DirectoryNodes(tmp_path, env=17)
     with pytest.raises(
         NodeFileError,
-        match=r"writable setting allows /etc/hiera, /etc/astute\.yaml, /etc/fuel/cluster/17, /etc/<role>\.yaml",
+        match=r"'writable' setting allows /etc/hiera, /etc/astute\.yaml, /etc/fuel/cluster/17, /etc/<role>\.yaml",
     ):
         other_environment.write("46", "astute.yaml", NEW_CONTENT, files["astute.yaml"])
     with pytest.raises(NodeFileError, match="which may not be written"):
         DirectoryNodes(tmp_path, env=None).write("46", "astute.yaml", NEW_CONTENT, files["astute.yaml"])
-    assert snapshot(tmp_path) == before
+    assert snapshot_tree(tmp_path) == before
     DirectoryNodes(tmp_path, env=16, writable=["/etc/shadow/"]).write(
         "46", "shadow.yaml", NEW_CONTENT, files["shadow.yaml"]
     )
-    assert (node / "etc/shadow").read_bytes() == NEW_CONTENT
+    assert (node_dir / "etc/shadow").read_bytes() == NEW_CONTENT
 
 
 @pytest.mark.parametrize("path", ["etc/hiera", "", "/etc/../root", "./x"])
 def test_writable_path_must_be_absolute(tmp_path: Path, path: str) -> None:
-    with pytest.raises(SettingsError, match="writable setting is invalid"):
+    with pytest.raises(SettingsError, match="'writable' setting is invalid"):
         DirectoryNodes(tmp_path, env=16, writable=[path])
 
 
@@ -194,10 +194,10 @@ def test_writable_path_must_be_absolute(tmp_path: Path, path: str) -> None:
 )
 def test_invalid_path_is_not_written(tmp_path: Path, path: str) -> None:
     create_node(tmp_path)
-    before = snapshot(tmp_path)
+    before = snapshot_tree(tmp_path)
     with pytest.raises(NodeFileError, match="not a valid path"):
         open_nodes(tmp_path).write("46", path, NEW_CONTENT, None)
-    assert snapshot(tmp_path) == before
+    assert snapshot_tree(tmp_path) == before
 
 
 def test_oversized_content_is_rejected(tmp_path: Path) -> None:
@@ -208,55 +208,55 @@ def test_oversized_content_is_rejected(tmp_path: Path) -> None:
 
 def test_removing_created_files_also_removes_their_directories(tmp_path: Path) -> None:
     """U23."""
-    node = create_node(tmp_path)
-    (node / "etc/hiera").chmod(0o750)
-    before = snapshot(tmp_path)
+    node_dir = create_node(tmp_path)
+    (node_dir / "etc/hiera").chmod(0o750)
+    before = snapshot_tree(tmp_path)
     nodes = open_nodes(tmp_path)
     first_file = nodes.write("46", "override/node/a.yaml", NEW_CONTENT, None)
     second_file = nodes.write("46", "override/b.yaml", NEW_CONTENT, None)
     assert (first_file.mode, first_file.target) == (0o640, "/etc/hiera/override/node/a.yaml")
-    assert stat.S_IMODE((node / "etc/hiera/override/node").stat().st_mode) == 0o750
+    assert stat.S_IMODE((node_dir / "etc/hiera/override/node").stat().st_mode) == 0o750
     assert read_node_file(nodes, "override/node/a.yaml") == first_file
     nodes.remove("46", first_file)
-    assert sorted(entry.name for entry in (node / "etc/hiera/override").iterdir()) == [MARKER_FILE, "b.yaml"]
+    assert sorted(entry.name for entry in (node_dir / "etc/hiera/override").iterdir()) == [MARKER_FILE, "b.yaml"]
     nodes.remove("46", second_file)
-    assert snapshot(tmp_path) == before
+    assert snapshot_tree(tmp_path) == before
 
 
 def test_preexisting_and_nonempty_directories_are_kept(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    (node / "etc/hiera/override").mkdir()
+    node_dir = create_node(tmp_path)
+    (node_dir / "etc/hiera/override").mkdir()
     nodes = open_nodes(tmp_path)
     file = nodes.write("46", "override/node/a.yaml", NEW_CONTENT, None)
-    (node / "etc/hiera/override/node/theirs.yaml").write_bytes(b"x: 1\n")
+    (node_dir / "etc/hiera/override/node/theirs.yaml").write_bytes(b"x: 1\n")
     nodes.remove("46", file)
-    assert (node / "etc/hiera/override/node/theirs.yaml").exists()
+    assert (node_dir / "etc/hiera/override/node/theirs.yaml").exists()
     second_file = nodes.write("46", "override/a.yaml", NEW_CONTENT, None)
     nodes.remove("46", second_file)
-    assert (node / "etc/hiera/override").is_dir()
+    assert (node_dir / "etc/hiera/override").is_dir()
 
 
 def test_failed_create_leaves_no_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     create_node(tmp_path)
-    before = snapshot(tmp_path)
+    before = snapshot_tree(tmp_path)
 
-    def fail(*_: object, **__: object) -> None:
+    def raise_disk_full(*_: object, **__: object) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
-    monkeypatch.setattr(os, "link", fail)
+    monkeypatch.setattr(os, "link", raise_disk_full)
     with pytest.raises(NodeFileError, match=r"cannot be written: No space left on device \(free space"):
         open_nodes(tmp_path).write("46", "override/node/a.yaml", NEW_CONTENT, None)
-    assert snapshot(tmp_path) == before
+    assert snapshot_tree(tmp_path) == before
 
 
 def test_create_never_replaces_an_existing_entry(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    hiera = node / "etc/hiera"
+    node_dir = create_node(tmp_path)
+    hiera = node_dir / "etc/hiera"
     (hiera / "dangling.yaml").symlink_to("nothing.yaml")
     (hiera / "directory.yaml").mkdir()
     (hiera / "file").write_text("x")
     (hiera / "nowhere").symlink_to("/var/none")
-    before = snapshot(tmp_path)
+    before = snapshot_tree(tmp_path)
     nodes = open_nodes(tmp_path)
     for path, error, text in (
         ("astute.yaml", FileChangedError, "was created by someone else"),
@@ -267,45 +267,45 @@ def test_create_never_replaces_an_existing_entry(tmp_path: Path) -> None:
     ):
         with pytest.raises(error, match=text):
             nodes.write("46", path, NEW_CONTENT, None)
-    assert snapshot(tmp_path) == before
+    assert snapshot_tree(tmp_path) == before
 
 
 def test_only_one_concurrent_create_succeeds(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     nodes = open_nodes(tmp_path)
     for round_number in range(10):
         path = f"override/round{round_number}.yaml"
         outcomes: list[object] = []
 
-        def create(content: bytes, path: str = path, outcomes: list[object] = outcomes) -> None:
+        def try_to_create(content: bytes, path: str = path, outcomes: list[object] = outcomes) -> None:
             try:
                 outcomes.append(nodes.write("46", path, content, None).content)
             except FileChangedError as error:
                 outcomes.append(error)
 
-        threads = [threading.Thread(target=create, args=(b"by: %d\n" % number,)) for number in range(6)]
+        threads = [threading.Thread(target=try_to_create, args=(b"by: %d\n" % number,)) for number in range(6)]
         for thread in threads:
             thread.start()
         for thread in threads:
             thread.join()
         (content,) = [outcome for outcome in outcomes if isinstance(outcome, bytes)]
         assert len(outcomes) == 6
-        assert (node / "etc/hiera" / path).read_bytes() == content
+        assert (node_dir / "etc/hiera" / path).read_bytes() == content
 
 
 def test_symlinked_file_is_not_removed(tmp_path: Path) -> None:
     create_node(tmp_path)
-    before = snapshot(tmp_path)
+    before = snapshot_tree(tmp_path)
     nodes = open_nodes(tmp_path)
     with pytest.raises(NodeFileError, match="only files that configdb-sync created"):
         nodes.remove("46", read_node_file(nodes, "astute.yaml"))
-    assert snapshot(tmp_path) == before
+    assert snapshot_tree(tmp_path) == before
 
 
 def test_hard_linked_file_is_not_written(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     (tmp_path / "outside.yaml").write_bytes(ASTUTE)
-    os.link(tmp_path / "outside.yaml", node / "etc/hiera/globals.yaml")
+    os.link(tmp_path / "outside.yaml", node_dir / "etc/hiera/globals.yaml")
     nodes = open_nodes(tmp_path)
     with pytest.raises(NodeFileError, match=r"has 2 hard links"):
         nodes.write("46", "globals.yaml", NEW_CONTENT, read_node_file(nodes, "globals.yaml"))
@@ -313,8 +313,8 @@ def test_hard_linked_file_is_not_written(tmp_path: Path) -> None:
 
 
 def test_write_removes_stale_temp_files(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    leftover = node / "etc/fuel/cluster/16/.configdb-sync.0123456789abcdef.tmp"
+    node_dir = create_node(tmp_path)
+    leftover = node_dir / "etc/fuel/cluster/16/.configdb-sync.0123456789abcdef.tmp"
     leftover.write_bytes(b"half")
     nodes = open_nodes(tmp_path)
     file = nodes.write("46", "astute.yaml", NEW_CONTENT, read_node_file(nodes, "astute.yaml"))
@@ -331,13 +331,13 @@ def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path) -
     (small_disk.parent / "node-46").mkdir()
     nodes = open_nodes(small_disk)
     file = read_node_file(nodes, "astute.yaml")
-    before = snapshot(small_disk)
+    before = snapshot_tree(small_disk)
     for path, expected in (("astute.yaml", file), ("override/new.yaml", None)):
         with pytest.raises(
             NodeFileError, match=f"node 46, file {path}: cannot be written: No space left on device .free space"
         ):
             nodes.write("46", path, b"#" * 100_000, expected)
-        assert snapshot(small_disk) == before
+        assert snapshot_tree(small_disk) == before
     other_nodes = open_nodes(small_disk.parent)
     other_nodes.write("47", "astute.yaml", NEW_CONTENT, read_node_file(other_nodes, "astute.yaml", "47"))
 
@@ -385,12 +385,12 @@ def run_as_nobody(script: str, *arguments: str) -> str:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="no root")
-def test_permission_errors_for_an_unprivileged_user(public_directory: Path) -> None:
-    node = create_node(public_directory)
-    (node / "etc/hiera/locked.yaml").write_bytes(b"x: 1\n")
-    (node / "etc/hiera/locked.yaml").chmod(0o600)
-    (node / "etc/hiera/plugins").mkdir(mode=0o700)
-    shared_dir = node / "etc/hiera/override"
+def test_unprivileged_user_gets_a_permission_error_for_each_protected_file(public_directory: Path) -> None:
+    node_dir = create_node(public_directory)
+    (node_dir / "etc/hiera/locked.yaml").write_bytes(b"x: 1\n")
+    (node_dir / "etc/hiera/locked.yaml").chmod(0o600)
+    (node_dir / "etc/hiera/plugins").mkdir(mode=0o700)
+    shared_dir = node_dir / "etc/hiera/override"
     shared_dir.mkdir()
     shared_dir.chmod(0o777)
     (shared_dir / "roots.yaml").write_bytes(b"x: 1\n")
@@ -445,7 +445,7 @@ def test_real_trees_are_written_at_their_symlink_targets(
     copy = tmp_path / "trees"
     shutil.copytree(require_data() / f"clusters/env-{env}", copy, symlinks=True)
     make_writable(copy)
-    before = snapshot(copy)
+    before = snapshot_tree(copy)
     nodes = DirectoryNodes(copy, env=env)
     assert len(nodes.list_ids()) == node_count
     for node_snapshot in nodes.read(nodes.list_ids()):
@@ -460,4 +460,4 @@ def test_real_trees_are_written_at_their_symlink_targets(
             nodes.write(node_snapshot.node_id, path, file.content, changed_file)
         new_file = nodes.write(node_snapshot.node_id, "override/node/x.yaml", b"a: 1\n", None)
         nodes.remove(node_snapshot.node_id, new_file)
-    assert snapshot(copy) == before
+    assert snapshot_tree(copy) == before

@@ -19,7 +19,7 @@ from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.mcollective import MCollectiveNodes
 from configdb_sync.nodes.node_files import Nodes, NodeSnapshot
 from tests.nodes import shell
-from tests.nodes.trees import ASTUTE, create_node, snapshot
+from tests.nodes.trees import ASTUTE, create_node, snapshot_tree
 
 NEW_CONTENT = ASTUTE + b"more: 1\n"
 
@@ -37,12 +37,12 @@ def disk(tmp_path: Path) -> Iterator[Path]:
     if mkfs is None:
         pytest.skip("the file system has no mkfs.ext4 here")
     subprocess.run([mkfs, "-q", str(image)], check=True)
-    mount(image, mount_point)
+    mount_or_skip(image, mount_point)
     yield mount_point
     subprocess.run(["umount", str(mount_point)], check=True)
 
 
-def mount(image: Path, mount_point: Path) -> None:
+def mount_or_skip(image: Path, mount_point: Path) -> None:
     process = subprocess.run(
         ["mount", "-o", "loop,commit=600", str(image), str(mount_point)], check=False, capture_output=True, text=True
     )
@@ -50,76 +50,76 @@ def mount(image: Path, mount_point: Path) -> None:
         pytest.skip(f"nothing can be mounted: {process.stderr.strip()}")
 
 
-def simulate_power_failure(disk: Path) -> dict[str, Any]:
+def snapshot_after_power_failure(disk: Path) -> dict[str, Any]:
     """Return the tree that would be on the disk if the power failed now."""
     copy, mount_point = disk.parent / "copy", disk.parent / "copied"
     shutil.copyfile(disk.parent / "disk", copy)
     mount_point.mkdir(exist_ok=True)
-    mount(copy, mount_point)
+    mount_or_skip(copy, mount_point)
     try:
-        return snapshot(mount_point / "node-46")
+        return snapshot_tree(mount_point / "node-46")
     finally:
         subprocess.run(["umount", str(mount_point)], check=True)
 
 
-def open_over_bus(disk: Path) -> Nodes:
+def open_bus_nodes(disk: Path) -> Nodes:
     return MCollectiveNodes(shell.ShellRpc(), env=16, root=str(disk / "node-46"))
 
 
-def open_directory(disk: Path) -> Nodes:
+def open_directory_nodes(disk: Path) -> Nodes:
     return DirectoryNodes(disk, env=16)
 
 
-with_both_sources = pytest.mark.parametrize("open_nodes", [open_over_bus, open_directory])
+with_both_sources = pytest.mark.parametrize("open_nodes", [open_bus_nodes, open_directory_nodes])
 
 
 @with_both_sources
 def test_replace_create_and_remove_are_durable(disk: Path, open_nodes: Callable[[Path], Nodes]) -> None:
-    node = create_node(disk)
+    node_dir = create_node(disk)
     os.sync()
     nodes = open_nodes(disk)
     (node_snapshot,) = nodes.read(["46"])
     assert isinstance(node_snapshot, NodeSnapshot)
 
     nodes.write("46", "astute.yaml", NEW_CONTENT, node_snapshot.files["astute.yaml"])
-    assert simulate_power_failure(disk) == snapshot(node)
+    assert snapshot_after_power_failure(disk) == snapshot_tree(node_dir)
 
     created_file = nodes.write("46", "override/node/new.yaml", NEW_CONTENT, None)
-    assert simulate_power_failure(disk) == snapshot(node)
+    assert snapshot_after_power_failure(disk) == snapshot_tree(node_dir)
 
     nodes.remove("46", created_file)
-    assert simulate_power_failure(disk) == snapshot(node)
-    assert not (node / "etc/hiera/override").exists()
+    assert snapshot_after_power_failure(disk) == snapshot_tree(node_dir)
+    assert not (node_dir / "etc/hiera/override").exists()
 
 
 def test_unsynced_write_is_lost(disk: Path) -> None:
     """This shows that the simulated power failure can detect a missing sync."""
-    node = create_node(disk)
+    node_dir = create_node(disk)
     os.sync()
-    (node / "etc/hiera/override.yaml").write_bytes(NEW_CONTENT)
-    assert simulate_power_failure(disk) != snapshot(node)
+    (node_dir / "etc/hiera/override.yaml").write_bytes(NEW_CONTENT)
+    assert snapshot_after_power_failure(disk) != snapshot_tree(node_dir)
 
 
 def test_fsync_failure_is_a_file_error(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     dd_error = "dd: fsync failed for 'standard output': Input/output error"
-    path = shell.wrap_program(tmp_path, "dd", f'echo "{dd_error}" >&2; exit 1')
-    nodes = MCollectiveNodes(shell.ShellRpc(path=path), env=16, root=str(node))
+    search_path = shell.wrap_program(tmp_path, "dd", f'echo "{dd_error}" >&2; exit 1')
+    nodes = MCollectiveNodes(shell.ShellRpc(path=search_path), env=16, root=str(node_dir))
     (node_snapshot,) = nodes.read(["46"])
     assert isinstance(node_snapshot, NodeSnapshot)
-    before = snapshot(node)
+    before = snapshot_tree(node_dir)
     with pytest.raises(NodeFileError, match="cannot be written: Input/output error"):
         nodes.write("46", "astute.yaml", NEW_CONTENT, node_snapshot.files["astute.yaml"])
-    assert snapshot(node) == before
+    assert snapshot_tree(node_dir) == before
 
 
 def test_unsupported_fsync_falls_back_to_sync(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     marker = tmp_path / "synced"
     dd_error = "dd: fsync failed for 'standard output': Invalid argument"
     shell.wrap_program(tmp_path, "dd", f'echo "{dd_error}" >&2; exit 1')
-    path = shell.wrap_program(tmp_path, "sync", f"touch '{marker}'; exit 0")
-    nodes = MCollectiveNodes(shell.ShellRpc(path=path), env=16, root=str(node))
+    search_path = shell.wrap_program(tmp_path, "sync", f"touch '{marker}'; exit 0")
+    nodes = MCollectiveNodes(shell.ShellRpc(path=search_path), env=16, root=str(node_dir))
     (node_snapshot,) = nodes.read(["46"])
     assert isinstance(node_snapshot, NodeSnapshot)
     nodes.write("46", "astute.yaml", NEW_CONTENT, node_snapshot.files["astute.yaml"])

@@ -23,7 +23,7 @@ from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
 from tests.nodes.trees import get_permissions, is_directory
 from tests.support import fixtures
-from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, snapshot, snapshot_contents
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, snapshot_contents, snapshot_tree
 
 ENVIRONMENT = 37
 NODE_IDS = ("121", "124", "125", "127")
@@ -68,21 +68,23 @@ def nodes(lab: Laboratory, nodes_dir: Path) -> Iterator[MCollectiveNodes]:
 
 
 @pytest.fixture
-def run(lab: Laboratory, nodes_dir: Path, cli: CommandLine) -> Callable[..., Any]:
-    def call(command: str, *extra_options: object) -> Any:
+def run_over_bus(lab: Laboratory, nodes_dir: Path, cli: CommandLine) -> Callable[..., Any]:
+    """A function that runs a CLI command on the laboratory's nodes."""
+
+    def run_command(command: str, *extra_options: object) -> Any:
         # Naming the nodes ends discovery as soon as they have all replied.
         node_options = () if "--node" in extra_options else ("--node", ",".join(NODE_IDS))
         bus_options = ("--from", "mcollective", "--mco-config", lab.config, "--mco-timeout", 20, *node_options)
         return cli(command, "--env", ENVIRONMENT, *bus_options, *extra_options)
 
-    return call
+    return run_command
 
 
 def snapshot_all_nodes(nodes_dir: Path) -> dict[str, tuple[object, ...]]:
     return {
-        f"{node}/{path}": attributes
-        for node in NODE_IDS
-        for path, attributes in snapshot(nodes_dir / node / "root").items()
+        f"{node_id}/{path}": attributes
+        for node_id in NODE_IDS
+        for path, attributes in snapshot_tree(nodes_dir / node_id / "root").items()
     }
 
 
@@ -93,10 +95,10 @@ def read_file(nodes: MCollectiveNodes, path: str, node_id: str = "121") -> NodeF
 
 
 def test_sync_writes_overrides_and_is_idempotent(
-    lab: Laboratory, nodes_dir: Path, run: Callable[..., Any], cli: CommandLine
+    lab: Laboratory, nodes_dir: Path, run_over_bus: Callable[..., Any], cli: CommandLine
 ) -> None:
     before = snapshot_all_nodes(nodes_dir)
-    first_run = run("sync", "--format", "json")
+    first_run = run_over_bus("sync", "--format", "json")
     assert (first_run.code, first_run.err) == (0, "")
     assert [node["node"] for node in first_run.json["nodes"]] == list(NODE_IDS)
     assert snapshot_all_nodes(nodes_dir) == before
@@ -118,10 +120,10 @@ def test_sync_writes_overrides_and_is_idempotent(
     assert (
         cli(*astute_override, "--key", "canary_password", "--value-file", "-", "--type", "str", stdin=CANARY).code == 0
     )
-    plan = run("plan")
+    plan = run_over_bus("plan")
     assert plan.code == 0
     assert CANARY not in plan.out
-    second_run = run("sync", "--format", "json")
+    second_run = run_over_bus("sync", "--format", "json")
     assert (second_run.code, second_run.json["writes"]) == (0, 2)
     assert "use_syslog: false" in (nodes_dir / "124/root/etc/hiera/globals.yaml").read_text()
     assert CANARY in (nodes_dir / f"121/root/etc/fuel/cluster/{ENVIRONMENT}/astute.yaml").read_text()
@@ -132,37 +134,41 @@ def test_sync_writes_overrides_and_is_idempotent(
     for path in written_paths:
         assert get_permissions(after[path]) == get_permissions(before[path])
 
-    third_run = run("sync", "--format", "json")
+    third_run = run_over_bus("sync", "--format", "json")
     assert (third_run.code, third_run.json["uploads"], third_run.json["writes"]) == (0, 0, 0)
     assert snapshot_all_nodes(nodes_dir) == after
 
 
-def test_override_file_is_created_and_removed(nodes_dir: Path, run: Callable[..., Any], cli: CommandLine) -> None:
+def test_override_file_is_created_and_removed(
+    nodes_dir: Path, run_over_bus: Callable[..., Any], cli: CommandLine
+) -> None:
     before = {node: snapshot_contents(nodes_dir / node / "root") for node in NODE_IDS}
-    assert run("sync").code == 0
-    target = ("--env", ENVIRONMENT, "-r", "override/plugins", "--level", "nodes=125")
-    result = cli("config", "override", *SKIP_TYPO_CHECKS, *target, "--key", "lma", "--value", "1", "--type", "json")
+    assert run_over_bus("sync").code == 0
+    target_options = ("--env", ENVIRONMENT, "-r", "override/plugins", "--level", "nodes=125")
+    result = cli(
+        "config", "override", *SKIP_TYPO_CHECKS, *target_options, "--key", "lma", "--value", "1", "--type", "json"
+    )
     assert result.code == 0, result.err
-    assert run("sync").code == 0
+    assert run_over_bus("sync").code == 0
     path = nodes_dir / "125/root/etc/hiera/override/plugins.yaml"
     assert "lma: 1" in path.read_text()
-    assert cli("config", "rm-override", *target, "--key", "lma").code == 0
-    assert run("sync").code == 0
+    assert cli("config", "rm-override", *target_options, "--key", "lma").code == 0
+    assert run_over_bus("sync").code == 0
     assert {node: snapshot_contents(nodes_dir / node / "root") for node in NODE_IDS} == before
 
 
 def test_secrets_stay_out_of_process_lists_and_output(
-    lab: Laboratory, nodes_dir: Path, run: Callable[..., Any], cli: CommandLine, tmp_path: Path
+    lab: Laboratory, nodes_dir: Path, run_over_bus: Callable[..., Any], cli: CommandLine, tmp_path: Path
 ) -> None:
     """Y20. The daemon's log on the node is outside our control, which is documented."""
-    assert run("sync").code == 0
-    target = ("--env", ENVIRONMENT, "-r", "globals", "--level", "nodes=121")
-    secret = ("--key", "canary_password", "--value-file", "-", "--type", "str")
-    assert cli("config", "override", *SKIP_TYPO_CHECKS, *target, *secret, stdin=CANARY).code == 0
+    assert run_over_bus("sync").code == 0
+    target_options = ("--env", ENVIRONMENT, "-r", "globals", "--level", "nodes=121")
+    secret_options = ("--key", "canary_password", "--value-file", "-", "--type", "str")
+    assert cli("config", "override", *SKIP_TYPO_CHECKS, *target_options, *secret_options, stdin=CANARY).code == 0
     leaking_commands: list[str] = []
     stop = threading.Event()
 
-    def watch() -> None:
+    def scan_process_list() -> None:
         while not stop.is_set():
             for process in Path("/proc").iterdir():
                 if process.name.isdigit():
@@ -173,10 +179,10 @@ def test_secrets_stay_out_of_process_lists_and_output(
                     if CANARY.encode() in command_line:
                         leaking_commands.append(command_line.decode(errors="replace"))
 
-    watcher = threading.Thread(target=watch)
+    watcher = threading.Thread(target=scan_process_list)
     watcher.start()
     try:
-        result = run("sync", "--report", tmp_path / "report.json")
+        result = run_over_bus("sync", "--report", tmp_path / "report.json")
     finally:
         stop.set()
         watcher.join()
@@ -236,13 +242,13 @@ def test_concurrent_reader_sees_only_complete_files(nodes_dir: Path, nodes: MCol
     stop = threading.Event()
     invalid_digests: list[str] = []
 
-    def watch() -> None:
+    def read_until_stopped() -> None:
         while not stop.is_set():
             digest = hashlib.sha256(path.read_bytes()).hexdigest()
             if digest not in valid_digests:
                 invalid_digests.append(digest)
 
-    reader = threading.Thread(target=watch)
+    reader = threading.Thread(target=read_until_stopped)
     reader.start()
     try:
         for number in range(100):
@@ -286,7 +292,7 @@ def test_daemon_killed_before_the_rename_leaves_the_old_file(
 
 
 def test_unresponsive_node_is_reported_and_the_others_continue(
-    lab: Laboratory, nodes_dir: Path, nodes: MCollectiveNodes, run: Callable[..., Any]
+    lab: Laboratory, nodes_dir: Path, nodes: MCollectiveNodes, run_over_bus: Callable[..., Any]
 ) -> None:
     """U14, B18."""
     lab.nodes["125"].process.pause()
@@ -296,7 +302,7 @@ def test_unresponsive_node_is_reported_and_the_others_continue(
         errors = [outcome for outcome in outcomes if isinstance(outcome, NodeError)]
         assert [error.node for error in errors] == ["125"]
         assert "did not respond: no reply within 5 s" in errors[0].message
-        result = run("sync", "--node", "121,125", "--mco-timeout", 5, "--format", "json")
+        result = run_over_bus("sync", "--node", "121,125", "--mco-timeout", 5, "--format", "json")
         assert result.code == 3
         assert {node["node"]: len(node["problems"]) for node in result.json["nodes"]} == {"121": 0, "125": 1}
     finally:

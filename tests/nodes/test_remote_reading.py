@@ -23,11 +23,11 @@ from tests.nodes.trees import ASTUTE, create_node
 from tests.support import fixtures
 
 
-def read(node: Path, limits: ReadLimits | None = None, *, commands: int = 1) -> NodeSnapshot:
+def read_snapshot(node_dir: Path, limits: ReadLimits | None = None, *, expected_commands: int = 1) -> NodeSnapshot:
     """Read a node, and assert that this succeeds with the given number of commands."""
-    snapshot, command_count = shell.read(node, limits)
+    snapshot, command_count = shell.read_node(node_dir, limits)
     assert isinstance(snapshot, NodeSnapshot), snapshot
-    assert command_count == commands
+    assert command_count == expected_commands
     return snapshot
 
 
@@ -38,17 +38,17 @@ def get_error_messages(snapshot: NodeSnapshot) -> dict[str, str]:
 
 
 def test_one_command_reads_all_files_and_their_attributes(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    nested_dir = node / "etc/hiera/override/configuration"
+    node_dir = create_node(tmp_path)
+    nested_dir = node_dir / "etc/hiera/override/configuration"
     nested_dir.mkdir(parents=True)
     (nested_dir / "cluster.yaml").write_bytes(b"a: \xff\0\n")
     (nested_dir / "cluster.yaml").chmod(0o640)
     (nested_dir / "empty.yaml").write_bytes(b"")
-    (node / "etc/hiera/README").write_text("no settings")
-    (node / "etc/hiera/.hidden.yaml").write_text("x: 1\n")
+    (node_dir / "etc/hiera/README").write_text("no settings")
+    (node_dir / "etc/hiera/.hidden.yaml").write_text("x: 1\n")
     if os.geteuid() == 0:
         os.chown(nested_dir / "cluster.yaml", 7, 8)
-    snapshot = read(node)
+    snapshot = read_snapshot(node_dir)
     assert list(snapshot.files) == [
         ".hidden.yaml",
         "astute.yaml",
@@ -71,16 +71,16 @@ def test_real_trees_read_the_same_as_from_a_directory(tmp_path: Path, env: int) 
     directory = DirectoryNodes(nodes_dir, env=env)
     for expected in directory.read(directory.list_ids()):
         assert isinstance(expected, NodeSnapshot)
-        snapshot = read(nodes_dir / f"node-{expected.node_id}")
+        snapshot = read_snapshot(nodes_dir / f"node-{expected.node_id}")
         assert (snapshot.files, snapshot.errors) == (expected.files, expected.errors)
 
 
 def test_unreadable_files_are_reported_and_the_others_are_read(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    hiera = node / "etc/hiera"
+    node_dir = create_node(tmp_path)
+    hiera = node_dir / "etc/hiera"
     (hiera / "large.yaml").write_bytes(b"#" * 101)
     (hiera / "to-large.yaml").symlink_to("../large")
-    (node / "etc/large").write_bytes(b"#" * 102)
+    (node_dir / "etc/large").write_bytes(b"#" * 102)
     (hiera / "full.yaml").write_bytes(b"#" * 100)
     (hiera / "dangling.yaml").symlink_to("nothing.yaml")
     (hiera / "deeper.yaml").symlink_to("/var/none/nothing.yaml")
@@ -95,7 +95,7 @@ def test_unreadable_files_are_reported_and_the_others_are_read(tmp_path: Path) -
             listener.bind(f"/proc/self/fd/{dir_fd}/socket.yaml")
         finally:
             os.close(dir_fd)
-    snapshot = read(node, ReadLimits(file_bytes=100))
+    snapshot = read_snapshot(node_dir, ReadLimits(file_bytes=100))
     assert sorted(snapshot.files) == ["astute.yaml", "full.yaml"]
     assert get_error_messages(snapshot) == {
         "dangling.yaml": "the path is a symlink to /etc/hiera/nothing.yaml, which does not exist",
@@ -143,16 +143,16 @@ PRINTABLE_NAMES = [
 ]
 
 
-def test_special_characters_in_names_are_handled(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    hiera = os.fsencode(node / "etc/hiera")
+def test_printable_special_names_are_read_and_unprintable_ones_are_reported(tmp_path: Path) -> None:
+    node_dir = create_node(tmp_path)
+    hiera = os.fsencode(node_dir / "etc/hiera")
     for number, name in enumerate((*UNPRINTABLE_NAMES, *(name.encode() for name in PRINTABLE_NAMES))):
         Path(os.fsdecode(hiera + b"/" + name)).write_bytes(b"number: %d\n" % number)
     for directory_name in (b"new\nline", b"bad\xfe"):
         directory = Path(os.fsdecode(hiera + b"/" + directory_name))
         directory.mkdir()
         (directory / "inner.yaml").write_text("x: 1\n")
-    snapshot = read(node)
+    snapshot = read_snapshot(node_dir)
     for number, printable_name in enumerate(PRINTABLE_NAMES, start=len(UNPRINTABLE_NAMES)):
         assert snapshot.files[printable_name].content == b"number: %d\n" % number
     assert len(snapshot.files) == len(PRINTABLE_NAMES) + 1
@@ -174,18 +174,18 @@ def test_special_characters_in_names_are_handled(tmp_path: Path) -> None:
 
 
 def test_directory_symlinks_are_followed_by_another_command(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    hiera = node / "etc/hiera"
-    (node / "etc/elsewhere/deep").mkdir(parents=True)
-    (node / "etc/elsewhere/a.yaml").write_text("a: 1\n")
-    (node / "etc/elsewhere/deep/b.yaml").symlink_to("../a.yaml")
-    (node / "etc/elsewhere/deep/c.yaml").write_text("c: 1\n")
+    node_dir = create_node(tmp_path)
+    hiera = node_dir / "etc/hiera"
+    (node_dir / "etc/elsewhere/deep").mkdir(parents=True)
+    (node_dir / "etc/elsewhere/a.yaml").write_text("a: 1\n")
+    (node_dir / "etc/elsewhere/deep/b.yaml").symlink_to("../a.yaml")
+    (node_dir / "etc/elsewhere/deep/c.yaml").write_text("c: 1\n")
     (hiera / "plugins").symlink_to("../elsewhere")
     (hiera / "nowhere").symlink_to("../none")
     (hiera / "round").symlink_to(".")
-    (node / "etc/elsewhere/deep/back").symlink_to("../../hiera")
+    (node_dir / "etc/elsewhere/deep/back").symlink_to("../../hiera")
     (hiera / "to-file").symlink_to("astute.yaml")
-    snapshot = read(node, commands=2)
+    snapshot = read_snapshot(node_dir, expected_commands=2)
     assert {path: file.target for path, file in snapshot.files.items()} == {
         "astute.yaml": "/etc/fuel/cluster/16/astute.yaml",
         "plugins/a.yaml": "/etc/elsewhere/a.yaml",
@@ -200,20 +200,20 @@ def test_directory_symlinks_are_followed_by_another_command(tmp_path: Path) -> N
 
 
 def test_symlinked_hiera_directory_is_followed(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    (node / "etc/hiera").rename(node / "etc/real")
-    (node / "etc/hiera").symlink_to("real")
-    (node / "etc/real/a.yaml").write_text("a: 1\n")
-    assert read(node).files["a.yaml"].target == "/etc/real/a.yaml"
+    node_dir = create_node(tmp_path)
+    (node_dir / "etc/hiera").rename(node_dir / "etc/real")
+    (node_dir / "etc/hiera").symlink_to("real")
+    (node_dir / "etc/real/a.yaml").write_text("a: 1\n")
+    assert read_snapshot(node_dir).files["a.yaml"].target == "/etc/real/a.yaml"
 
 
 def test_too_deep_directory_is_reported(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    nested_dir = node / "etc/hiera" / "/".join("abcdefghijklmnop")
+    node_dir = create_node(tmp_path)
+    nested_dir = node_dir / "etc/hiera" / "/".join("abcdefghijklmnop")
     (nested_dir / "q").mkdir(parents=True)
     (nested_dir / "x.yaml").write_text("x: 1\n")
     (nested_dir / "q/y.yaml").write_text("y: 1\n")
-    snapshot = read(node)
+    snapshot = read_snapshot(node_dir)
     assert "a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/x.yaml" in snapshot.files
     assert get_error_messages(snapshot) == {
         "a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p/q/": "the directory is nested more than 16 directories deep"
@@ -221,38 +221,40 @@ def test_too_deep_directory_is_reported(tmp_path: Path) -> None:
 
 
 def test_missing_hiera_directory_is_a_node_error(tmp_path: Path) -> None:
-    error, command_count = shell.read(tmp_path)
+    error, command_count = shell.read_node(tmp_path)
     assert isinstance(error, NodeError)
     assert (error.message, error.node) == ("/etc/hiera does not exist", "46")
     assert command_count == 1
 
 
 def test_files_larger_than_one_message_are_read_in_chunks(tmp_path: Path) -> None:
-    """``shell.read`` asserts that every reply is smaller than 2 MB."""
-    node = create_node(tmp_path)
+    """``shell.read_node`` asserts that every reply is smaller than 2 MB."""
+    node_dir = create_node(tmp_path)
     generator = random.Random(1)
     sizes = {"a": 3_000_001, "b": 1_300_000, "c": 10, "d": 0, "e": 1_299_999}
     for name, size in sizes.items():
-        (node / f"etc/hiera/{name}.yaml").write_bytes(generator.randbytes(size))
-    (node / "etc/hiera/z.yaml").write_bytes(b"z: 1\n" * 1_000_000)
-    snapshot = read(node, commands=6)
+        (node_dir / f"etc/hiera/{name}.yaml").write_bytes(generator.randbytes(size))
+    (node_dir / "etc/hiera/z.yaml").write_bytes(b"z: 1\n" * 1_000_000)
+    snapshot = read_snapshot(node_dir, expected_commands=6)
     assert snapshot.errors == {}
     for name in (*sizes, "z"):
-        assert snapshot.files[f"{name}.yaml"].content == (node / f"etc/hiera/{name}.yaml").read_bytes()
+        assert snapshot.files[f"{name}.yaml"].content == (node_dir / f"etc/hiera/{name}.yaml").read_bytes()
 
 
 def test_compressible_files_are_read_in_one_command(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     for name in "abcde":
-        (node / f"etc/hiera/{name}.yaml").write_bytes(b"".join(b"key%d: value\n" % index for index in range(100_000)))
-    assert len(read(node).files) == 6
+        (node_dir / f"etc/hiera/{name}.yaml").write_bytes(
+            b"".join(b"key%d: value\n" % index for index in range(100_000))
+        )
+    assert len(read_snapshot(node_dir).files) == 6
 
 
 def test_node_size_limit_is_enforced(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     for name in "abc":
-        (node / f"etc/hiera/{name}.yaml").write_bytes(b"#" * 100)
-    snapshot = read(node, ReadLimits(node_bytes=240))
+        (node_dir / f"etc/hiera/{name}.yaml").write_bytes(b"#" * 100)
+    snapshot = read_snapshot(node_dir, ReadLimits(node_bytes=240))
     assert len(snapshot.files) == 3
     assert set(get_error_messages(snapshot).values()) == {
         "the file was not read, because the node's files exceed 240 bytes in total"
@@ -262,14 +264,13 @@ def test_node_size_limit_is_enforced(tmp_path: Path) -> None:
 class SteppedRead:
     """Runs a read one command at a time, so that a test can change files in between."""
 
-    def __init__(self, node: Path) -> None:
-        self.node = node
-        self.reader = RemoteNodeReader("46", CommandBuilder(root=str(node)))
+    def __init__(self, node_dir: Path) -> None:
+        self.reader = RemoteNodeReader("46", CommandBuilder(root=str(node_dir)))
         self.command = self.reader.build_first_command()
 
-    def step(self) -> NodeSnapshot | NodeError | None:
+    def run_next_command(self) -> NodeSnapshot | NodeError | None:
         """Run the next command, and return the result of the read, or None if more commands are needed."""
-        outcome = self.reader.feed(shell.run(self.command))
+        outcome = self.reader.feed(shell.run_command(self.command))
         if isinstance(outcome, str):
             self.command = outcome
             return None
@@ -277,27 +278,27 @@ class SteppedRead:
 
 
 def test_file_changed_between_chunks_is_read_again(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    path = node / "etc/hiera/a.yaml"
+    node_dir = create_node(tmp_path)
+    path = node_dir / "etc/hiera/a.yaml"
     path.write_bytes(random.Random(1).randbytes(3_000_000))
-    stepped_read = SteppedRead(node)
-    assert stepped_read.step() is None
-    assert stepped_read.step() is None
+    stepped_read = SteppedRead(node_dir)
+    assert stepped_read.run_next_command() is None
+    assert stepped_read.run_next_command() is None
     content = random.Random(2).randbytes(2_000_000)
     path.write_bytes(content)
-    while (snapshot := stepped_read.step()) is None:
+    while (snapshot := stepped_read.run_next_command()) is None:
         pass
     assert isinstance(snapshot, NodeSnapshot)
     assert (snapshot.errors, snapshot.files["a.yaml"].content) == ({}, content)
 
 
 def test_file_that_keeps_changing_is_reported(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    path = node / "etc/hiera/a.yaml"
+    node_dir = create_node(tmp_path)
+    path = node_dir / "etc/hiera/a.yaml"
     path.write_bytes(random.Random(1).randbytes(3_000_000))
-    stepped_read = SteppedRead(node)
+    stepped_read = SteppedRead(node_dir)
     for _ in range(10):
-        snapshot = stepped_read.step()
+        snapshot = stepped_read.run_next_command()
         if snapshot is not None:
             break
         path.write_bytes(path.read_bytes()[1:])
@@ -307,19 +308,19 @@ def test_file_that_keeps_changing_is_reported(tmp_path: Path) -> None:
 
 
 def test_file_removed_or_replaced_between_chunks_is_reported(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     names = ("a", "b", "c", "d")
     for name in names:
-        (node / f"etc/hiera/{name}.yaml").write_bytes(random.Random(name).randbytes(2_000_000))
-    stepped_read = SteppedRead(node)
+        (node_dir / f"etc/hiera/{name}.yaml").write_bytes(random.Random(name).randbytes(2_000_000))
+    stepped_read = SteppedRead(node_dir)
     # The first command returns truncated output, and the second one only the listing.
-    assert stepped_read.step() is None
-    assert stepped_read.step() is None
+    assert stepped_read.run_next_command() is None
+    assert stepped_read.run_next_command() is None
     for name in names[1:]:
-        (node / f"etc/hiera/{name}.yaml").unlink()
-    os.mkfifo(node / "etc/hiera/c.yaml")
-    (node / "etc/hiera/d.yaml").write_bytes(b"#" * 50_000_000)
-    while (snapshot := stepped_read.step()) is None:
+        (node_dir / f"etc/hiera/{name}.yaml").unlink()
+    os.mkfifo(node_dir / "etc/hiera/c.yaml")
+    (node_dir / "etc/hiera/d.yaml").write_bytes(b"#" * 50_000_000)
+    while (snapshot := stepped_read.run_next_command()) is None:
         pass
     assert isinstance(snapshot, NodeSnapshot)
     assert sorted(snapshot.files) == ["a.yaml", "astute.yaml"]
@@ -332,43 +333,43 @@ def test_file_removed_or_replaced_between_chunks_is_reported(tmp_path: Path) -> 
 
 def test_files_changed_during_the_read_are_read_again(tmp_path: Path) -> None:
     """The files grow between hashing and printing, which shifts everything after them in the stream."""
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     for name in "abc":
-        (node / f"etc/hiera/{name}.yaml").write_bytes(b"%c: 1\n" % ord(name))
-    path = shell.wrap_program(
-        tmp_path, "cat", f"for name in a b c; do echo more: 2 >>'{node}/etc/hiera/'$name.yaml; done"
+        (node_dir / f"etc/hiera/{name}.yaml").write_bytes(b"%c: 1\n" % ord(name))
+    search_path = shell.wrap_program(
+        tmp_path, "cat", f"for name in a b c; do echo more: 2 >>'{node_dir}/etc/hiera/'$name.yaml; done"
     )
-    reader = RemoteNodeReader("46", CommandBuilder(root=str(node)))
-    outcome = reader.feed(shell.run(reader.build_first_command(), path))
-    assert isinstance(outcome, str)
-    while isinstance(outcome, str):
-        outcome = reader.feed(shell.run(outcome))
-    assert isinstance(outcome, NodeSnapshot)
-    assert outcome.errors == {}
-    contents = [outcome.files[f"{name}.yaml"].content for name in "abc"]
+    reader = RemoteNodeReader("46", CommandBuilder(root=str(node_dir)))
+    next_step = reader.feed(shell.run_command(reader.build_first_command(), search_path))
+    assert isinstance(next_step, str)
+    while isinstance(next_step, str):
+        next_step = reader.feed(shell.run_command(next_step))
+    assert isinstance(next_step, NodeSnapshot)
+    assert next_step.errors == {}
+    contents = [next_step.files[f"{name}.yaml"].content for name in "abc"]
     assert contents == [b"a: 1\nmore: 2\n", b"b: 1\nmore: 2\n", b"c: 1\nmore: 2\n"]
-    assert outcome.files["astute.yaml"].content == ASTUTE
+    assert next_step.files["astute.yaml"].content == ASTUTE
 
 
-def test_command_times_out_with_its_children(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+def test_timeout_kills_the_command_and_its_children(tmp_path: Path) -> None:
+    node_dir = create_node(tmp_path)
     marker = tmp_path / "late"
-    path = shell.wrap_program(tmp_path, "cat", f"sleep 3; touch '{marker}'")
-    reader = RemoteNodeReader("46", CommandBuilder(timeout=1, root=str(node)))
-    error = reader.feed(shell.run(reader.build_first_command(), path))
+    search_path = shell.wrap_program(tmp_path, "cat", f"sleep 3; touch '{marker}'")
+    reader = RemoteNodeReader("46", CommandBuilder(timeout=1, root=str(node_dir)))
+    error = reader.feed(shell.run_command(reader.build_first_command(), search_path))
     assert isinstance(error, NodeError)
     assert "timed out" in str(error)
     assert not marker.exists()
 
 
 def test_missing_program_on_the_node_is_reported(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     bin_dir = tmp_path / "few"
     bin_dir.mkdir()
     for name in ("timeout", "sh", "find", "xargs", "head", "base64"):
         (bin_dir / name).symlink_to(f"/usr/bin/{name}")
-    reader = RemoteNodeReader("46", CommandBuilder(root=str(node)))
-    error = reader.feed(shell.run(reader.build_first_command(), str(bin_dir)))
+    reader = RemoteNodeReader("46", CommandBuilder(root=str(node_dir)))
+    error = reader.feed(shell.run_command(reader.build_first_command(), str(bin_dir)))
     assert isinstance(error, NodeError)
     assert "cannot read the settings files" in str(error)
 
@@ -378,11 +379,11 @@ def test_permission_errors_are_reported() -> None:
     root = Path(tempfile.mkdtemp(prefix="configdb-sync-"))
     try:
         root.chmod(0o755)
-        node = create_node(root)
-        (node / "etc/hiera/closed").mkdir(mode=0)
-        (node / "etc/hiera/secret.yaml").write_text("x: 1\n")
-        (node / "etc/hiera/secret.yaml").chmod(0)
-        snapshot, command_count = shell.read(node, prefix=prefix)
+        node_dir = create_node(root)
+        (node_dir / "etc/hiera/closed").mkdir(mode=0)
+        (node_dir / "etc/hiera/secret.yaml").write_text("x: 1\n")
+        (node_dir / "etc/hiera/secret.yaml").chmod(0)
+        snapshot, command_count = shell.read_node(node_dir, prefix=prefix)
         assert isinstance(snapshot, NodeSnapshot)
         assert command_count == 2
         assert get_error_messages(snapshot) == {
@@ -391,42 +392,42 @@ def test_permission_errors_are_reported() -> None:
         }
         assert list(snapshot.files) == ["astute.yaml"]
     finally:
-        (node / "etc/hiera/closed").chmod(0o700)
+        (node_dir / "etc/hiera/closed").chmod(0o700)
         shutil.rmtree(root)
 
 
 def test_follow_up_commands_stay_below_the_argument_limit(tmp_path: Path) -> None:
     """Many directory symlinks have long names full of quotes, and each must appear in a later command."""
-    node = create_node(tmp_path)
-    (node / "srv/settings").mkdir(parents=True)
+    node_dir = create_node(tmp_path)
+    (node_dir / "srv/settings").mkdir(parents=True)
     for number in range(140):
         name = str(number) + "'" * 200
-        (node / f"srv/settings/{name}").mkdir()
-        (node / f"srv/settings/{name}/a.yaml").write_text(f"a: {number}\n")
-        (node / f"etc/hiera/{name}").symlink_to(node / f"srv/settings/{name}")
-    reader = RemoteNodeReader("46", CommandBuilder(root=str(node)))
-    outcome: object = reader.build_first_command()
+        (node_dir / f"srv/settings/{name}").mkdir()
+        (node_dir / f"srv/settings/{name}/a.yaml").write_text(f"a: {number}\n")
+        (node_dir / f"etc/hiera/{name}").symlink_to(node_dir / f"srv/settings/{name}")
+    reader = RemoteNodeReader("46", CommandBuilder(root=str(node_dir)))
+    next_step: object = reader.build_first_command()
     max_length = command_count = 0
-    while isinstance(outcome, str):
-        command_count, max_length = command_count + 1, max(max_length, len(outcome.encode()))
-        outcome = reader.feed(shell.run(outcome))
-    assert isinstance(outcome, NodeSnapshot)
-    assert outcome.errors == {}
-    assert len(outcome.files) == 141
+    while isinstance(next_step, str):
+        command_count, max_length = command_count + 1, max(max_length, len(next_step.encode()))
+        next_step = reader.feed(shell.run_command(next_step))
+    assert isinstance(next_step, NodeSnapshot)
+    assert next_step.errors == {}
+    assert len(next_step.files) == 141
     assert command_count > 2
     assert max_length < shell.KERNEL_MAX_ARGUMENT_BYTES
 
 
 def test_output_is_hidden_from_other_users_on_the_node(tmp_path: Path) -> None:
     """The agent runs commands through systemu, which captures their output in a world-readable file."""
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     directory = tmp_path / "systemu_node_1_2_0_3_1"
     directory.mkdir(mode=0o755)
     output = directory / "stdout"
     output.touch(0o644)
     with output.open("rb") as eavesdropper:
         with output.open("wb") as stdout:
-            command = CommandBuilder(root=str(node)).read([f"{node}/etc/hiera".encode()])
+            command = CommandBuilder(root=str(node_dir)).build_read_command([f"{node_dir}/etc/hiera".encode()])
             subprocess.run(["/bin/sh", "-c", command], stdout=stdout, check=True)
         assert eavesdropper.read() == b""
     assert stat.S_IMODE(directory.stat().st_mode) == 0o700
@@ -439,7 +440,7 @@ def test_output_is_hidden_from_other_users_on_the_node(tmp_path: Path) -> None:
 def test_chunk_command_fits_in_one_argument(tmp_path: Path) -> None:
     commands = CommandBuilder()
     chunks = [FileChunk(f"/etc/hiera/{'x' * 200}{number}.yaml", 0, 10) for number in range(5)]
-    command = commands.read_chunks(chunks)
+    command = commands.build_chunks_command(chunks)
     assert len(command.encode()) < shell.KERNEL_MAX_ARGUMENT_BYTES
     assert "#" not in command.split("sh -c", 1)[0]
 

@@ -23,7 +23,7 @@ from configdb_sync.nodes.node_files import NodeFile, NodeSnapshot, ReadLimits
 from configdb_sync.nodes.remote import commands
 from configdb_sync.nodes.remote.agents import split_upload
 from tests.nodes.shell import ShellRpc, wrap_program
-from tests.nodes.trees import ASTUTE, create_node, get_permissions, snapshot
+from tests.nodes.trees import ASTUTE, create_node, get_permissions, snapshot_tree
 
 NEW_CONTENT = b"uid: '46'\ndeployment_id: 16\npassword: CANARY-7f3\n"
 MARKER_FILE = ".configdb-sync.directory"
@@ -44,8 +44,8 @@ HOSTILE_ENVIRON = {
 TARGET = "etc/fuel/cluster/16/astute.yaml"
 
 
-def open_nodes(node: Path, rpc: ShellRpc | None = None, **options: Any) -> MCollectiveNodes:
-    return MCollectiveNodes(rpc or ShellRpc(), env=16, root=str(node), **options)
+def open_nodes(node_dir: Path, rpc: ShellRpc | None = None, **options: Any) -> MCollectiveNodes:
+    return MCollectiveNodes(rpc or ShellRpc(), env=16, root=str(node_dir), **options)
 
 
 def read_file(nodes: MCollectiveNodes, path: str) -> NodeFile:
@@ -55,42 +55,42 @@ def read_file(nodes: MCollectiveNodes, path: str) -> NodeFile:
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Path:
+def node_dir(tmp_path: Path) -> Path:
     return create_node(tmp_path)
 
 
-def test_write_changes_only_the_target(node: Path) -> None:
-    target = node / TARGET
+def test_write_changes_only_the_target(node_dir: Path) -> None:
+    target = node_dir / TARGET
     target.chmod(0o640)
     if os.geteuid() == 0:
         os.chown(target, 7, 8)
-    before = snapshot(node)
-    nodes = open_nodes(node)
+    before = snapshot_tree(node_dir)
+    nodes = open_nodes(node_dir)
     written_file = nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
-    after = snapshot(node)
+    after = snapshot_tree(node_dir)
     assert {path for path in before | after if before.get(path) != after.get(path)} == {TARGET}
     assert target.read_bytes() == NEW_CONTENT
     assert get_permissions(after[TARGET]) == get_permissions(before[TARGET])
     assert written_file == read_file(nodes, "astute.yaml")
     assert nodes.write("46", "astute.yaml", ASTUTE, written_file).content == ASTUTE
-    assert snapshot(node) == before
+    assert snapshot_tree(node_dir) == before
 
 
 @pytest.mark.parametrize("shell", ["dash", "bash"])
-def test_commands_work_in_dash_and_bash_with_any_environment(node: Path, tmp_path: Path, shell: str) -> None:
+def test_commands_work_in_dash_and_bash_with_any_environment(node_dir: Path, tmp_path: Path, shell: str) -> None:
     """``sh`` is dash on Ubuntu and bash on CentOS, and the agent inherits the node's environment."""
     (tmp_path / "shells").mkdir()
     (tmp_path / "shells/sh").symlink_to(f"/bin/{shell}")
-    before = snapshot(node)
-    nodes = open_nodes(node, ShellRpc(path=f"{tmp_path}/shells:{ShellRpc().path}", environ=HOSTILE_ENVIRON))
+    before = snapshot_tree(node_dir)
+    nodes = open_nodes(node_dir, ShellRpc(path=f"{tmp_path}/shells:{ShellRpc().path}", environ=HOSTILE_ENVIRON))
     written_file = nodes.write("46", "astute.yaml", CONTENTS["large"], read_file(nodes, "astute.yaml"))
     assert read_file(nodes, "astute.yaml") == written_file
     nodes.write("46", "astute.yaml", ASTUTE, written_file)
     nodes.remove("46", nodes.write("46", "override/node/new.yaml", NEW_CONTENT, None))
-    assert snapshot(node) == before
+    assert snapshot_tree(node_dir) == before
 
 
-def test_content_is_never_visible_to_other_users(node: Path) -> None:
+def test_content_is_never_visible_to_other_users(node_dir: Path) -> None:
     """W02, Y20: content is not part of any command, and the temporary file is 0600 in a 0700 directory."""
     observations: list[dict[str, object]] = []
 
@@ -108,7 +108,7 @@ def test_content_is_never_visible_to_other_users(node: Path) -> None:
         return None
 
     rpc = ShellRpc(intercept=inspect_request)
-    nodes = open_nodes(node, rpc)
+    nodes = open_nodes(node_dir, rpc)
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
     nodes.write("46", "override/new.yaml", NEW_CONTENT, None)
     assert observations == [{"directory_mode": 0o700, "file_mode": 0o600, "content": b""}] * 2
@@ -116,24 +116,24 @@ def test_content_is_never_visible_to_other_users(node: Path) -> None:
 
 
 @pytest.mark.parametrize("writes", [10, pytest.param(1000, marks=pytest.mark.long)])
-def test_concurrent_reader_sees_only_complete_files(node: Path, writes: int) -> None:
+def test_concurrent_reader_sees_only_complete_files(node_dir: Path, writes: int) -> None:
     """W01."""
-    nodes = open_nodes(node)
+    nodes = open_nodes(node_dir)
     file = read_file(nodes, "astute.yaml")
     valid_digests = {hashlib.sha256(ASTUTE).hexdigest()}
     stop = threading.Event()
     invalid_contents: list[bytes] = []
-    reads = 0
+    read_count = 0
 
-    def watch() -> None:
-        nonlocal reads
+    def read_until_stopped() -> None:
+        nonlocal read_count
         while not stop.is_set():
-            content = (node / "etc/hiera/astute.yaml").read_bytes()
-            reads += 1
+            content = (node_dir / "etc/hiera/astute.yaml").read_bytes()
+            read_count += 1
             if hashlib.sha256(content).hexdigest() not in valid_digests:
                 invalid_contents.append(content)
 
-    reader = threading.Thread(target=watch)
+    reader = threading.Thread(target=read_until_stopped)
     reader.start()
     try:
         for number in range(writes):
@@ -144,72 +144,72 @@ def test_concurrent_reader_sees_only_complete_files(node: Path, writes: int) -> 
         stop.set()
         reader.join()
     assert not invalid_contents
-    assert reads > writes
+    assert read_count > writes
 
 
-def test_file_changed_or_deleted_after_reading_is_not_overwritten(node: Path) -> None:
-    nodes = open_nodes(node)
+def test_file_changed_or_deleted_after_reading_is_not_overwritten(node_dir: Path) -> None:
+    nodes = open_nodes(node_dir)
     file = read_file(nodes, "astute.yaml")
-    target = node / TARGET
+    target = node_dir / TARGET
     target.write_bytes(b"theirs: 1\n")
-    before = snapshot(node)
+    before = snapshot_tree(node_dir)
     with pytest.raises(FileChangedError, match=r"node 46, file astute\.yaml: the file was changed after it was read"):
         nodes.write("46", "astute.yaml", NEW_CONTENT, file)
-    assert snapshot(node) == before
+    assert snapshot_tree(node_dir) == before
     created_file = nodes.write("46", "new.yaml", NEW_CONTENT, None)
-    (node / "etc/hiera/new.yaml").write_bytes(b"theirs: 1\n")
+    (node_dir / "etc/hiera/new.yaml").write_bytes(b"theirs: 1\n")
     with pytest.raises(FileChangedError, match=r"node 46, file new\.yaml: the file was changed after it was read"):
         nodes.remove("46", created_file)
-    assert (node / "etc/hiera/new.yaml").read_bytes() == b"theirs: 1\n"
+    assert (node_dir / "etc/hiera/new.yaml").read_bytes() == b"theirs: 1\n"
     target.unlink()
     with pytest.raises(FileChangedError):
         nodes.write("46", "astute.yaml", NEW_CONTENT, file)
-    shutil.rmtree(node / "etc/fuel")
+    shutil.rmtree(node_dir / "etc/fuel")
     with pytest.raises(FileChangedError):
         nodes.write("46", "astute.yaml", NEW_CONTENT, file)
-    assert not (node / "etc/fuel").exists()
+    assert not (node_dir / "etc/fuel").exists()
 
 
-def test_file_changed_during_the_upload_is_not_overwritten(node: Path) -> None:
-    def change(_identity: str, agent: str, _data: Mapping[str, Any]) -> Outcome | None:
+def test_file_changed_during_the_upload_is_not_overwritten(node_dir: Path) -> None:
+    def change_file_during_upload(_identity: str, agent: str, _data: Mapping[str, Any]) -> Outcome | None:
         if agent == "uploadfile":
-            (node / TARGET).write_bytes(b"theirs: 1\n")
+            (node_dir / TARGET).write_bytes(b"theirs: 1\n")
         return None
 
-    nodes = open_nodes(node, ShellRpc(intercept=change))
+    nodes = open_nodes(node_dir, ShellRpc(intercept=change_file_during_upload))
     with pytest.raises(FileChangedError):
         nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
-    assert (node / TARGET).read_bytes() == b"theirs: 1\n"
-    assert_no_temp_files(node)
+    assert (node_dir / TARGET).read_bytes() == b"theirs: 1\n"
+    assert_no_temp_files(node_dir)
 
 
-def assert_no_temp_files(node: Path) -> None:
-    assert not [path for path in node.rglob("*") if path.name.startswith(".configdb-sync")]
+def assert_no_temp_files(node_dir: Path) -> None:
+    assert not [path for path in node_dir.rglob("*") if path.name.startswith(".configdb-sync")]
 
 
-def test_retargeted_symlink_counts_as_a_change(node: Path) -> None:
-    nodes = open_nodes(node)
+def test_retargeted_symlink_counts_as_a_change(node_dir: Path) -> None:
+    nodes = open_nodes(node_dir)
     file = read_file(nodes, "astute.yaml")
-    (node / "etc/fuel/cluster/16/other.yaml").write_bytes(ASTUTE)
-    (node / "etc/astute.yaml").unlink()
-    (node / "etc/astute.yaml").symlink_to("fuel/cluster/16/other.yaml")
+    (node_dir / "etc/fuel/cluster/16/other.yaml").write_bytes(ASTUTE)
+    (node_dir / "etc/astute.yaml").unlink()
+    (node_dir / "etc/astute.yaml").symlink_to("fuel/cluster/16/other.yaml")
     with pytest.raises(FileChangedError):
         nodes.write("46", "astute.yaml", NEW_CONTENT, file)
 
 
-def test_only_writable_paths_are_written(node: Path) -> None:
-    (node / "etc/shadow").write_bytes(b"x: 1\n")
-    (node / "etc/hiera-more").mkdir()
-    (node / "etc/hiera-more/x.yaml").write_bytes(b"x: 1\n")
-    hiera = node / "etc/hiera"
+def test_only_writable_paths_are_written(node_dir: Path) -> None:
+    (node_dir / "etc/shadow").write_bytes(b"x: 1\n")
+    (node_dir / "etc/hiera-more").mkdir()
+    (node_dir / "etc/hiera-more/x.yaml").write_bytes(b"x: 1\n")
+    hiera = node_dir / "etc/hiera"
     (hiera / "shadow.yaml").symlink_to("../shadow")
     (hiera / "beside.yaml").symlink_to("../hiera-more/x.yaml")
     (hiera / "directory").symlink_to("../hiera-more")
     rpc = ShellRpc()
-    nodes = open_nodes(node, rpc)
+    nodes = open_nodes(node_dir, rpc)
     (node_snapshot,) = nodes.read(["46"])
     assert isinstance(node_snapshot, NodeSnapshot)
-    before = snapshot(node)
+    before = snapshot_tree(node_dir)
     rpc.requests.clear()
     for path in ("shadow.yaml", "beside.yaml"):
         with pytest.raises(NodeFileError, match=rf"node 46, file {path}: .*resolves to /etc/.*, which may not be"):
@@ -220,14 +220,14 @@ def test_only_writable_paths_are_written(node: Path) -> None:
     for path in ("directory/new.yaml", "directory/deep/new.yaml"):
         with pytest.raises(NodeFileError, match=r"resolves to /etc/hiera-more/.*, which may not be written .*16"):
             nodes.write("46", path, NEW_CONTENT, None)
-    assert snapshot(node) == before
+    assert snapshot_tree(node_dir) == before
 
 
 @pytest.mark.parametrize("path", ["", "x", "/x.yaml", "../x.yaml", "a\nb.yaml", "a\\b.yaml", "\udcff.yaml"])
-def test_invalid_path_is_not_written(node: Path, path: str) -> None:
+def test_invalid_path_is_not_written(node_dir: Path, path: str) -> None:
     rpc = ShellRpc()
     with pytest.raises(NodeFileError, match="not a valid path"):
-        open_nodes(node, rpc).write("46", path, NEW_CONTENT, None)
+        open_nodes(node_dir, rpc).write("46", path, NEW_CONTENT, None)
     assert not rpc.requests
 
 
@@ -235,72 +235,72 @@ def test_invalid_path_is_not_written(node: Path, path: str) -> None:
     "path",
     ["quote'.yaml", "a b/c d.yaml", "-rf/--help.yaml", "*/?.yaml", "[a]/%s.yaml", "\N{SNOWMAN}/#x.yaml"],
 )
-def test_shell_metacharacters_in_names_are_harmless(node: Path, path: str) -> None:
-    before = snapshot(node)
-    nodes = open_nodes(node)
+def test_shell_metacharacters_in_names_are_harmless(node_dir: Path, path: str) -> None:
+    before = snapshot_tree(node_dir)
+    nodes = open_nodes(node_dir)
     created_file = nodes.write("46", path, NEW_CONTENT, None)
-    assert (node / "etc/hiera" / path).read_bytes() == NEW_CONTENT
+    assert (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
     assert read_file(nodes, path) == created_file
     replaced_file = nodes.write("46", path, ASTUTE, created_file)
-    assert (node / "etc/hiera" / path).read_bytes() == ASTUTE
+    assert (node_dir / "etc/hiera" / path).read_bytes() == ASTUTE
     nodes.remove("46", replaced_file)
-    assert snapshot(node) == before
+    assert snapshot_tree(node_dir) == before
 
 
 @pytest.mark.parametrize("path", ["a$b.yaml", "a;b.yaml", "a|b.yaml"])
-def test_file_name_is_not_subject_to_the_agents_path_rules(node: Path, path: str) -> None:
+def test_file_name_is_not_subject_to_the_agents_path_rules(node_dir: Path, path: str) -> None:
     """B19: uploads go to a temporary name, so only the directory has to satisfy the agent."""
-    open_nodes(node).write("46", path, NEW_CONTENT, None)
-    assert (node / "etc/hiera" / path).read_bytes() == NEW_CONTENT
+    open_nodes(node_dir).write("46", path, NEW_CONTENT, None)
+    assert (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
 
 
 @pytest.mark.parametrize("directory", ["a&&b", "`a`", "y" * 200], ids=["ampersands", "backticks", "long"])
-def test_directory_that_the_agent_would_reject_is_not_uploaded_to(node: Path, directory: str) -> None:
+def test_directory_that_the_agent_would_reject_is_not_uploaded_to(node_dir: Path, directory: str) -> None:
     """B19."""
     rpc = ShellRpc()
-    before = snapshot(node)
+    before = snapshot_tree(node_dir)
     with pytest.raises(NodeFileError, match="upload agent"):
-        open_nodes(node, rpc).write("46", f"{directory}/a.yaml", NEW_CONTENT, None)
-    assert snapshot(node) == before
+        open_nodes(node_dir, rpc).write("46", f"{directory}/a.yaml", NEW_CONTENT, None)
+    assert snapshot_tree(node_dir) == before
     assert not [agent for agent, _ in rpc.requests if agent == "uploadfile"]
 
 
-def test_removing_created_files_also_removes_their_directories(node: Path) -> None:
+def test_removing_created_files_also_removes_their_directories(node_dir: Path) -> None:
     """U23."""
-    (node / "etc/hiera").chmod(0o750)
-    before = snapshot(node)
-    nodes = open_nodes(node)
+    (node_dir / "etc/hiera").chmod(0o750)
+    before = snapshot_tree(node_dir)
+    nodes = open_nodes(node_dir)
     first_file = nodes.write("46", "override/node/a.yaml", NEW_CONTENT, None)
     second_file = nodes.write("46", "override/b.yaml", NEW_CONTENT, None)
     assert (first_file.mode, first_file.target) == (0o640, "/etc/hiera/override/node/a.yaml")
-    assert stat.S_IMODE((node / "etc/hiera/override/node").stat().st_mode) == 0o750
-    assert stat.S_IMODE((node / "etc/hiera/override/node/a.yaml").stat().st_mode) == 0o640
+    assert stat.S_IMODE((node_dir / "etc/hiera/override/node").stat().st_mode) == 0o750
+    assert stat.S_IMODE((node_dir / "etc/hiera/override/node/a.yaml").stat().st_mode) == 0o640
     assert read_file(nodes, "override/node/a.yaml") == first_file
     nodes.remove("46", first_file)
-    assert sorted(entry.name for entry in (node / "etc/hiera/override").iterdir()) == [MARKER_FILE, "b.yaml"]
+    assert sorted(entry.name for entry in (node_dir / "etc/hiera/override").iterdir()) == [MARKER_FILE, "b.yaml"]
     nodes.remove("46", second_file)
-    assert snapshot(node) == before
+    assert snapshot_tree(node_dir) == before
 
 
-def test_preexisting_and_nonempty_directories_are_kept(node: Path) -> None:
-    (node / "etc/hiera/override").mkdir()
-    nodes = open_nodes(node)
+def test_preexisting_and_nonempty_directories_are_kept(node_dir: Path) -> None:
+    (node_dir / "etc/hiera/override").mkdir()
+    nodes = open_nodes(node_dir)
     file = nodes.write("46", "override/node/a.yaml", NEW_CONTENT, None)
-    (node / "etc/hiera/override/node/theirs.yaml").write_bytes(b"x: 1\n")
+    (node_dir / "etc/hiera/override/node/theirs.yaml").write_bytes(b"x: 1\n")
     nodes.remove("46", file)
-    assert (node / "etc/hiera/override/node/theirs.yaml").exists()
+    assert (node_dir / "etc/hiera/override/node/theirs.yaml").exists()
     nodes.remove("46", nodes.write("46", "override/a.yaml", NEW_CONTENT, None))
-    assert (node / "etc/hiera/override").is_dir()
+    assert (node_dir / "etc/hiera/override").is_dir()
 
 
-def test_create_never_replaces_an_existing_entry(node: Path) -> None:
-    hiera = node / "etc/hiera"
+def test_create_never_replaces_an_existing_entry(node_dir: Path) -> None:
+    hiera = node_dir / "etc/hiera"
     (hiera / "dangling.yaml").symlink_to("nothing.yaml")
     (hiera / "directory.yaml").mkdir()
     (hiera / "file").write_text("x")
     (hiera / "nowhere").symlink_to("/var/none")
-    before = snapshot(node)
-    nodes = open_nodes(node)
+    before = snapshot_tree(node_dir)
+    nodes = open_nodes(node_dir)
     for path, error, text in (
         ("astute.yaml", FileChangedError, "was created by someone else"),
         ("dangling.yaml", NodeFileError, "is a symlink to a file that does not exist"),
@@ -310,38 +310,40 @@ def test_create_never_replaces_an_existing_entry(node: Path) -> None:
     ):
         with pytest.raises(error, match=text):
             nodes.write("46", path, NEW_CONTENT, None)
-        assert snapshot(node) == before, path
+        assert snapshot_tree(node_dir) == before, path
 
 
-def test_create_never_replaces_a_file_that_appears_during_the_upload(node: Path) -> None:
+def test_create_never_replaces_a_file_that_appears_during_the_upload(node_dir: Path) -> None:
     def create_competing_file(_identity: str, agent: str, _data: Mapping[str, Any]) -> Outcome | None:
         if agent == "uploadfile":
-            (node / "etc/hiera/override/x.yaml").write_bytes(b"theirs: 1\n")
+            (node_dir / "etc/hiera/override/x.yaml").write_bytes(b"theirs: 1\n")
         return None
 
     with pytest.raises(FileChangedError, match="was created by someone else"):
-        open_nodes(node, ShellRpc(intercept=create_competing_file)).write("46", "override/x.yaml", NEW_CONTENT, None)
-    assert (node / "etc/hiera/override/x.yaml").read_bytes() == b"theirs: 1\n"
-    assert sorted(path.name for path in (node / "etc/hiera/override").iterdir()) == [MARKER_FILE, "x.yaml"]
+        open_nodes(node_dir, ShellRpc(intercept=create_competing_file)).write(
+            "46", "override/x.yaml", NEW_CONTENT, None
+        )
+    assert (node_dir / "etc/hiera/override/x.yaml").read_bytes() == b"theirs: 1\n"
+    assert sorted(path.name for path in (node_dir / "etc/hiera/override").iterdir()) == [MARKER_FILE, "x.yaml"]
 
 
-def test_symlinked_file_is_not_removed(node: Path) -> None:
-    nodes = open_nodes(node)
+def test_symlinked_file_is_not_removed(node_dir: Path) -> None:
+    nodes = open_nodes(node_dir)
     file = read_file(nodes, "astute.yaml")
-    before = snapshot(node)
+    before = snapshot_tree(node_dir)
     with pytest.raises(NodeFileError, match="only files that configdb-sync created"):
         nodes.remove("46", file)
-    assert snapshot(node) == before
+    assert snapshot_tree(node_dir) == before
 
 
-def test_hard_linked_file_is_not_written(node: Path) -> None:
-    (node / "outside.yaml").write_bytes(ASTUTE)
-    os.link(node / "outside.yaml", node / "etc/hiera/globals.yaml")
-    nodes = open_nodes(node)
-    before = snapshot(node)
+def test_hard_linked_file_is_not_written(node_dir: Path) -> None:
+    (node_dir / "outside.yaml").write_bytes(ASTUTE)
+    os.link(node_dir / "outside.yaml", node_dir / "etc/hiera/globals.yaml")
+    nodes = open_nodes(node_dir)
+    before = snapshot_tree(node_dir)
     with pytest.raises(NodeFileError, match=r"has 2 hard links"):
         nodes.write("46", "globals.yaml", NEW_CONTENT, read_file(nodes, "globals.yaml"))
-    assert snapshot(node) == before
+    assert snapshot_tree(node_dir) == before
 
 
 CONTENTS = {
@@ -354,15 +356,15 @@ CONTENTS = {
 
 
 @pytest.mark.parametrize("content", CONTENTS.values(), ids=CONTENTS)
-def test_any_content_can_be_written(node: Path, content: bytes) -> None:
+def test_any_content_can_be_written(node_dir: Path, content: bytes) -> None:
     """B19: ``ShellRpc`` rejects what the real agent rejects, and any message of 2 MB or more."""
-    nodes = open_nodes(node)
+    nodes = open_nodes(node_dir)
     written_file = nodes.write("46", "astute.yaml", content, read_file(nodes, "astute.yaml"))
-    assert (node / TARGET).read_bytes() == content
+    assert (node_dir / TARGET).read_bytes() == content
     nodes.write("46", "new.yaml", content, None)
-    assert (node / "etc/hiera/new.yaml").read_bytes() == content
+    assert (node_dir / "etc/hiera/new.yaml").read_bytes() == content
     assert written_file.content == content
-    assert_no_temp_files(node)
+    assert_no_temp_files(node_dir)
 
 
 @given(st.lists(st.sampled_from([b"\n", b"a", b"bc\n", b"\n\n\n"])), st.integers(1, 5))
@@ -375,29 +377,30 @@ def test_upload_parts_satisfy_the_agent_and_reassemble(fragments: list[bytes], l
     assert len({part.name for part in parts}) == len(parts)
 
 
-def test_oversized_content_is_rejected(node: Path) -> None:
+def test_oversized_content_is_rejected(node_dir: Path) -> None:
     with pytest.raises(NodeFileError, match="would be larger than 10 bytes"):
-        open_nodes(node, limits=ReadLimits(file_bytes=10)).write("46", "x.yaml", NEW_CONTENT, None)
+        open_nodes(node_dir, limits=ReadLimits(file_bytes=10)).write("46", "x.yaml", NEW_CONTENT, None)
 
 
 Interceptor = Callable[[str, str, Mapping[str, Any]], Outcome | None]
 
 
 def intercept_uploads(handle_upload: Callable[[Path, bytes], Outcome]) -> Interceptor:
+    """Return an interceptor that passes each upload's path and content to ``handle_upload``."""
     return lambda _, agent, data: handle_upload(Path(data["path"]), data["content"]) if agent == "uploadfile" else None
 
 
-def test_truncated_upload_is_not_installed(node: Path) -> None:
+def test_truncated_upload_is_not_installed(node_dir: Path) -> None:
     def truncate(path: Path, content: bytes) -> Outcome:
         path.write_bytes(content[:-1])
         return Reply("46", {"msg": "File was uploaded!"})
 
-    nodes = open_nodes(node, ShellRpc(intercept=intercept_uploads(truncate)))
-    before = snapshot(node)
+    nodes = open_nodes(node_dir, ShellRpc(intercept=intercept_uploads(truncate)))
+    before = snapshot_tree(node_dir)
     for path, expected in (("astute.yaml", read_file(nodes, "astute.yaml")), ("override/new.yaml", None)):
         with pytest.raises(NodeFileError, match=rf"node 46, file {path}: the upload was corrupted"):
             nodes.write("46", path, NEW_CONTENT, expected)
-        assert snapshot(node) == before
+        assert snapshot_tree(node_dir) == before
 
 
 @pytest.mark.parametrize(
@@ -409,20 +412,20 @@ def test_truncated_upload_is_not_installed(node: Path) -> None:
         (ErrorReply("46", 5, "No space left on device @ io_write"), "No space left on device @ io_write .code 5"),
     ],
 )
-def test_failed_upload_leaves_the_tree_unchanged(node: Path, outcome: Outcome, text: str) -> None:
-    nodes = open_nodes(node, ShellRpc(intercept=intercept_uploads(lambda *_: outcome)))
-    before = snapshot(node)
+def test_failed_upload_leaves_the_tree_unchanged(node_dir: Path, outcome: Outcome, text: str) -> None:
+    nodes = open_nodes(node_dir, ShellRpc(intercept=intercept_uploads(lambda *_: outcome)))
+    before = snapshot_tree(node_dir)
     for path, expected in (("astute.yaml", read_file(nodes, "astute.yaml")), ("override/new.yaml", None)):
         with pytest.raises(NodeFileError, match=text):
             nodes.write("46", path, NEW_CONTENT, expected)
-        assert snapshot(node) == before
+        assert snapshot_tree(node_dir) == before
 
 
 class KillSwitch:
-    """Simulates the master being killed: only the first ``after`` requests reach the node."""
+    """Simulates the master being killed: only the first ``request_count`` requests reach the node."""
 
-    def __init__(self, after: int) -> None:
-        self.remaining = after
+    def __init__(self, request_count: int) -> None:
+        self.remaining = request_count
 
     def __call__(self, identity: str, _agent: str, _data: Mapping[str, Any]) -> Outcome | None:
         self.remaining -= 1
@@ -431,30 +434,30 @@ class KillSwitch:
 
 @pytest.mark.parametrize("after", [1, 2])
 @pytest.mark.parametrize("path", ["astute.yaml", "override/node/new.yaml"])
-def test_killed_write_leaves_files_intact_and_the_next_write_cleans_up(node: Path, after: int, path: str) -> None:
+def test_killed_write_leaves_files_intact_and_the_next_write_cleans_up(node_dir: Path, after: int, path: str) -> None:
     """W01: the master is killed after the first command or after the upload, and the retry starts immediately."""
-    nodes = open_nodes(node)
+    nodes = open_nodes(node_dir)
     expected = read_file(nodes, path) if path == "astute.yaml" else None
     with pytest.raises(NodeFileError, match="killed"):
-        open_nodes(node, ShellRpc(intercept=KillSwitch(after))).write("46", path, NEW_CONTENT, expected)
-    assert (node / "etc/hiera/astute.yaml").read_bytes() == ASTUTE
-    assert not (node / "etc/hiera/override/node/new.yaml").exists()
-    leftovers = list(node.rglob(".configdb-sync.*.tmp"))
+        open_nodes(node_dir, ShellRpc(intercept=KillSwitch(after))).write("46", path, NEW_CONTENT, expected)
+    assert (node_dir / "etc/hiera/astute.yaml").read_bytes() == ASTUTE
+    assert not (node_dir / "etc/hiera/override/node/new.yaml").exists()
+    leftovers = list(node_dir.rglob(".configdb-sync.*.tmp"))
     assert len(leftovers) == 1
     assert stat.S_IMODE(leftovers[0].stat().st_mode) == 0o700
     nodes.write("46", path, NEW_CONTENT, expected)
-    assert (node / "etc/hiera" / path).read_bytes() == NEW_CONTENT
-    assert not list(node.rglob(".configdb-sync.*.tmp"))
+    assert (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
+    assert not list(node_dir.rglob(".configdb-sync.*.tmp"))
 
 
-def test_only_old_temp_directories_of_other_files_are_removed(node: Path) -> None:
-    directory = node / "etc/fuel/cluster/16"
+def test_only_old_temp_directories_of_other_files_are_removed(node_dir: Path) -> None:
+    directory = node_dir / "etc/fuel/cluster/16"
     for name in ("0123456789abcdef", "fedcba9876543210"):
         (directory / f".configdb-sync.{name}.tmp").mkdir()
         (directory / f".configdb-sync.{name}.tmp/new").write_bytes(b"half")
     (directory / ".configdb-sync.0123456789abcdef.tmp.yaml").mkdir()
     os.utime(directory / ".configdb-sync.0123456789abcdef.tmp", (0, 0))
-    nodes = open_nodes(node)
+    nodes = open_nodes(node_dir)
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
     assert sorted(path.name for path in directory.iterdir()) == [
         ".configdb-sync.0123456789abcdef.tmp.yaml",
@@ -463,20 +466,20 @@ def test_only_old_temp_directories_of_other_files_are_removed(node: Path) -> Non
     ]
 
 
-def test_late_upload_leaves_nothing_behind(node: Path) -> None:
+def test_late_upload_leaves_nothing_behind(node_dir: Path) -> None:
     """An upload arrives after its temporary directory was removed, and the agent does not recreate the directory."""
     rpc = ShellRpc()
-    nodes = open_nodes(node, rpc)
+    nodes = open_nodes(node_dir, rpc)
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
     (upload_inputs,) = [data for agent, data in rpc.requests if agent == "uploadfile"]
-    before = snapshot(node)
+    before = snapshot_tree(node_dir)
     (outcome,) = rpc.call("uploadfile", "upload", upload_inputs, ["46"], timeout=1)
     assert isinstance(outcome, ErrorReply)
-    assert snapshot(node) == before
+    assert snapshot_tree(node_dir) == before
 
 
 @pytest.mark.parametrize("path", ["astute.yaml", "override/new.yaml"])
-def test_repeated_requests_are_idempotent(node: Path, path: str) -> None:
+def test_repeated_requests_are_idempotent(node_dir: Path, path: str) -> None:
     """The bus resends requests after a lost connection."""
 
     class RepeatingRpc(ShellRpc):
@@ -484,22 +487,22 @@ def test_repeated_requests_are_idempotent(node: Path, path: str) -> None:
             list(super().call_each(agent, action, requests, **options))
             yield from super().call_each(agent, action, requests, **options)
 
-    nodes = open_nodes(node, RepeatingRpc())
+    nodes = open_nodes(node_dir, RepeatingRpc())
     expected = read_file(nodes, path) if path == "astute.yaml" else None
     written_file = nodes.write("46", path, NEW_CONTENT, expected)
-    assert written_file.content == (node / "etc/hiera" / path).read_bytes() == NEW_CONTENT
-    assert not list(node.rglob(".configdb-sync.*.tmp"))
+    assert written_file.content == (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
+    assert not list(node_dir.rglob(".configdb-sync.*.tmp"))
 
 
-def test_wrong_digest_in_the_reply_is_detected(node: Path) -> None:
+def test_wrong_digest_in_the_reply_is_detected(node_dir: Path) -> None:
     def report_wrong_digest(identity: str, _agent: str, data: Mapping[str, Any]) -> Outcome | None:
         if "replace-end" not in data.get("cmd", ""):
             return None
         stdout = b"configdb-sync 1 written 644 0 0 " + b"0" * 64 + b"\n"
         return Reply(identity, {"stdout": stdout, "stderr": b"", "exit_code": 0})
 
-    nodes = open_nodes(node, ShellRpc(intercept=report_wrong_digest))
-    with pytest.raises(NodeFileError, match="content differs right after it was written"):
+    nodes = open_nodes(node_dir, ShellRpc(intercept=report_wrong_digest))
+    with pytest.raises(NodeFileError, match="does not have the content that was just written"):
         nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
 
 
@@ -514,13 +517,13 @@ def test_wrong_digest_in_the_reply_is_detected(node: Path) -> None:
         b"x" * 10_000,
     ],
 )
-def test_malformed_reply_is_a_file_error(node: Path, stdout: bytes) -> None:
+def test_malformed_reply_is_a_file_error(node_dir: Path, stdout: bytes) -> None:
     def send_malformed_reply(identity: str, _agent: str, data: Mapping[str, Any]) -> Outcome | None:
         if "-begin" not in data.get("cmd", ""):
             return None
         return Reply(identity, {"stdout": stdout, "stderr": b"", "exit_code": 0})
 
-    nodes = open_nodes(node, ShellRpc(intercept=send_malformed_reply))
+    nodes = open_nodes(node_dir, ShellRpc(intercept=send_malformed_reply))
     with pytest.raises(NodeFileError, match="reply is malformed"):
         nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
     with pytest.raises(NodeFileError, match="reply is malformed"):
@@ -528,55 +531,55 @@ def test_malformed_reply_is_a_file_error(node: Path, stdout: bytes) -> None:
 
 
 @pytest.mark.parametrize("directory", [b"relative", b"/elsewhere", b"/etc/hi\x1bera", b"\xff", b"/etc/fuel/cluster/17"])
-def test_invalid_directory_in_the_reply_is_not_written_to(node: Path, directory: bytes) -> None:
+def test_invalid_directory_in_the_reply_is_not_written_to(node_dir: Path, directory: bytes) -> None:
     def report_directory(identity: str, agent: str, data: Mapping[str, Any]) -> Outcome | None:
         assert agent != "uploadfile"
         if "create-begin" not in data["cmd"]:
             return None
-        reported_path = os.fsencode(node) + directory if directory.startswith(b"/") else directory
+        reported_path = os.fsencode(node_dir) + directory if directory.startswith(b"/") else directory
         return Reply(
             identity, {"stdout": b"configdb-sync 1 ready\n" + reported_path + b"\n", "stderr": b"", "exit_code": 0}
         )
 
-    nodes = open_nodes(node, ShellRpc(intercept=report_directory))
+    nodes = open_nodes(node_dir, ShellRpc(intercept=report_directory))
     with pytest.raises(NodeFileError, match=r"which may not be written|not printable"):
         nodes.write("46", "x.yaml", NEW_CONTENT, None)
 
 
-def test_timed_out_command_leaves_the_file_intact(node: Path, tmp_path: Path) -> None:
+def test_timed_out_command_leaves_the_file_intact(node_dir: Path, tmp_path: Path) -> None:
     rpc = ShellRpc(path=wrap_program(tmp_path, "cp", "sleep 30"))
-    nodes = open_nodes(node, rpc, timeout=1)
+    nodes = open_nodes(node_dir, rpc, timeout=1)
     with pytest.raises(NodeFileError, match="timed out"):
         nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
-    assert (node / TARGET).read_bytes() == ASTUTE
+    assert (node_dir / TARGET).read_bytes() == ASTUTE
     rpc.path = ShellRpc().path
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
-    assert_no_temp_files(node)
+    assert_no_temp_files(node_dir)
 
 
 def install_selinux_stubs(tmp_path: Path, log: Path) -> str:
     """Return a PATH with fake SELinux tools that append their arguments to ``log``."""
-    path = wrap_program(tmp_path, "chcon", f'echo chcon "$@" >>"{log}"; exit 0')
+    search_path = wrap_program(tmp_path, "chcon", f'echo chcon "$@" >>"{log}"; exit 0')
     (tmp_path / "bin/restorecon").write_text(f'#!/bin/sh\necho restorecon "$@" >>"{log}"\n')
     (tmp_path / "bin/restorecon").chmod(0o755)
-    return path
+    return search_path
 
 
-def test_labels_are_not_touched_without_selinux(node: Path, tmp_path: Path) -> None:
+def test_labels_are_not_touched_without_selinux(node_dir: Path, tmp_path: Path) -> None:
     """W05."""
     if Path("/sys/fs/selinux/enforce").exists():
         pytest.skip("SELinux is at work here")
     log = tmp_path / "noted"
-    nodes = open_nodes(node, ShellRpc(path=install_selinux_stubs(tmp_path, log)))
+    nodes = open_nodes(node_dir, ShellRpc(path=install_selinux_stubs(tmp_path, log)))
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
     nodes.write("46", "new.yaml", NEW_CONTENT, None)
     assert not log.exists()
 
 
-def test_labels_are_preserved_with_selinux(node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_labels_are_preserved_with_selinux(node_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """W05: the scripts are patched to detect SELinux, and a fake ``stat`` reports the labels."""
     log = tmp_path / "noted"
-    path = install_selinux_stubs(tmp_path, log)
+    search_path = install_selinux_stubs(tmp_path, log)
     existing_path = str(tmp_path)
     (tmp_path / "bin/stat").write_text(
         f'#!/bin/sh\ncase "$*" in "-c %C "*.tmp*) [ -e "{log}" ] && echo old || echo new ;; "-c %C "*) echo old ;;\n'
@@ -587,7 +590,7 @@ def test_labels_are_preserved_with_selinux(node: Path, tmp_path: Path, monkeypat
     monkeypatch.setattr(
         commands, "load_script", lambda name: load_script(name).replace("/sys/fs/selinux/enforce", existing_path)
     )
-    nodes = open_nodes(node, ShellRpc(path=path))
+    nodes = open_nodes(node_dir, ShellRpc(path=search_path))
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
     logged_words = log.read_text().split()
     assert logged_words[:2] == ["chcon", "--reference=./astute.yaml"]
@@ -596,8 +599,8 @@ def test_labels_are_preserved_with_selinux(node: Path, tmp_path: Path, monkeypat
     assert log.read_text().split() == ["restorecon", "--", "./override", "restorecon", "--", "./new.yaml"]
 
 
-def test_extended_attributes_and_acls_are_preserved(node: Path) -> None:
-    target = node / TARGET
+def test_extended_attributes_and_acls_are_preserved(node_dir: Path) -> None:
+    target = node_dir / TARGET
     try:
         os.setxattr(target, "user.note", b"kept")
     except OSError:
@@ -605,26 +608,26 @@ def test_extended_attributes_and_acls_are_preserved(node: Path) -> None:
     if shutil.which("setfacl"):
         subprocess.run(["setfacl", "-m", "u:7:r", str(target)], check=True)
     before = {name: os.getxattr(target, name) for name in os.listxattr(target)}
-    nodes = open_nodes(node)
+    nodes = open_nodes(node_dir)
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
     assert {name: os.getxattr(target, name) for name in os.listxattr(target)} == before
 
 
 def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path) -> None:
     """W04."""
-    node = create_node(small_disk)
-    nodes = open_nodes(node)
+    node_dir = create_node(small_disk)
+    nodes = open_nodes(node_dir)
     file = read_file(nodes, "astute.yaml")
-    before = snapshot(small_disk)
+    before = snapshot_tree(small_disk)
     for path, expected in (("astute.yaml", file), ("override/new.yaml", None)):
         with pytest.raises(NodeFileError, match=f"node 46, file {path}: .*No space left on device"):
             nodes.write("46", path, b"#" * 100_000, expected)
-        assert snapshot(small_disk) == before
+        assert snapshot_tree(small_disk) == before
 
 
 def test_read_only_file_system_error_has_a_hint(small_disk: Path) -> None:
-    node = create_node(small_disk)
-    nodes = open_nodes(node)
+    node_dir = create_node(small_disk)
+    nodes = open_nodes(node_dir)
     file = read_file(nodes, "astute.yaml")
     subprocess.run(["mount", "-o", "remount,ro", str(small_disk)], check=True)
     for path, expected in (("astute.yaml", file), ("override/new.yaml", None), ("new.yaml", None)):

@@ -79,7 +79,9 @@ def test_clock_offset_is_the_nodes_time_minus_ours() -> None:
         (build_shell_reply(), Reply("1", {"msg": b"File was uploaded!"}), "should have rejected"),
     ],
 )
-def test_failure_is_reported(shell_outcome: Outcome, upload_outcome: Outcome, message: str) -> None:
+def test_each_agent_failure_is_reported_with_its_cause(
+    shell_outcome: Outcome, upload_outcome: Outcome, message: str
+) -> None:
     error = check_node(shell_outcome, upload_outcome).error
     assert error is not None
     assert message in error.message

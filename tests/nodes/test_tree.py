@@ -15,25 +15,25 @@ from tests.nodes.trees import count_open_descriptors, create_node, open_tree
 
 def test_symlinks_resolve_as_on_the_node(tmp_path: Path) -> None:
     for absolute in (False, True):
-        node = create_node(tmp_path / str(absolute), absolute=absolute)
-        with open_tree(node) as tree, tree.resolve("/etc/hiera/astute.yaml") as resolved:
+        node_dir = create_node(tmp_path / str(absolute), absolute=absolute)
+        with open_tree(node_dir) as tree, tree.resolve("/etc/hiera/astute.yaml") as resolved:
             assert resolved.target == "/etc/fuel/cluster/16/astute.yaml"
             assert (resolved.name, resolved.is_file, resolved.is_symlink) == ("astute.yaml", True, True)
 
 
 def test_flattened_symlinks_are_followed(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     for path, text in (
         ("etc/hiera/astute.yaml", "../astute.yaml"),
         ("etc/astute.yaml", "fuel/cluster/16/astute.yaml"),
     ):
-        (node / path).unlink()
-        (node / path).write_text(text)
-    with open_tree(node) as tree, tree.resolve("/etc/hiera/astute.yaml") as resolved:
+        (node_dir / path).unlink()
+        (node_dir / path).write_text(text)
+    with open_tree(node_dir) as tree, tree.resolve("/etc/hiera/astute.yaml") as resolved:
         assert resolved.target == "/etc/fuel/cluster/16/astute.yaml"
-    (node / "etc/hiera/astute.yaml").write_text("/etc/astute.yaml")
-    (node / "etc/hiera/second.yaml").symlink_to("astute.yaml")
-    with open_tree(node) as tree:
+    (node_dir / "etc/hiera/astute.yaml").write_text("/etc/astute.yaml")
+    (node_dir / "etc/hiera/second.yaml").symlink_to("astute.yaml")
+    with open_tree(node_dir) as tree:
         for name in ("astute", "second"):
             with tree.resolve(f"/etc/hiera/{name}.yaml") as resolved:
                 assert resolved.target == "/etc/fuel/cluster/16/astute.yaml"
@@ -55,26 +55,26 @@ def test_flattened_symlinks_are_followed(tmp_path: Path) -> None:
     ],
 )
 def test_ordinary_file_is_not_mistaken_for_a_flattened_symlink(tmp_path: Path, content: bytes) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     (tmp_path / "outside.yaml").write_bytes(b"secret: 1\n")
-    (node / "etc/hiera/{}").write_bytes(b"x: 1\n")
-    (node / "etc/hiera/a: b").write_bytes(b"x: 1\n")
-    (node / "etc/hiera/globals.yaml").write_bytes(content)
-    with open_tree(node) as tree, tree.resolve("/etc/hiera/globals.yaml") as resolved:
+    (node_dir / "etc/hiera/{}").write_bytes(b"x: 1\n")
+    (node_dir / "etc/hiera/a: b").write_bytes(b"x: 1\n")
+    (node_dir / "etc/hiera/globals.yaml").write_bytes(content)
+    with open_tree(node_dir) as tree, tree.resolve("/etc/hiera/globals.yaml") as resolved:
         assert resolved.target == "/etc/hiera/globals.yaml"
 
 
 def test_symlinks_cannot_escape_the_tree(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     outside = tmp_path / "outside"
     outside.mkdir()
     (outside / "x.yaml").write_text("secret: 1\n")
-    hiera = node / "etc/hiera"
+    hiera = node_dir / "etc/hiera"
     (hiera / "up.yaml").symlink_to("../../../outside/x.yaml")
     (hiera / "full.yaml").symlink_to(outside / "x.yaml")
     (hiera / "directory").symlink_to("../../../outside")
     (hiera / "far").symlink_to("../" * 50 + "outside")
-    with open_tree(node) as tree:
+    with open_tree(node_dir) as tree:
         for path in ("up.yaml", "full.yaml", "directory/x.yaml", "far/x.yaml", "../../../outside/x.yaml"):
             try:
                 with tree.resolve(f"/etc/hiera/{path}") as resolved:
@@ -85,15 +85,15 @@ def test_symlinks_cannot_escape_the_tree(tmp_path: Path) -> None:
 
 
 def test_symlink_loops_raise_os_error(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    hiera = node / "etc/hiera"
+    node_dir = create_node(tmp_path)
+    hiera = node_dir / "etc/hiera"
     (hiera / "a.yaml").symlink_to("b.yaml")
     (hiera / "b.yaml").symlink_to("a.yaml")
     (hiera / "text-a.yaml").write_text("text-b.yaml")
     (hiera / "text-b.yaml").write_text("text-a.yaml")
     (hiera / "self.yaml").write_text("self.yaml")
     descriptor_count = count_open_descriptors()
-    with open_tree(node) as tree:
+    with open_tree(node_dir) as tree:
         for name in ("a", "text-a", "self"):
             with pytest.raises(OSError, match="symbolic links"), tree.resolve(f"/etc/hiera/{name}.yaml"):
                 pass
@@ -101,10 +101,10 @@ def test_symlink_loops_raise_os_error(tmp_path: Path) -> None:
 
 
 def test_path_may_resolve_to_a_directory_or_the_root(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    (node / "etc/hiera/up").symlink_to("..")
-    (node / "etc/hiera/top").symlink_to("/")
-    with open_tree(node) as tree:
+    node_dir = create_node(tmp_path)
+    (node_dir / "etc/hiera/up").symlink_to("..")
+    (node_dir / "etc/hiera/top").symlink_to("/")
+    with open_tree(node_dir) as tree:
         for path, expected_entry in (
             ("/etc/hiera/up", "hiera"),
             ("/etc/hiera/top", "etc"),
@@ -115,9 +115,9 @@ def test_path_may_resolve_to_a_directory_or_the_root(tmp_path: Path) -> None:
                 assert expected_entry in os.listdir(directory.descriptor)  # noqa: PTH208  # Path cannot list a descriptor
 
 
-def test_open_directory_resolves_names_like_the_tree(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    hiera = node / "etc/hiera"
+def test_open_directory_resolves_names_the_same_way_as_the_tree(tmp_path: Path) -> None:
+    node_dir = create_node(tmp_path)
+    hiera = node_dir / "etc/hiera"
     (hiera / "deep").mkdir()
     (hiera / "deep/plain.yaml").write_text("a: 1\n")
     (hiera / "deep/up.yaml").symlink_to("../globals.yaml")
@@ -129,7 +129,7 @@ def test_open_directory_resolves_names_like_the_tree(tmp_path: Path) -> None:
     (hiera / "alias").symlink_to("deep")
     descriptor_count = count_open_descriptors()
 
-    def describe(resolve: Callable[[str], AbstractContextManager[ResolvedPath]], name: str) -> object:
+    def resolve_or_get_errno(resolve: Callable[[str], AbstractContextManager[ResolvedPath]], name: str) -> object:
         """Return the comparable parts of a resolved path, or the errno if resolving fails."""
         try:
             with resolve(name) as resolved:
@@ -137,11 +137,13 @@ def test_open_directory_resolves_names_like_the_tree(tmp_path: Path) -> None:
         except OSError as error:
             return error.errno
 
-    with open_tree(node) as tree:
+    with open_tree(node_dir) as tree:
         for path in ("/etc/hiera/deep", "/etc/hiera/alias", "/etc/hiera/deep/directory/deep"):
             with tree.open_directory(path) as directory:
                 for name in (*sorted(os.listdir(directory.descriptor)), "none", "."):  # noqa: PTH208
-                    assert describe(directory.resolve, name) == describe(tree.resolve, f"{path}/{name}"), name
+                    assert resolve_or_get_errno(directory.resolve, name) == resolve_or_get_errno(
+                        tree.resolve, f"{path}/{name}"
+                    ), name
         with pytest.raises(NotADirectoryError), tree.open_directory("/etc/hiera/deep/plain.yaml"):
             pass
         with pytest.raises(FileNotFoundError), tree.open_directory("/etc/hiera/none"):
@@ -150,9 +152,9 @@ def test_open_directory_resolves_names_like_the_tree(tmp_path: Path) -> None:
 
 
 def test_descriptors_are_closed_on_errors(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+    node_dir = create_node(tmp_path)
     descriptor_count = count_open_descriptors()
-    with open_tree(node) as tree:
+    with open_tree(node_dir) as tree:
         for path in ("/etc/hiera/astute.yaml", "/etc/none/x", "/etc/astute.yaml/x", "/etc/hiera"):
             try:
                 with tree.resolve(path):
@@ -171,12 +173,12 @@ PATH_COMPONENTS = st.lists(
 @pytest.fixture(scope="module")
 def node_with_symlinks(tmp_path_factory: pytest.TempPathFactory) -> Path:
     root = tmp_path_factory.mktemp("symlinks")
-    node = create_node(root)
+    node_dir = create_node(root)
     (root / "outside").mkdir()
-    (node / "etc/loop").symlink_to("../etc/hiera")
-    (node / "etc/hiera/out").symlink_to("../../../outside")
-    (node / "etc/hiera/abs").symlink_to("/etc/loop/../hiera")
-    return node
+    (node_dir / "etc/loop").symlink_to("../etc/hiera")
+    (node_dir / "etc/hiera/out").symlink_to("../../../outside")
+    (node_dir / "etc/hiera/abs").symlink_to("/etc/loop/../hiera")
+    return node_dir
 
 
 @settings(max_examples=200)

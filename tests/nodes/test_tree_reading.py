@@ -14,13 +14,13 @@ from tests.nodes.trees import ASTUTE, count_open_descriptors, create_node, open_
 
 
 def test_all_yaml_files_are_read_with_their_attributes(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    nested_dir = node / "etc/hiera/override/configuration"
+    node_dir = create_node(tmp_path)
+    nested_dir = node_dir / "etc/hiera/override/configuration"
     nested_dir.mkdir(parents=True)
     (nested_dir / "cluster.yaml").write_bytes(b"a: 1\n")
     (nested_dir / "cluster.yaml").chmod(0o640)
-    (node / "etc/hiera/README").write_text("no settings")
-    (node / "etc/hiera/.hidden.yaml").write_text("x: 1\n")
+    (node_dir / "etc/hiera/README").write_text("no settings")
+    (node_dir / "etc/hiera/.hidden.yaml").write_text("x: 1\n")
     snapshot = read_node(open_nodes(tmp_path))
     assert list(snapshot.files) == [".hidden.yaml", "astute.yaml", "override/configuration/cluster.yaml"]
     assert snapshot.errors == {}
@@ -33,8 +33,8 @@ def test_all_yaml_files_are_read_with_their_attributes(tmp_path: Path) -> None:
 
 
 def test_unreadable_files_are_reported_and_the_others_are_read(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    hiera = node / "etc/hiera"
+    node_dir = create_node(tmp_path)
+    hiera = node_dir / "etc/hiera"
     (hiera / "large.yaml").write_bytes(b"#" * 101)
     (hiera / "full.yaml").write_bytes(b"#" * 100)
     (hiera / "dangling.yaml").symlink_to("nothing.yaml")
@@ -72,8 +72,8 @@ def test_unreadable_files_are_reported_and_the_others_are_read(tmp_path: Path) -
 
 
 def test_directory_error_applies_to_all_files_below_it(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    hiera = node / "etc/hiera"
+    node_dir = create_node(tmp_path)
+    hiera = node_dir / "etc/hiera"
     (hiera / "plugins").symlink_to("/var/lib/plugins")
     (hiera / "override").mkdir()
     (hiera / "override/again").symlink_to("..")
@@ -87,23 +87,23 @@ def test_directory_error_applies_to_all_files_below_it(tmp_path: Path) -> None:
 
 
 def test_directory_symlink_is_followed(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    (node / "var/plugins").mkdir(parents=True)
-    (node / "var/plugins/ldap.yaml").write_bytes(b"a: 1\n")
-    (node / "etc/hiera/plugins").symlink_to("/var/plugins")
+    node_dir = create_node(tmp_path)
+    (node_dir / "var/plugins").mkdir(parents=True)
+    (node_dir / "var/plugins/ldap.yaml").write_bytes(b"a: 1\n")
+    (node_dir / "etc/hiera/plugins").symlink_to("/var/plugins")
     assert read_node(open_nodes(tmp_path)).files["plugins/ldap.yaml"].target == "/var/plugins/ldap.yaml"
 
 
 def test_symlinked_hiera_directory_is_followed_inside_the_tree(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    (node / "etc/hiera").rename(node / "etc/data")
-    (node / "etc/hiera").symlink_to("/etc/data")
+    node_dir = create_node(tmp_path)
+    (node_dir / "etc/hiera").rename(node_dir / "etc/data")
+    (node_dir / "etc/hiera").symlink_to("/etc/data")
     assert read_node(open_nodes(tmp_path)).files["astute.yaml"].target == "/etc/fuel/cluster/16/astute.yaml"
 
 
 def test_file_with_two_paths_is_read_once(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    hiera = node / "etc/hiera"
+    node_dir = create_node(tmp_path)
+    hiera = node_dir / "etc/hiera"
     (hiera / "globals.yaml").write_bytes(b"a: 1\n")
     (hiera / "alias.yaml").symlink_to("globals.yaml")
     (hiera / "zz.yaml").symlink_to("../astute.yaml")
@@ -117,8 +117,8 @@ def test_file_with_two_paths_is_read_once(tmp_path: Path) -> None:
 
 
 def test_depth_entry_and_size_limits_are_enforced(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
-    directory = node / "etc/hiera"
+    node_dir = create_node(tmp_path)
+    directory = node_dir / "etc/hiera"
     for _ in range(40):
         directory /= "d"
         directory.mkdir()
@@ -175,25 +175,25 @@ def test_nodes_are_read_lazily(tmp_path: Path) -> None:
     assert "late.yaml" in second.files
 
 
-def test_concurrent_swap_for_a_symlink_cannot_escape_the_tree(tmp_path: Path) -> None:
-    node = create_node(tmp_path)
+def test_swapping_a_directory_for_a_symlink_during_a_read_cannot_escape_the_tree(tmp_path: Path) -> None:
+    node_dir = create_node(tmp_path)
     outside = tmp_path / "outside"
     outside.mkdir()
     (outside / "x.yaml").write_bytes(b"secret: 1\n")
-    hiera = node / "etc/hiera"
+    hiera = node_dir / "etc/hiera"
     (hiera / "plugins").mkdir()
     (hiera / "plugins/x.yaml").write_bytes(b"a: 1\n")
     (hiera / "link").symlink_to("../../../outside")
     stop = threading.Event()
 
-    def swap() -> None:
+    def swap_directory_and_symlink() -> None:
         while not stop.is_set():
             (hiera / "plugins").rename(hiera / "kept")
             (hiera / "link").rename(hiera / "plugins")
             (hiera / "plugins").rename(hiera / "link")
             (hiera / "kept").rename(hiera / "plugins")
 
-    worker = threading.Thread(target=swap)
+    worker = threading.Thread(target=swap_directory_and_symlink)
     worker.start()
     try:
         contents = {

@@ -116,10 +116,10 @@ def test_failed_step_leaves_the_old_file_and_no_temp_file(
         except OSError:
             pytest.skip("the file system has no extended attributes")
 
-    def fail(*_: object, **__: object) -> None:
+    def raise_os_error(*_: object, **__: object) -> None:
         raise OSError(code, os.strerror(code))
 
-    monkeypatch.setattr(os, call, fail)
+    monkeypatch.setattr(os, call, raise_os_error)
     with pytest.raises(OSError, match=os.strerror(code)):
         tree_writing.replace(directory.descriptor, open_file, NEW_CONTENT)
     monkeypatch.undo()
@@ -185,11 +185,11 @@ def test_change_just_before_the_rename_is_not_overwritten(
     open_file = directory.inspect_file()
     verify_content = tree_writing._verify_content
 
-    def verify_and_interfere(descriptor: int, content: bytes) -> None:
+    def verify_then_change_file(descriptor: int, content: bytes) -> None:
         verify_content(descriptor, content)
         change(directory.file)
 
-    monkeypatch.setattr(tree_writing, "_verify_content", verify_and_interfere)
+    monkeypatch.setattr(tree_writing, "_verify_content", verify_then_change_file)
     with pytest.raises(FileChangedError, match="changed after it was read"):
         tree_writing.replace(directory.descriptor, open_file, NEW_CONTENT)
     assert not directory.file.exists() or directory.file.read_bytes() != NEW_CONTENT
@@ -210,11 +210,11 @@ def test_create_never_replaces_a_file_that_appears_concurrently(
 ) -> None:
     verify_content = tree_writing._verify_content
 
-    def verify_and_interfere(descriptor: int, content: bytes) -> None:
+    def verify_then_create_file(descriptor: int, content: bytes) -> None:
         verify_content(descriptor, content)
         (directory.path / "y.yaml").write_bytes(b"theirs\n")
 
-    monkeypatch.setattr(tree_writing, "_verify_content", verify_and_interfere)
+    monkeypatch.setattr(tree_writing, "_verify_content", verify_then_create_file)
     with pytest.raises(FileChangedError, match="was created by someone else"):
         tree_writing.create(directory.descriptor, "y.yaml", NEW_CONTENT, 0o640)
     assert (directory.path / "y.yaml").read_bytes() == b"theirs\n"
@@ -259,10 +259,10 @@ def test_failure_to_copy_a_label_keeps_the_old_file(directory: Directory, monkey
         lambda descriptor: {"security.selinux": b"x"} if descriptor == open_file.descriptor else {},
     )
 
-    def refuse(*_: object) -> None:
+    def raise_permission_error(*_: object) -> None:
         raise PermissionError(errno.EPERM, os.strerror(errno.EPERM))
 
-    monkeypatch.setattr(os, "setxattr", refuse)
+    monkeypatch.setattr(os, "setxattr", raise_permission_error)
     with pytest.raises(NodeFileError, match=r"attribute security\.selinux"):
         tree_writing.replace(directory.descriptor, open_file, NEW_CONTENT)
     assert directory.file.read_bytes() == OLD_CONTENT
@@ -272,10 +272,10 @@ def test_failure_to_copy_a_label_keeps_the_old_file(directory: Directory, monkey
 def test_file_system_without_xattrs_is_supported(
     directory: Directory, monkeypatch: pytest.MonkeyPatch, code: int
 ) -> None:
-    def refuse(*_: object) -> list[str]:
+    def raise_unsupported(*_: object) -> list[str]:
         raise OSError(code, os.strerror(code))
 
-    monkeypatch.setattr(os, "listxattr", refuse)
+    monkeypatch.setattr(os, "listxattr", raise_unsupported)
     tree_writing.replace(directory.descriptor, directory.inspect_file(), NEW_CONTENT)
     assert directory.file.read_bytes() == NEW_CONTENT
 
@@ -318,7 +318,7 @@ def test_hard_link_from_a_killed_create_is_removed_immediately(directory: Direct
     tree_writing.replace(directory.descriptor, directory.inspect_file(), NEW_CONTENT)
 
 
-WRITER = """
+WRITER_SCRIPT = """
     import os, sys
     from configdb_sync.nodes import tree_writing
     directory = os.open(sys.argv[1], os.O_RDONLY | os.O_DIRECTORY)
@@ -331,17 +331,18 @@ WRITER = """
 """
 
 
-def start_writer(path: Path, count: int) -> subprocess.Popen[bytes]:
+def start_writer(path: Path, write_count: int) -> subprocess.Popen[bytes]:
+    """Start a process that replaces the file ``write_count`` times, and wait until it is ready."""
     writer = subprocess.Popen(
-        [sys.executable, "-c", textwrap.dedent(WRITER), str(path), str(count)], stdout=subprocess.PIPE
+        [sys.executable, "-c", textwrap.dedent(WRITER_SCRIPT), str(path), str(write_count)], stdout=subprocess.PIPE
     )
     assert writer.stdout is not None
     assert writer.stdout.readline() == b"ready\n"
     return writer
 
 
-def is_complete(content: bytes) -> bool:
-    """Return whether ``content`` is the original file or one whole version that ``WRITER`` wrote."""
+def is_complete_version(content: bytes) -> bool:
+    """Return whether ``content`` is the original file or one whole version that ``WRITER_SCRIPT`` wrote."""
     version_number, _, letters = content.partition(b": ")
     return content == OLD_CONTENT or (
         len(letters) == 100_001 and letters == bytes([ord("a") + int(version_number) % 26]) * 100_000 + b"\n"
@@ -351,10 +352,10 @@ def is_complete(content: bytes) -> bool:
 def test_concurrent_reader_sees_only_complete_files(directory: Directory) -> None:
     """W01."""
     writer = start_writer(directory.path, 200)
-    reads = 0
-    while writer.poll() is None or reads < 1000:
-        assert is_complete(directory.file.read_bytes())
-        reads += 1
+    read_count = 0
+    while writer.poll() is None or read_count < 1000:
+        assert is_complete_version(directory.file.read_bytes())
+        read_count += 1
     assert writer.wait() == 0
     assert writer.stdout is not None
     writer.stdout.close()
@@ -364,14 +365,14 @@ def test_concurrent_reader_sees_only_complete_files(directory: Directory) -> Non
 
 def test_killed_writer_leaves_a_complete_file(directory: Directory) -> None:
     """W01: the writer is killed at varying points, and its temporary files are removed later."""
-    for pause in (0.0, 0.005, 0.011, 0.017, 0.023, 0.031):
+    for delay_seconds in (0.0, 0.005, 0.011, 0.017, 0.023, 0.031):
         writer = start_writer(directory.path, 1_000_000)
-        time.sleep(pause)
+        time.sleep(delay_seconds)
         writer.send_signal(signal.SIGKILL)
         writer.wait()
         assert writer.stdout is not None
         writer.stdout.close()
-        assert is_complete(directory.file.read_bytes())
+        assert is_complete_version(directory.file.read_bytes())
         assert all(
             name == "x.yaml" or tree_writing._TEMP_NAME_PATTERN.fullmatch(name) for name in directory.list_names()
         )

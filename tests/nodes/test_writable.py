@@ -17,23 +17,23 @@ from configdb_sync.nodes.node_files import NodeFile, Nodes, NodeSnapshot
 from configdb_sync.nodes.writable import parse_writable_setting
 from configdb_sync.settings.loader import DEFAULT_WRITABLE
 from tests.nodes.shell import ShellRpc
-from tests.nodes.trees import ASTUTE, create_node, snapshot
+from tests.nodes.trees import ASTUTE, create_node, snapshot_tree
 
 NEW_CONTENT = b"uid: '46'\ndeployment_id: 16\nmore: 1\n"
 NodesFactory = Callable[..., Nodes]
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Path:
+def node_dir(tmp_path: Path) -> Path:
     return create_node(tmp_path)
 
 
 @pytest.fixture(params=["directory", "mcollective"])
-def open_nodes(request: pytest.FixtureRequest, node: Path) -> NodesFactory:
+def open_nodes(request: pytest.FixtureRequest, node_dir: Path) -> NodesFactory:
     def create(writable: Sequence[str] = DEFAULT_WRITABLE, env: int = 16, **options: Any) -> Nodes:
         if request.param == "directory":
-            return DirectoryNodes(node.parent, env=env, writable=writable)
-        return MCollectiveNodes(ShellRpc(**options), env=env, root=str(node), writable=writable)
+            return DirectoryNodes(node_dir.parent, env=env, writable=writable)
+        return MCollectiveNodes(ShellRpc(**options), env=env, root=str(node_dir), writable=writable)
 
     return create
 
@@ -50,12 +50,12 @@ def replace_with_symlink(path: Path, target: str) -> None:
 
 
 @pytest.fixture
-def role_file(node: Path) -> Path:
+def role_file(node_dir: Path) -> Path:
     """The role file that /etc/astute.yaml points to after fuel-astute's connect_facts."""
-    path = node / "etc/primary-controller.yaml"
+    path = node_dir / "etc/primary-controller.yaml"
     path.write_bytes(ASTUTE)
-    replace_with_symlink(node / "etc/astute.yaml", "primary-controller.yaml")
-    replace_with_symlink(node / "etc/hiera/astute.yaml", "../astute.yaml")
+    replace_with_symlink(node_dir / "etc/astute.yaml", "primary-controller.yaml")
+    replace_with_symlink(node_dir / "etc/hiera/astute.yaml", "../astute.yaml")
     return path
 
 
@@ -69,69 +69,71 @@ def test_role_file_is_written_if_astute_yaml_links_to_it(open_nodes: NodesFactor
 
 
 def test_role_file_is_not_written_if_astute_yaml_links_elsewhere(
-    open_nodes: NodesFactory, node: Path, role_file: Path
+    open_nodes: NodesFactory, node_dir: Path, role_file: Path
 ) -> None:
-    replace_with_symlink(node / "etc/hiera/other.yaml", "../other-role.yaml")
-    (node / "etc/other-role.yaml").write_bytes(ASTUTE)
+    replace_with_symlink(node_dir / "etc/hiera/other.yaml", "../other-role.yaml")
+    (node_dir / "etc/other-role.yaml").write_bytes(ASTUTE)
     nodes = open_nodes()
     file = read_file(nodes, "other.yaml")
-    before = snapshot(node)
+    before = snapshot_tree(node_dir)
     with pytest.raises(
-        NodeFileError, match=r"resolves to /etc/other-role\.yaml, .*writable setting allows /etc/hiera,"
+        NodeFileError, match=r"resolves to /etc/other-role\.yaml, .*'writable' setting allows /etc/hiera,"
     ):
         nodes.write("46", "other.yaml", NEW_CONTENT, file)
-    assert snapshot(node) == before
+    assert snapshot_tree(node_dir) == before
 
 
-def test_role_pattern_matches_only_a_plain_file_name(open_nodes: NodesFactory, node: Path) -> None:
-    (node / "etc/deep").mkdir()
+def test_role_pattern_matches_only_a_plain_file_name(open_nodes: NodesFactory, node_dir: Path) -> None:
+    (node_dir / "etc/deep").mkdir()
     for target in ("deep/role.yaml", "shadow", "role.yaml.bak"):
-        (node / "etc" / target).write_bytes(ASTUTE)
-        replace_with_symlink(node / "etc/astute.yaml", target)
-        replace_with_symlink(node / "etc/hiera/astute.yaml", "../astute.yaml")
+        (node_dir / "etc" / target).write_bytes(ASTUTE)
+        replace_with_symlink(node_dir / "etc/astute.yaml", target)
+        replace_with_symlink(node_dir / "etc/hiera/astute.yaml", "../astute.yaml")
         nodes = open_nodes()
-        with pytest.raises(NodeFileError, match="writable setting allows"):
+        with pytest.raises(NodeFileError, match="'writable' setting allows"):
             nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes))
-        assert (node / "etc" / target).read_bytes() == ASTUTE
+        assert (node_dir / "etc" / target).read_bytes() == ASTUTE
 
 
 def test_astute_link_retargeted_after_reading_is_detected(
-    open_nodes: NodesFactory, node: Path, role_file: Path
+    open_nodes: NodesFactory, node_dir: Path, role_file: Path
 ) -> None:
-    (node / "etc/compute.yaml").write_bytes(ASTUTE)
+    (node_dir / "etc/compute.yaml").write_bytes(ASTUTE)
     nodes = open_nodes()
     file = read_file(nodes)
-    replace_with_symlink(node / "etc/hiera/astute.yaml", "../primary-controller.yaml")
-    replace_with_symlink(node / "etc/astute.yaml", "compute.yaml")
+    replace_with_symlink(node_dir / "etc/hiera/astute.yaml", "../primary-controller.yaml")
+    replace_with_symlink(node_dir / "etc/astute.yaml", "compute.yaml")
     with pytest.raises((NodeFileError, FileChangedError)):
         nodes.write("46", "astute.yaml", NEW_CONTENT, file)
     assert role_file.read_bytes() == ASTUTE
 
 
-def test_directory_of_another_environment_is_not_written(open_nodes: NodesFactory, node: Path) -> None:
-    other_directory = node / "etc/fuel/cluster/17"
+def test_directory_of_another_environment_is_not_written(open_nodes: NodesFactory, node_dir: Path) -> None:
+    other_directory = node_dir / "etc/fuel/cluster/17"
     other_directory.mkdir()
     (other_directory / "astute.yaml").write_bytes(ASTUTE)
-    replace_with_symlink(node / "etc/astute.yaml", "fuel/cluster/17/astute.yaml")
-    replace_with_symlink(node / "etc/hiera/astute.yaml", "../astute.yaml")
+    replace_with_symlink(node_dir / "etc/astute.yaml", "fuel/cluster/17/astute.yaml")
+    replace_with_symlink(node_dir / "etc/hiera/astute.yaml", "../astute.yaml")
     nodes = open_nodes()
     file = read_file(nodes)
-    with pytest.raises(NodeFileError, match=r"cluster/17/astute\.yaml.*writable setting allows .*/etc/fuel/cluster/16"):
+    with pytest.raises(
+        NodeFileError, match=r"cluster/17/astute\.yaml.*'writable' setting allows .*/etc/fuel/cluster/16"
+    ):
         nodes.write("46", "astute.yaml", NEW_CONTENT, file)
     assert open_nodes(env=17).write("46", "astute.yaml", NEW_CONTENT, file).content == NEW_CONTENT
 
 
-def test_only_configured_paths_are_written(open_nodes: NodesFactory, node: Path) -> None:
-    (node / "srv/directory").mkdir(parents=True)
-    (node / "srv/plugin.yaml").write_bytes(b"x: 1\n")
-    replace_with_symlink(node / "etc/hiera/plugin.yaml", "../../srv/plugin.yaml")
-    replace_with_symlink(node / "etc/hiera/directory", "../../srv/directory")
-    with pytest.raises(NodeFileError, match="writable setting allows"):
+def test_only_configured_paths_are_written(open_nodes: NodesFactory, node_dir: Path) -> None:
+    (node_dir / "srv/directory").mkdir(parents=True)
+    (node_dir / "srv/plugin.yaml").write_bytes(b"x: 1\n")
+    replace_with_symlink(node_dir / "etc/hiera/plugin.yaml", "../../srv/plugin.yaml")
+    replace_with_symlink(node_dir / "etc/hiera/directory", "../../srv/directory")
+    with pytest.raises(NodeFileError, match="'writable' setting allows"):
         open_nodes().write("46", "directory/new.yaml", NEW_CONTENT, None)
     nodes = open_nodes(["/srv/"])
     assert nodes.write("46", "plugin.yaml", NEW_CONTENT, read_file(nodes, "plugin.yaml")).content == NEW_CONTENT
     assert nodes.write("46", "directory/new.yaml", NEW_CONTENT, None).target == "/srv/directory/new.yaml"
-    with pytest.raises(NodeFileError, match=r"writable setting allows /srv\)"):
+    with pytest.raises(NodeFileError, match=r"'writable' setting allows /srv\)"):
         nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes))
 
 
@@ -158,7 +160,7 @@ def test_only_configured_paths_are_written(open_nodes: NodesFactory, node: Path)
     ],
 )
 def test_overly_broad_or_malformed_entry_is_rejected(entry: str) -> None:
-    with pytest.raises(SettingsError, match="writable setting is invalid"):
+    with pytest.raises(SettingsError, match="'writable' setting is invalid"):
         parse_writable_setting(["/etc/hiera", entry], 16)
 
 

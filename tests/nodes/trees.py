@@ -16,18 +16,18 @@ ASTUTE = b"uid: '46'\ndeployment_id: 16\n"
 
 def create_node(root: Path, node_id: str = "46", env: int = 16, *, absolute: bool = False) -> Path:
     """Create a node tree with the symlink layout of Fuel 9, using relative or absolute links."""
-    node = root / f"node-{node_id}"
-    cluster = node / f"etc/fuel/cluster/{env}"
+    node_dir = root / f"node-{node_id}"
+    cluster = node_dir / f"etc/fuel/cluster/{env}"
     cluster.mkdir(parents=True)
     (cluster / "astute.yaml").write_bytes(ASTUTE)
-    (node / "etc/hiera").mkdir()
+    (node_dir / "etc/hiera").mkdir()
     if absolute:
-        (node / "etc/hiera/astute.yaml").symlink_to("/etc/astute.yaml")
-        (node / "etc/astute.yaml").symlink_to(f"/etc/fuel/cluster/{env}/astute.yaml")
+        (node_dir / "etc/hiera/astute.yaml").symlink_to("/etc/astute.yaml")
+        (node_dir / "etc/astute.yaml").symlink_to(f"/etc/fuel/cluster/{env}/astute.yaml")
     else:
-        (node / "etc/hiera/astute.yaml").symlink_to("../astute.yaml")
-        (node / "etc/astute.yaml").symlink_to(f"fuel/cluster/{env}/astute.yaml")
-    return node
+        (node_dir / "etc/hiera/astute.yaml").symlink_to("../astute.yaml")
+        (node_dir / "etc/astute.yaml").symlink_to(f"fuel/cluster/{env}/astute.yaml")
+    return node_dir
 
 
 def open_nodes(root: Path) -> DirectoryNodes:
@@ -44,7 +44,7 @@ def read_node_file(nodes: DirectoryNodes, path: str, node_id: str = "46") -> Nod
     return read_node(nodes, node_id).files[path]
 
 
-def snapshot(root: Path) -> dict[str, tuple[object, ...]]:
+def snapshot_tree(root: Path) -> dict[str, tuple[object, ...]]:
     """Return the mode, owner, group and content digest of every path below ``root``."""
     entries: dict[str, tuple[object, ...]] = {}
     for path in sorted(root.rglob("*")):
@@ -60,20 +60,20 @@ def snapshot(root: Path) -> dict[str, tuple[object, ...]]:
 
 
 def get_permissions(entry: tuple[object, ...]) -> tuple[object, ...]:
-    """Return the mode, owner and group from an entry of a ``snapshot``."""
+    """Return the mode, owner and group from an entry of a ``snapshot_tree``."""
     mode, owner, group, _content = entry
     return mode, owner, group
 
 
 def is_directory(entry: tuple[object, ...]) -> bool:
-    """Return whether an entry of a ``snapshot`` describes a directory."""
+    """Return whether an entry of a ``snapshot_tree`` describes a directory."""
     mode, *_ = entry
     return isinstance(mode, int) and stat.S_ISDIR(mode)
 
 
 @contextmanager
-def open_tree(node: Path) -> Iterator[NodeTree]:
-    root_fd = os.open(node, os.O_RDONLY | os.O_DIRECTORY)
+def open_tree(node_dir: Path) -> Iterator[NodeTree]:
+    root_fd = os.open(node_dir, os.O_RDONLY | os.O_DIRECTORY)
     try:
         yield NodeTree(root_fd)
     finally:

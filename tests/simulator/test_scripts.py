@@ -167,7 +167,7 @@ def test_chunked_reading_matches_the_shell(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "command", ["ls", "sh -c 'id'", "'", "", CommandBuilder().read([b"/x"]).replace("find", "fond")]
+    "command", ["ls", "sh -c 'id'", "'", "", CommandBuilder().build_read_command([b"/x"]).replace("find", "fond")]
 )
 def test_unknown_commands_are_not_found(command: str) -> None:
     assert execute(Tree({}), command).exit_code == 127

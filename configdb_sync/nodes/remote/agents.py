@@ -38,9 +38,9 @@ class Agents:
         for outcome in self.rpc.call(SHELL_AGENT, SHELL_ACTION, {"cmd": command}, node_ids, timeout=self.timeout):
             yield outcome.identity, parse_command_output(outcome)
 
-    def run_each(self, commands: dict[str, str]) -> Iterator[tuple[str, CommandOutput | NodeError]]:
+    def run_each(self, commands_by_node: dict[str, str]) -> Iterator[tuple[str, CommandOutput | NodeError]]:
         """Run a different command on each node and yield the outputs as they arrive. Raises ``BusError``."""
-        requests = {node_id: {"cmd": command} for node_id, command in commands.items()}
+        requests = {node_id: {"cmd": command} for node_id, command in commands_by_node.items()}
         for outcome in self.rpc.call_each(SHELL_AGENT, SHELL_ACTION, requests, timeout=self.timeout):
             yield outcome.identity, parse_command_output(outcome)
 
@@ -84,12 +84,12 @@ def parse_command_output(outcome: Outcome) -> CommandOutput | NodeError:
     agent_error = get_agent_error(outcome)
     if agent_error is not None or not isinstance(outcome, Reply):
         return agent_error or NodeError("the node's reply is malformed", node=outcome.identity)
-    data = outcome.data
+    outputs = outcome.data
     try:
-        exit_code = data.get("exit_code")
+        exit_code = outputs.get("exit_code")
         if isinstance(exit_code, bool) or not isinstance(exit_code, int):
             raise OutputError("the exit code is missing")
-        return CommandOutput(_to_bytes(data.get("stdout")), _to_bytes(data.get("stderr")), exit_code)
+        return CommandOutput(_to_bytes(outputs.get("stdout")), _to_bytes(outputs.get("stderr")), exit_code)
     except OutputError as error:
         return NodeError(f"the node's reply is malformed: {error}", node=outcome.identity)
 
@@ -124,12 +124,12 @@ class UploadPart:
     content: bytes = field(repr=False)
 
 
-def split_upload(content: bytes, limit: int = MAX_UPLOAD_BYTES) -> list[UploadPart]:
+def split_upload(content: bytes, max_part_bytes: int = MAX_UPLOAD_BYTES) -> list[UploadPart]:
     """Split ``content`` into parts that the ``uploadfile`` agent accepts (B19). Empty content has no parts.
 
     The agent validates content against ``^.+$``, so a part that consists only of newlines is padded.
     """
-    chunks = [content[offset : offset + limit] for offset in range(0, len(content), limit)]
+    chunks = [content[offset : offset + max_part_bytes] for offset in range(0, len(content), max_part_bytes)]
     if len(chunks) == 1 and content.strip(b"\n"):
         return [UploadPart(SINGLE_PART_NAME, content)]
     return [

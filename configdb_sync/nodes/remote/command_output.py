@@ -19,7 +19,12 @@ from dataclasses import dataclass, field
 from configdb_sync.errors import NodeFileError
 from configdb_sync.nodes import node_files
 from configdb_sync.nodes.node_files import MAX_HIERA_YAML_BYTES, escape_name
-from configdb_sync.nodes.remote.commands import MAX_ARGUMENT_BYTES, MAX_CHUNK_BATCH_BYTES, FileChunk, measure_argument
+from configdb_sync.nodes.remote.commands import (
+    MAX_ARGUMENT_BYTES,
+    MAX_CHUNK_BATCH_BYTES,
+    FileChunk,
+    count_argument_bytes,
+)
 
 _MAX_ERROR_LENGTH = 200
 _TIMEOUT_EXIT_CODES = frozenset({124, 137})
@@ -149,8 +154,8 @@ def _parse_file_state(text: bytes) -> FileState:
     if match is None:
         raise OutputError("the output has malformed file metadata")
     kind = match["kind"].decode("latin-1")
-    numbers = (int(match["mode"], 8), int(match["owner"]), int(match["group"]), int(match["size"]))
-    return FileState(kind, *numbers, match["stamp"])
+    mode_owner_group_size = (int(match["mode"], 8), int(match["owner"]), int(match["group"]), int(match["size"]))
+    return FileState(kind, *mode_owner_group_size, match["stamp"])
 
 
 @dataclass
@@ -189,7 +194,7 @@ class _ListingParser:
         self._listing = FileListing()
 
     def parse(self) -> FileListing:
-        if self._read_record() != _HEADER:
+        if self._read_until() != _HEADER:
             raise OutputError("the output does not start with the expected header")
         self._parse_hiera_yaml()
         try:
@@ -203,30 +208,31 @@ class _ListingParser:
         self._listing.is_complete = True
         return self._listing
 
-    def _read_record(self, terminator: bytes = b"\0") -> bytes:
-        position = self._content.find(terminator, self._offset)
-        if position < 0:
+    def _read_until(self, terminator: bytes = b"\0") -> bytes:
+        """Return the bytes up to the next ``terminator`` and move past it. Raises ``OutputError`` if there is none."""
+        terminator_offset = self._content.find(terminator, self._offset)
+        if terminator_offset < 0:
             raise OutputError("the file listing is truncated; the node may have too many files")
-        record = self._content[self._offset : position]
-        self._offset = position + 1
+        record = self._content[self._offset : terminator_offset]
+        self._offset = terminator_offset + 1
         return record
 
     def _parse_hiera_yaml(self) -> None:
         if self._content.startswith(b"h ", self._offset):
-            content = decode_base64(self._read_record().removeprefix(b"h "))
+            content = decode_base64(self._read_until().removeprefix(b"h "))
             self._listing.hiera_yaml = content if len(content) <= MAX_HIERA_YAML_BYTES else None
 
     def _parse_record(self) -> None:
         """Parse the next record, whose first letter gives its type. ``scripts/read.sh`` documents the types."""
-        record = self._read_record()
+        record = self._read_until()
         tag, payload = record[:2], record[2:]  # the tag is a letter and a space
-        state, separator, path = payload.partition(b" /")
+        metadata, separator, path = payload.partition(b" /")
         if record == b"s":
-            self._parse_content_section()
+            self._parse_digests_and_contents()
         elif tag == b"f " and separator:
-            self._listing.entries[b"/" + path] = _parse_file_state(state)
+            self._listing.entries[b"/" + path] = _parse_file_state(metadata)
         elif tag == b"t " and payload.startswith(b"/"):
-            self._listing.targets[payload] = self._read_record().removesuffix(b"\n.")
+            self._listing.targets[payload] = self._read_until().removesuffix(b"\n.")
         elif tag == b"x " and payload.startswith(b"/"):
             self._listing.oversized.add(payload)
         elif tag == b"u " and payload.startswith(b"/"):
@@ -234,17 +240,17 @@ class _ListingParser:
         else:
             raise OutputError("the output has a record of unknown type")
 
-    def _parse_content_section(self) -> None:
+    def _parse_digests_and_contents(self) -> None:
         """Parse a block of digests and the file contents that follow it."""
         paths = []
-        while line := self._read_record(b"\n"):
+        while line := self._read_until(b"\n"):
             paths.append(self._parse_digest_line(line))
         for path in paths if self._with_contents else ():
-            end = self._offset + self._listing.entries[path].size
-            content = self._content[self._offset : end]
+            end_offset = self._offset + self._listing.entries[path].size
+            content = self._content[self._offset : end_offset]
             if hashlib.sha256(content).hexdigest() == self._listing.digests[path]:
                 self._listing.contents[path] = content
-            self._offset = end
+            self._offset = end_offset
 
     def _parse_digest_line(self, line: bytes) -> bytes:
         """Record the digest from one line of ``sha256sum`` output, and return the file's path."""
@@ -275,7 +281,7 @@ class ChunkedDownload:
     size: int
     state: FileState | None = None
     digest: str = ""
-    parts: list[bytes] = field(default_factory=list)
+    received_chunks: list[bytes] = field(default_factory=list)
     received_bytes: int = 0
     content: bytes | None = None
     error: NodeFileError | None = None
@@ -286,19 +292,21 @@ class ChunkedDownload:
         return self.content is None and self.error is None
 
     def feed(self, chunk: FileChunk, lines: Sequence[bytes]) -> None:
-        """Process the output lines for one chunk. Raises ``OutputError``."""
+        """Add a chunk from its output lines, or fail or restart the download if they require it. Raises
+        ``OutputError``.
+        """
         state_before, digest, encoded_content, state_after, encoded_error = lines
         if not state_before:
-            self._fail(NodeFileError("the file no longer exists"))
+            self._abort(NodeFileError("the file no longer exists"))
             return
         state = _parse_file_state(state_before)
         if state.kind != "f":
-            self._fail(NodeFileError("the path is not a regular file"))
+            self._abort(NodeFileError("the path is not a regular file"))
         elif state.size > self.max_bytes:
-            self._fail(node_files.build_file_too_large_error(self.max_bytes))
+            self._abort(node_files.build_file_too_large_error(self.max_bytes))
         elif encoded_error:
             reason, hint = parse_system_error(decode_base64(encoded_error))
-            self._fail(NodeFileError(f"cannot be read: {reason}", hint=hint))
+            self._abort(NodeFileError(f"cannot be read: {reason}", hint=hint))
         elif not state_after or _parse_file_state(state_after) != state or (chunk.offset and self.state != state):
             self._restart()
         else:
@@ -308,40 +316,41 @@ class ChunkedDownload:
         """Add a chunk. After the last one, set ``content`` if the digest matches, or else restart the download."""
         if not chunk.offset:
             self.state, self.digest, self.size = state, digest.decode("ascii", "replace"), state.size
-        stream = decompress_output(encoded_content, chunk.length)
-        if not stream.is_complete:
+        decompressed = decompress_output(encoded_content, chunk.length)
+        if not decompressed.is_complete:
             raise OutputError("a file chunk is truncated")
-        self.parts.append(stream.content)
-        self.received_bytes += len(stream.content)
-        if self.received_bytes < state.size and len(stream.content) == chunk.length:
+        self.received_chunks.append(decompressed.content)
+        self.received_bytes += len(decompressed.content)
+        if self.received_bytes < state.size and len(decompressed.content) == chunk.length:
             return
-        content = b"".join(self.parts)
+        content = b"".join(self.received_chunks)
         if self.received_bytes == state.size and hashlib.sha256(content).hexdigest() == self.digest:
-            self.content, self.parts = content, []
+            self.content, self.received_chunks = content, []
         else:
             self._restart()
 
     def _restart(self) -> None:
+        """Discard the received chunks and use up one attempt. Sets ``error`` if it was the last."""
         self.attempts_left -= 1
-        self.parts, self.received_bytes, self.state = [], 0, None
+        self.received_chunks, self.received_bytes, self.state = [], 0, None
         if self.attempts_left <= 0:
             self.error = node_files.build_concurrent_write_error()
 
-    def _fail(self, error: NodeFileError) -> None:
-        self.error, self.parts = error, []
+    def _abort(self, error: NodeFileError) -> None:
+        self.error, self.received_chunks = error, []
 
 
 def plan_next_chunks(downloads: Iterable[ChunkedDownload]) -> list[FileChunk]:
     """Return the next chunks to request, covering as many files as fit in one command and one reply."""
     chunks: list[FileChunk] = []
-    reply_budget, argument_budget = MAX_CHUNK_BATCH_BYTES, MAX_ARGUMENT_BYTES
+    reply_bytes_left, argument_bytes_left = MAX_CHUNK_BATCH_BYTES, MAX_ARGUMENT_BYTES
     for download in downloads:
-        length = min(max(download.size - download.received_bytes, 1), reply_budget)
-        argument_budget -= measure_argument(download.path) + _RANGE_ARGUMENT_BYTES
-        if chunks and (argument_budget < 0 or length <= 0):
+        length = min(max(download.size - download.received_bytes, 1), reply_bytes_left)
+        argument_bytes_left -= count_argument_bytes(download.path) + _RANGE_ARGUMENT_BYTES
+        if chunks and (argument_bytes_left < 0 or length <= 0):
             break
         chunks.append(FileChunk(download.path, download.received_bytes, length))
-        reply_budget -= length + _CHUNK_OVERHEAD_BYTES
+        reply_bytes_left -= length + _CHUNK_OVERHEAD_BYTES
     return chunks
 
 

@@ -54,7 +54,7 @@ class CommandBuilder:
         """The path of the Hiera directory, including ``root``."""
         return self.root + HIERA_DIR
 
-    def read(self, directories: Sequence[bytes], *, contents: bool = True) -> str:
+    def build_read_command(self, directories: Sequence[bytes], *, contents: bool = True) -> str:
         """Return a command that prints ``hiera.yaml`` and the settings files below ``directories``.
 
         If ``contents`` is false, the settings files are only listed. ``parse_listing`` parses the output.
@@ -72,50 +72,62 @@ class CommandBuilder:
             *directories,
         )
 
-    def read_chunks(self, chunks: Sequence[FileChunk]) -> str:
+    def build_chunks_command(self, chunks: Sequence[FileChunk]) -> str:
         """Return a command that prints the given file chunks."""
         arguments = [argument for chunk in chunks for argument in (chunk.path, chunk.offset, chunk.length)]
         return self._build_command("chunks", *arguments)
 
-    def begin_replace(self, file: NodeFile, temp_name: str, parts: Sequence[str], link: str = "") -> str:
-        """Return a command that prepares to replace ``file``. If ``link`` is given, it must point to the file."""
+    def build_begin_replace_command(
+        self, file: NodeFile, temp_name: str, part_names: Sequence[str], required_link: str = ""
+    ) -> str:
+        """Return a command that prepares to replace ``file``. A ``required_link`` must point to the file."""
         return self._build_command(
-            "replace-begin", *self._build_file_arguments(file), temp_name, link and self.root + link, *parts
+            "replace-begin",
+            *self._build_file_arguments(file),
+            temp_name,
+            required_link and self.root + required_link,
+            *part_names,
         )
 
-    def finish_replace(self, file: NodeFile, new_sha256: str, temp_name: str, parts: Sequence[str]) -> str:
+    def build_finish_replace_command(
+        self, file: NodeFile, new_sha256: str, temp_name: str, part_names: Sequence[str]
+    ) -> str:
         """Return a command that verifies the uploaded content and moves it over ``file``."""
-        return self._build_command("replace-end", *self._build_file_arguments(file), new_sha256, temp_name, *parts)
+        return self._build_command("replace-end", *self._build_file_arguments(file), new_sha256, temp_name, *part_names)
 
-    def begin_create(self, path: str, temp_name: str, writable: Sequence[str], parts: Sequence[str]) -> str:
-        """Return a command that prepares to create a file, provided that it is at or below a ``writable`` path."""
-        allowed_paths = [self.root + allowed_path for allowed_path in writable]
+    def build_begin_create_command(
+        self, path: str, temp_name: str, writable_paths: Sequence[str], part_names: Sequence[str]
+    ) -> str:
+        """Return a command that prepares to create a file, if it is at or below one of ``writable_paths``."""
+        allowed_paths = [self.root + allowed_path for allowed_path in writable_paths]
         return self._build_command(
-            "create-begin", self.hiera_dir, path, temp_name, len(allowed_paths), *allowed_paths, *parts
+            "create-begin", self.hiera_dir, path, temp_name, len(allowed_paths), *allowed_paths, *part_names
         )
 
-    def finish_create(self, directory: str, path: str, new_sha256: str, temp_name: str, parts: Sequence[str]) -> str:
-        """Return a command that verifies the upload and links it into the directory reported by ``begin_create``."""
+    def build_finish_create_command(
+        self, directory: str, path: str, new_sha256: str, temp_name: str, part_names: Sequence[str]
+    ) -> str:
+        """Return a command that verifies the upload and links the new file into ``directory``."""
         return self._build_command(
-            "create-end", directory, self.hiera_dir, path, new_sha256, f"{NEW_FILE_MODE:04o}", temp_name, *parts
+            "create-end", directory, self.hiera_dir, path, new_sha256, f"{NEW_FILE_MODE:04o}", temp_name, *part_names
         )
 
-    def remove(self, file: NodeFile) -> str:
+    def build_remove_command(self, file: NodeFile) -> str:
         """Return the command that removes a file."""
         return self._build_command("remove", self.hiera_dir, file.path, self.root + file.target, file.sha256)
 
-    def discard(self, directory: str, temp_name: str, path: str) -> str:
+    def build_discard_command(self, directory: str, temp_name: str, path: str) -> str:
         """Return a command that cleans up after a failed write. ``directory`` already includes ``root``."""
         return self._build_command("discard", directory, temp_name, self.hiera_dir, path)
 
-    def run_ruby(self, program: bytes, *arguments: str) -> str:
+    def build_ruby_command(self, program: bytes, *arguments: str) -> str:
         """Return a command that runs a Ruby program. The program is visible in the node's process list."""
         return self._build_command("ruby", base64.b64encode(gzip.compress(program, mtime=0)), *arguments)
 
     def _build_file_arguments(self, file: NodeFile) -> tuple[str, str, str]:
         return f"{self.hiera_dir}/{file.path}", self.root + file.target, file.sha256
 
-    def _build_command(self, name: str, *arguments: str | bytes | int) -> str:
+    def _build_command(self, script_name: str, *arguments: str | bytes | int) -> str:
         string_arguments = [
             argument.decode("utf-8") if isinstance(argument, bytes) else str(argument) for argument in arguments
         ]
@@ -126,22 +138,22 @@ class CommandBuilder:
             str(self.timeout),
             "sh",
             "-c",
-            load_script(name),
-            name,
+            load_script(script_name),
+            script_name,
             *string_arguments,
         ]
         return shlex.join(words)
 
 
-def measure_argument(name: str) -> int:
-    """Return the number of bytes that ``name`` takes in a command after shell quoting."""
-    return len(shlex.quote(name).encode()) + 1
+def count_argument_bytes(argument: str) -> int:
+    """Return the number of bytes that ``argument`` takes in a command after shell quoting."""
+    return len(shlex.quote(argument).encode()) + 1
 
 
 @functools.cache
 def load_script(name: str) -> str:
     """Return a script with its shared preamble, stripped of comments, indentation and blank lines."""
     directory = files(__package__) / "scripts"
-    parts = ["environment", name] if name in _STANDALONE_SCRIPTS else ["environment", "common", name]
-    source = "".join((directory / f"{part}.sh").read_text(encoding="utf-8") for part in parts)
+    script_names = ["environment", name] if name in _STANDALONE_SCRIPTS else ["environment", "common", name]
+    source = "".join((directory / f"{script_name}.sh").read_text(encoding="utf-8") for script_name in script_names)
     return re.sub(r"^(?:[ ]+|[ ]*#.*\n|\n)", "", source, flags=re.MULTILINE)

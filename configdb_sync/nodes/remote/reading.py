@@ -35,7 +35,7 @@ from configdb_sync.nodes.remote.command_output import (
     plan_next_chunks,
     split_chunk_output,
 )
-from configdb_sync.nodes.remote.commands import MAX_ARGUMENT_BYTES, CommandBuilder, FileChunk, measure_argument
+from configdb_sync.nodes.remote.commands import MAX_ARGUMENT_BYTES, CommandBuilder, FileChunk, count_argument_bytes
 
 NextStep = str | NodeSnapshot | NodeError
 """The next command to run, or the final snapshot or error."""
@@ -52,9 +52,9 @@ class RemoteNodeReader:
     _downloads: dict[str, ChunkedDownload] = field(default_factory=dict)
     _files: dict[str, NodeFile] = field(default_factory=dict)
     _errors: dict[str, NodeFileError] = field(default_factory=dict)
-    _targets: dict[str, str] = field(default_factory=dict)
-    _directories: dict[bytes, FileState] = field(default_factory=dict)
-    _roots: list[bytes] = field(default_factory=list)
+    _targets_by_path: dict[str, str] = field(default_factory=dict)
+    _directory_states: dict[bytes, FileState] = field(default_factory=dict)
+    _directories_to_list: list[bytes] = field(default_factory=list)
     _with_contents: bool = True
     _prefetched_contents: dict[bytes, tuple[str, bytes]] = field(default_factory=dict)
     _followed_links: set[bytes] = field(default_factory=set)
@@ -65,24 +65,24 @@ class RemoteNodeReader:
     _hiera_yaml: bytes | None = None
 
     def __post_init__(self) -> None:
-        self._roots = [self.commands.hiera_dir.encode()]
+        self._directories_to_list = [self.commands.hiera_dir.encode()]
         self._remaining_bytes = self.limits.node_bytes
 
     def build_first_command(self) -> str:
         """Return the command that starts the read."""
-        return self.commands.read(self._roots)
+        return self.commands.build_read_command(self._directories_to_list)
 
     def feed(self, output: CommandOutput) -> NextStep:
-        """Process the output of the previous command and return the next step."""
+        """Record the previous command's output. Return the next command, or the final snapshot or error."""
         self._request_count += 1
         failure = describe_command_failure(output)
         if failure is not None:
             return self._build_read_error(failure)
         try:
             if self._requested_chunks is not None:
-                return self._process_chunks(self._requested_chunks, output.stdout)
-            stream = decompress_output(output.stdout, self.limits.stream_bytes)
-            listing = parse_listing(stream.content, contents=self._with_contents)
+                return self._record_chunks(self._requested_chunks, output.stdout)
+            decompressed = decompress_output(output.stdout, self.limits.stream_bytes)
+            listing = parse_listing(decompressed.content, contents=self._with_contents)
             self._hiera_yaml = listing.hiera_yaml
             if not listing.is_complete:
                 # Keep the contents that arrived, and repeat the listing without contents.
@@ -90,8 +90,8 @@ class RemoteNodeReader:
                     path: (listing.digests[path], content) for path, content in listing.contents.items()
                 }
                 self._with_contents = False
-                return self.commands.read(self._roots, contents=False)
-            return self._process_listing(listing)
+                return self.commands.build_read_command(self._directories_to_list, contents=False)
+            return self._record_listing(listing)
         except OutputError as error:
             return self._build_read_error(str(error))
 
@@ -99,20 +99,20 @@ class RemoteNodeReader:
         return NodeError(f"cannot read the settings files: {reason}", hint="run the command again", node=self.node_id)
 
     def _record_error(self, path: str, error: NodeFileError) -> None:
-        file = escape_name(path)
-        error.node, error.file = self.node_id, file
-        self._errors[file] = error
+        escaped_path = escape_name(path)
+        error.node, error.file = self.node_id, escaped_path
+        self._errors[escaped_path] = error
         self._files.pop(path, None)
 
-    def _process_listing(self, listing: FileListing) -> NextStep:
+    def _record_listing(self, listing: FileListing) -> NextStep:
         """Record the files of a complete listing, and queue its symlinked directories for another command."""
         hiera_dir = self.commands.hiera_dir.encode()
-        if hiera_dir not in self._directories and hiera_dir not in listing.entries:
+        if hiera_dir not in self._directory_states and hiera_dir not in listing.entries:
             return node_files.build_missing_hiera_error(self.node_id, listing.hiera_yaml)
-        if hiera_dir not in self._directories and hiera_dir in listing.unlistable:
+        if hiera_dir not in self._directory_states and hiera_dir in listing.unlistable:
             return NodeError(f"{HIERA_DIR} cannot be listed", hint="check the directory on the node", node=self.node_id)
         self._entry_count += len(listing.entries)
-        self._directories |= {path: state for path, state in listing.entries.items() if state.kind == "d"}
+        self._directory_states |= {path: state for path, state in listing.entries.items() if state.kind == "d"}
         for path in sorted({*listing.entries, *listing.targets, *listing.oversized}):
             if path == hiera_dir or not path.startswith(hiera_dir + b"/"):
                 continue
@@ -122,40 +122,40 @@ class RemoteNodeReader:
                 continue
             if relative_path.endswith(YAML_SUFFIX):
                 try:
-                    self._process_file(relative_path, path, listing)
+                    self._record_or_queue_file(relative_path, path, listing)
                 except NodeFileError as error:
                     self._record_error(relative_path, error)
-            elif self._should_follow(relative_path, path, listing):
+            elif self._check_directory_entry(relative_path, path, listing):
                 self._followed_links.add(path)
                 self._links_to_follow.append(path)
         if self._links_to_follow:
-            self._roots, self._with_contents = self._pop_next_roots(), True
-            return self.commands.read(self._roots)
-        return self._continue_or_finish()
+            self._directories_to_list, self._with_contents = self._pop_links_for_next_command(), True
+            return self.commands.build_read_command(self._directories_to_list)
+        return self._request_chunks_or_build_snapshot()
 
-    def _pop_next_roots(self) -> list[bytes]:
+    def _pop_links_for_next_command(self) -> list[bytes]:
         """Remove and return as many pending directories as fit in one command."""
-        argument_budget, count = MAX_ARGUMENT_BYTES, 0
+        argument_bytes_left, link_count = MAX_ARGUMENT_BYTES, 0
         for path in self._links_to_follow:
-            argument_budget -= measure_argument(decode_text(path))
-            if argument_budget < 0:
+            argument_bytes_left -= count_argument_bytes(decode_text(path))
+            if argument_bytes_left < 0:
                 break
-            count += 1
-        roots, self._links_to_follow = self._links_to_follow[:count], self._links_to_follow[count:]
-        return roots
+            link_count += 1
+        links, self._links_to_follow = self._links_to_follow[:link_count], self._links_to_follow[link_count:]
+        return links
 
-    def _should_follow(self, relative_path: str, path: bytes, listing: FileListing) -> bool:
-        """Return whether ``path`` is a symlink to a directory that must be listed too. Records directory errors."""
+    def _check_directory_entry(self, relative_path: str, path: bytes, listing: FileListing) -> bool:
+        """Record an error if ``path`` is an unlistable directory. Return whether it is a symlink still to be listed."""
         state = listing.entries.get(path)
         if state is not None and state.kind not in {"d", "l"}:
             return False
         is_new_link = path in listing.targets and path not in self._followed_links
-        reason = self._diagnose_directory(relative_path, path, listing, is_new_link=is_new_link)
+        reason = self._get_unlistable_reason(relative_path, path, listing, is_new_link=is_new_link)
         if reason is not None:
             self._record_error(relative_path + "/", NodeFileError(reason))
         return is_new_link and reason is None
 
-    def _diagnose_directory(
+    def _get_unlistable_reason(
         self, relative_path: str, path: bytes, listing: FileListing, *, is_new_link: bool
     ) -> str | None:
         """Return why a directory cannot be listed, or None if it can. ``is_new_link`` means an unvisited symlink."""
@@ -167,7 +167,9 @@ class RemoteNodeReader:
         if relative_path.count("/") >= self.limits.depth:
             return f"the directory is nested more than {self.limits.depth} directories deep"
         ancestors = [
-            self._directories[directory] for directory in _iter_parents(path) if directory in self._directories
+            self._directory_states[directory]
+            for directory in _iter_parents(path)
+            if directory in self._directory_states
         ]
         if is_new_link and state.inode in {directory.inode for directory in ancestors}:
             return "the symlink points to one of its parent directories"
@@ -175,7 +177,7 @@ class RemoteNodeReader:
             return "the directory was not listed, because the node has too many files or directories"
         return None
 
-    def _process_file(self, relative_path: str, path: bytes, listing: FileListing) -> None:
+    def _record_or_queue_file(self, relative_path: str, path: bytes, listing: FileListing) -> None:
         """Record a listed file, or queue its download if the content is missing. Raises ``NodeFileError``."""
         if not is_printable_name(relative_path):
             raise NodeFileError(UNPRINTABLE_NAME_MESSAGE)
@@ -198,7 +200,7 @@ class RemoteNodeReader:
         if state.size > self._remaining_bytes:
             raise node_files.build_node_too_large_error(self.limits.node_bytes)
         self._remaining_bytes -= state.size
-        self._targets[relative_path] = target
+        self._targets_by_path[relative_path] = target
         content = self._find_content(path, listing)
         if content is None:
             self._downloads[relative_path] = ChunkedDownload(
@@ -224,12 +226,13 @@ class RemoteNodeReader:
         return decode_text(target).removeprefix(self.commands.root) if target else ""
 
     def _add_file(self, relative_path: str, state: FileState, content: bytes, digest: str) -> None:
-        target = self._targets[relative_path]
+        target = self._targets_by_path[relative_path]
         self._files[relative_path] = NodeFile(
             relative_path, target, content, digest, state.mode, state.owner, state.group
         )
 
-    def _process_chunks(self, chunks: list[FileChunk], stdout: bytes) -> NextStep:
+    def _record_chunks(self, chunks: list[FileChunk], stdout: bytes) -> NextStep:
+        """Add the received chunks to their downloads, record the finished files, and return the next step."""
         downloads_by_path = {download.path: download for download in self._downloads.values()}
         for chunk, lines in zip(chunks, split_chunk_output(stdout, len(chunks)), strict=True):
             downloads_by_path[chunk.path].feed(chunk, lines)
@@ -241,9 +244,9 @@ class RemoteNodeReader:
                 self._add_file(relative_path, download.state, download.content, download.digest)
             else:
                 self._record_error(relative_path, download.error or NodeFileError("the file no longer exists"))
-        return self._continue_or_finish()
+        return self._request_chunks_or_build_snapshot()
 
-    def _continue_or_finish(self) -> NextStep:
+    def _request_chunks_or_build_snapshot(self) -> NextStep:
         if self._request_count >= self.limits.requests:
             for relative_path in [*self._downloads]:
                 self._record_error(
@@ -253,7 +256,7 @@ class RemoteNodeReader:
             self._downloads.clear()
         if self._downloads:
             self._requested_chunks = plan_next_chunks(self._downloads.values())
-            return self.commands.read_chunks(self._requested_chunks)
+            return self.commands.build_chunks_command(self._requested_chunks)
         for path, error in node_files.find_duplicate_paths(self._files).items():
             self._record_error(path, error)
         files, errors = dict(sorted(self._files.items())), dict(sorted(self._errors.items()))

@@ -66,22 +66,24 @@ class RemoteFileWriter:
 
     def replace(self, path: str, content: bytes, expected: NodeFile, writable: WritablePaths) -> NodeFile:
         """Replace the file that was read as ``expected``. Raises ``FileChangedError`` or ``NodeFileError``."""
-        requires_link = not writable.allows(expected.target)
-        if requires_link and not writable.allows_via_astute_link(expected.target):
+        requires_astute_link = not writable.allows(expected.target)
+        if requires_astute_link and not writable.allows_via_astute_link(expected.target):
             raise writable.build_error(expected.target)
         directory = self.commands.root + posixpath.dirname(expected.target)
         temp_name = self._generate_temp_name(expected.target)
         parts = split_upload(content)
         new_sha256 = hashlib.sha256(content).hexdigest()
         check_upload_path(_build_longest_upload_path(directory, temp_name))
-        begin_command = self.commands.begin_replace(
-            expected, temp_name, list_parts_to_join(parts), ASTUTE_LINK if requires_link else ""
+        begin_command = self.commands.build_begin_replace_command(
+            expected, temp_name, list_parts_to_join(parts), ASTUTE_LINK if requires_astute_link else ""
         )
-        if self._run(begin_command, "ready", "forbidden")["status"] == b"forbidden":
+        if self._run_command(begin_command, "ready", "forbidden")["status"] == b"forbidden":
             raise writable.build_error(expected.target)
         self._upload_parts(parts, directory, temp_name, path)
-        finish_command = self.commands.finish_replace(expected, new_sha256, temp_name, list_parts_to_join(parts))
-        return _parse_written_file(path, expected.target, content, self._run(finish_command, "written"))
+        finish_command = self.commands.build_finish_replace_command(
+            expected, new_sha256, temp_name, list_parts_to_join(parts)
+        )
+        return _parse_written_file(path, expected.target, content, self._run_command(finish_command, "written"))
 
     def create(self, path: str, content: bytes, writable: WritablePaths) -> NodeFile:
         """Create a file that does not exist yet. Raises the same errors as ``replace``."""
@@ -91,32 +93,36 @@ class RemoteFileWriter:
         check_upload_path(
             _build_longest_upload_path(posixpath.dirname(posixpath.join(self.commands.hiera_dir, path)), temp_name)
         )
-        begin_command = self.commands.begin_create(path, temp_name, writable.paths, list_parts_to_join(parts))
-        reply = self._run(begin_command, "ready", "forbidden")
+        begin_command = self.commands.build_begin_create_command(
+            path, temp_name, writable.paths, list_parts_to_join(parts)
+        )
+        reply = self._run_command(begin_command, "ready", "forbidden")
         directory = decode_text(reply["path"] or b"")
         if reply["status"] == b"forbidden":
             raise writable.build_error(directory.removeprefix(self.commands.root))
         if not directory.startswith(self.commands.root + "/") or not is_printable_name(directory):
             raise NodeFileError("cannot be created: the directory name is not printable UTF-8")
         target = posixpath.join(directory.removeprefix(self.commands.root), posixpath.basename(path))
-        with self._discard_on_error(directory, temp_name, path):
+        with self._remove_temp_dir_on_error(directory, temp_name, path):
             # The script has already checked this, but the node's reply is not trusted.
             writable.check(target)
             check_upload_path(_build_longest_upload_path(directory, temp_name))
         self._upload_parts(parts, directory, temp_name, path)
-        finish_command = self.commands.finish_create(directory, path, new_sha256, temp_name, list_parts_to_join(parts))
-        return _parse_written_file(path, target, content, self._run(finish_command, "written"))
+        finish_command = self.commands.build_finish_create_command(
+            directory, path, new_sha256, temp_name, list_parts_to_join(parts)
+        )
+        return _parse_written_file(path, target, content, self._run_command(finish_command, "written"))
 
     def remove(self, expected: NodeFile) -> None:
         """Remove a file and the directories that were created for it. Raises the same errors as ``replace``."""
-        self._run(self.commands.remove(expected), "gone", action="removed")
+        self._run_command(self.commands.build_remove_command(expected), "gone", action="removed")
 
     def _generate_temp_name(self, target: str) -> str:
         """Return a temporary name whose hash prefix lets a later write of ``target`` find and remove leftovers."""
         return f".configdb-sync.{hashlib.sha256(target.encode()).hexdigest()[:8]}{self.generate_token()}.tmp"
 
     def _upload_parts(self, parts: Sequence[UploadPart], directory: str, temp_name: str, path: str) -> None:
-        with self._discard_on_error(directory, temp_name, path):
+        with self._remove_temp_dir_on_error(directory, temp_name, path):
             for part in parts:
                 upload_path = f"{directory}/{temp_name}/{part.name}"
                 for outcome in self.agents.upload(upload_path, part.content, [self.node_id], overwrite=True):
@@ -125,16 +131,16 @@ class RemoteFileWriter:
                         raise _to_file_error(error) from error
 
     @contextlib.contextmanager
-    def _discard_on_error(self, directory: str, temp_name: str, path: str) -> Iterator[None]:
+    def _remove_temp_dir_on_error(self, directory: str, temp_name: str, path: str) -> Iterator[None]:
         """Remove the temporary directory if the block fails. If that fails too, the next write removes it."""
         try:
             yield
         except BaseException:
             with contextlib.suppress(NodeError, BusError):
-                self.agents.run(self.node_id, self.commands.discard(directory, temp_name, path))
+                self.agents.run(self.node_id, self.commands.build_discard_command(directory, temp_name, path))
             raise
 
-    def _run(self, command: str, *expected_statuses: str, action: str = "written") -> re.Match[bytes]:
+    def _run_command(self, command: str, *expected_statuses: str, action: str = "written") -> re.Match[bytes]:
         """Run a command and return its parsed reply. Raises ``NodeFileError`` unless the status is an expected one."""
         try:
             output = self.agents.run(self.node_id, command)
@@ -154,10 +160,11 @@ def _build_longest_upload_path(directory: str, temp_name: str) -> str:
 
 
 def _parse_written_file(path: str, target: str, content: bytes, reply: re.Match[bytes]) -> NodeFile:
+    """Return the new file with the attributes that the node reported. Raises ``NodeFileError`` for a wrong digest."""
     match = _WRITTEN_FILE_PATTERN.fullmatch(reply["details"] or b"")
     sha256 = hashlib.sha256(content).hexdigest()
     if match is None or match["sha256"].decode("ascii") != sha256:
-        raise NodeFileError("the content differs right after it was written", hint=_RETRY_HINT)
+        raise NodeFileError("the file on the node does not have the content that was just written", hint=_RETRY_HINT)
     return NodeFile(path, target, content, sha256, int(match["mode"], 8), int(match["owner"]), int(match["group"]))
 
 
