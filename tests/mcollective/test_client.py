@@ -19,7 +19,7 @@ from configdb_sync.mcollective.envelope import Envelope
 from configdb_sync.mcollective.marshal import MarshalError, dumps
 from configdb_sync.mcollective.outcomes import UNREADABLE_REPLY_CODE, ErrorReply, NoReply, Outcome, Reply, ReplyCounts
 from configdb_sync.mcollective.transport import BrokerLostError
-from tests.mcollective import broker as fakes
+from tests.mcollective import fake as fakes
 from tests.mcollective.fake import TIMEOUT_SECONDS, FakeBroker, Peer, ReceivedFrame, reply_to_all, run_broker
 from tests.support.clocks import FastForwardClock
 

@@ -23,7 +23,7 @@ from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
 from tests.nodes.trees import get_permissions, is_directory
 from tests.support import fixtures
-from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, snapshot_contents, snapshot_tree
+from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, snapshot, snapshot_contents
 
 ENVIRONMENT = 37
 NODE_IDS = ("121", "124", "125", "127")
@@ -84,7 +84,7 @@ def snapshot_all_nodes(nodes_dir: Path) -> dict[str, tuple[object, ...]]:
     return {
         f"{node_id}/{path}": attributes
         for node_id in NODE_IDS
-        for path, attributes in snapshot_tree(nodes_dir / node_id / "root").items()
+        for path, attributes in snapshot(nodes_dir / node_id / "root").items()
     }
 
 
