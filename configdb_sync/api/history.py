@@ -19,9 +19,9 @@ from configdb_sync.history.entries import (
     ChangeEntry,
     Log,
     RunDetails,
-    get_time,
+    get_entry_time,
     merge_entries,
-    read_details,
+    read_change_details,
 )
 from configdb_sync.history.undo import NoSuchEntryError, find_change, undo_change
 from configdb_sync.history.versions import DocumentVersions, VersionDiff
@@ -85,7 +85,7 @@ class History:
                 logs.append(self._read_changes(environment_id))
             except ConfigDBSyncError as error:
                 errors.append(error)
-        entries = [entry for entry in merge_entries(runs, *logs) if start is None or get_time(entry) >= start]
+        entries = [entry for entry in merge_entries(runs, *logs) if start is None or get_entry_time(entry) >= start]
         return Log(entries[:limit], errors)
 
     def show(self, entry_id: str | int = LAST) -> RunDetails | ChangeDetails:
@@ -161,7 +161,7 @@ class History:
         with open_manager(session, environment_id) as manager:
             rule_set = manager.read_rules()
             change, masker = find_change(rule_set, revision), rule_set.extend_masker(manager.masker)
-            return read_details(
+            return read_change_details(
                 RawDocuments(manager), get_history_provider(manager.storage.client, session.versions), change, masker
             )
 

@@ -19,7 +19,7 @@ from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawAddress
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus
 from configdb_sync.overrides.rules import Scope
-from configdb_sync.sync.forget import Census, ForgetResult, NodeCollector
+from configdb_sync.sync.forget import ExistingNodes, ForgetResult, RemovedNodeCleaner
 
 
 @dataclass(frozen=True)
@@ -131,10 +131,10 @@ class EnvironmentNodes:
             closing(self.session.open_database()) as database,
         ):
             # List the existing nodes under the lock, because the previous lock holder may have added some.
-            collector = NodeCollector(manager, database, self._take_census())
+            collector = RemovedNodeCleaner(manager, database, self._take_census())
             return collector.forget(names, remove_overrides=remove_overrides) if remove else collector.find(names)
 
-    def _take_census(self) -> Census:
+    def _take_census(self) -> ExistingNodes:
         """Return the nodes that exist now, according to Nailgun or a directory. Raises ``SettingsError``."""
         source, has_nailgun = self.source, self.session.settings.nailgun is not None
         if source is None and not has_nailgun:
@@ -145,7 +145,7 @@ class EnvironmentNodes:
         if source_nodes is not None:
             nodes = {node_id: Node(node_id) for node_id in source_nodes.list_ids()}
             if not has_nailgun:
-                return Census([*nodes.values()], source_nodes.location, is_partial=self.source is None)
+                return ExistingNodes([*nodes.values()], source_nodes.location, is_partial=self.source is None)
         if not has_nailgun:
             raise SettingsError(
                 "only Nailgun or a directory of node trees can show that a node is gone",
@@ -153,7 +153,7 @@ class EnvironmentNodes:
             )
         nailgun_nodes = list_nailgun_nodes(self.session, self.environment_id)
         nodes |= {node.id: node for node in nailgun_nodes or ()}
-        return Census([*nodes.values()], is_environment_gone=nailgun_nodes is None)
+        return ExistingNodes([*nodes.values()], is_environment_gone=nailgun_nodes is None)
 
 
 def _add_presence(node: Node, inventory: Inventory) -> KnownNode:

@@ -42,7 +42,7 @@ from configdb_sync.store.engine import with_key_file
 from configdb_sync.store.keyring import Keyring
 from configdb_sync.store.records import load_fqdns
 from configdb_sync.store.versions import VersionStore
-from configdb_sync.sync.version_history import create_recorder
+from configdb_sync.sync.version_history import create_version_recorder
 from configdb_sync.tenants.registry import Registry, open_registry
 
 if TYPE_CHECKING:
@@ -187,7 +187,7 @@ class Session:
             return
         author = ChangeAuthor(run=self.run_id, author=self.author, comment=comment)
         with closing(self.versions) as versions, self._connect(author, policy) as client:
-            client.set_observer(create_recorder(versions, client.base_url, author))
+            client.set_observer(create_version_recorder(versions, client.base_url, author))
             yield client
 
     def _connect(self, author: ChangeAuthor, policy: RetryPolicy | None) -> ConfigDBClient:

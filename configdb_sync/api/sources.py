@@ -30,7 +30,7 @@ from configdb_sync.nodes.node_files import BUS_LOCATION, DIRECTORY_LOCATION_PREF
 from configdb_sync.nodes.selection import SelectedNodes
 from configdb_sync.settings.loader import Settings
 from configdb_sync.store.runs import RunStore
-from configdb_sync.sync.deployment import format_note
+from configdb_sync.sync.deployment import format_note_log_line
 from configdb_sync.sync.file_source import FileSource
 from configdb_sync.sync.nailgun_source import NailgunSource
 from configdb_sync.sync.node_work import DocumentSource
@@ -97,7 +97,7 @@ class _BusProvider(Provider):
 
         def report_ignored(node_ids: Sequence[str]) -> None:
             if on_note is not None:
-                on_note(format_note(node_ids, f"skipped: not in environment {env}"))
+                on_note(format_note_log_line(node_ids, f"skipped: not in environment {env}"))
 
         with open_bus(settings) as bus:
             connect = partial(_connect_bus_nodes, bus, settings, env)

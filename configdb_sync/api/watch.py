@@ -25,7 +25,7 @@ from configdb_sync.store.runs import RunStore
 from configdb_sync.sync.report import ProgressListener, Report
 from configdb_sync.sync.run import Run
 from configdb_sync.watch.findings import get_findings_exit_code
-from configdb_sync.watch.notifications import notify
+from configdb_sync.watch.notifications import update_notifications
 from configdb_sync.watch.round import Watch, WatchLimits, WatchResult
 
 _LOG = logging.getLogger(__name__)
@@ -184,7 +184,7 @@ class Watcher:
             if nailgun is None:
                 return
             with nailgun:
-                notify(FindingStore(database, session.clock), nailgun, environment_id)
+                update_notifications(FindingStore(database, session.clock), nailgun, environment_id)
                 if session.settings.page_url is not None:
                     update_link(nailgun, environment_id, session.settings.page_url, finding_count)
         except ConfigDBSyncError as error:

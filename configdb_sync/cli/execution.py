@@ -24,8 +24,8 @@ from configdb_sync.sync.deployment import (
     DEFAULT_POLICY,
     FailureKind,
     FailurePolicy,
-    evaluate_error,
-    evaluate_report,
+    apply_policy_to_error,
+    apply_policy_to_report,
     format_stage_error,
     format_stage_log,
 )
@@ -113,13 +113,13 @@ class DeploymentTask:
 
     def log_report(self, report: Report, statuses: Mapping[str, str] | None) -> ExitCode:
         """Print the log of a run and return the task's exit code. ``statuses`` are the nodes' statuses in Nailgun."""
-        result = evaluate_report(report, self.stage, self.policy, statuses)
+        result = apply_policy_to_report(report, self.stage, self.policy, statuses)
         click.echo("\n".join(format_stage_log(report, result)))
         return result.exit_code
 
     def _log_error(self, error: ConfigDBSyncError, exit_code: ExitCode) -> ExitCode:
         adapt_error(error)
-        result = evaluate_error(error, exit_code, self.stage, self.policy)
+        result = apply_policy_to_error(error, exit_code, self.stage, self.policy)
         click.echo("\n".join(format_stage_error(error, result)))
         return result.exit_code
 

@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.common.masking import Masker
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.history.undo import group_blocks, read_blocks
+from configdb_sync.history.undo import find_blocks_by_digest, group_blocks_by_document
 from configdb_sync.overrides.raw_documents import RawDocuments
 from configdb_sync.overrides.rules import BlockChange, Change, Rule
 from configdb_sync.store.runs import RunNode, StoredRun
@@ -69,28 +69,30 @@ class ChangeDetails(ChangeEntry):
     differences: Mapping[BlockChange, Sequence[diff.LeafChange] | None]
 
 
-def get_time(entry: Entry) -> datetime:
+def get_entry_time(entry: Entry) -> datetime:
     """Return when a run started or a change was made."""
     return entry.started if isinstance(entry, StoredRun) else entry.change.time
 
 
 def merge_entries(*logs: Iterable[Entry]) -> list[Entry]:
     """Merge logs that are ordered newest first. Each keeps its own order, even if a clock was wrong."""
-    return list(heapq.merge(*logs, key=get_time, reverse=True))
+    return list(heapq.merge(*logs, key=get_entry_time, reverse=True))
 
 
-def read_details(documents: RawDocuments, histories: HistoryProvider, change: Change, masker: Masker) -> ChangeDetails:
+def read_change_details(
+    documents: RawDocuments, histories: HistoryProvider, change: Change, masker: Masker
+) -> ChangeDetails:
     """Return a change with the differences that it made to raw documents. Raises ``ConfigDBError``."""
     storage = documents.manager.storage
     differences: dict[BlockChange, Sequence[diff.LeafChange] | None] = dict.fromkeys(change.blocks)
     readable_blocks = [block for block in change.blocks if block.data_source in storage.definitions]
-    for (address, kind), blocks in group_blocks(documents, readable_blocks).items():
-        before = read_blocks(histories, address, kind, {block.key: block.before for block in blocks})
-        after = read_blocks(histories, address, kind, {block.key: block.after for block in blocks})
+    for (address, kind), blocks in group_blocks_by_document(documents, readable_blocks).items():
+        old_values = find_blocks_by_digest(histories, address, kind, {block.key: block.before for block in blocks})
+        new_values = find_blocks_by_digest(histories, address, kind, {block.key: block.after for block in blocks})
         for block in blocks:
             key = block.key
-            if key in before and key in after:
-                old, new = ({} if side[key] is ABSENT else {key: side[key]} for side in (before, after))
+            if key in old_values and key in new_values:
+                old, new = ({} if values[key] is ABSENT else {key: values[key]} for values in (old_values, new_values))
                 differences[block] = diff.diff_documents(old, new, masker)
     entry = ChangeEntry.from_change(storage.environment_id, change, masker)
     return ChangeDetails(entry.environment_id, entry.change, differences)

@@ -37,7 +37,7 @@ def find_change(rule_set: RuleSet, revision: int | None) -> Change:
             return change
     if revision is None:
         raise NoSuchEntryError(
-            "no change has been recorded", hint=f"{_LIST_HINT}; pass `data_source` to undo a version of a document"
+            "no change has been recorded", hint=f"{_LIST_HINT}; to undo a version of a document, pass `data_source`"
         )
     problem = "is no longer kept" if 0 < revision <= rule_set.revision else "does not exist"
     raise NoSuchEntryError(f"change {revision} {problem}", hint=_LIST_HINT)
@@ -56,10 +56,10 @@ def undo_change(
     change = find_change(rule_set, revision)
     request = ChangeRequest(f"undo {change.revision}", partial(_reverse_rules, change), reason)
     if change.blocks:
-        edits = _reverse_blocks(documents, histories, rule_set, change)
+        edits = _build_undo_edits(documents, histories, rule_set, change)
         result = documents.write(edits, request, dry_run=dry_run)
         if result.change is None:
-            raise _build_conflict(rule_set, change, change.blocks[0])
+            raise _build_conflict_error(rule_set, change, change.blocks[0])
     else:
         result = RawResult(**vars(manager.change(request, dry_run=dry_run)))
     notes = [
@@ -70,7 +70,7 @@ def undo_change(
     return replace(result, notes=(*result.notes, *notes))
 
 
-def group_blocks(
+def group_blocks_by_document(
     documents: RawDocuments, blocks: Iterable[BlockChange]
 ) -> dict[tuple[DocumentAddress, str], list[BlockChange]]:
     """Return changed blocks by the address and kind of their document."""
@@ -80,26 +80,32 @@ def group_blocks(
     return groups
 
 
-def read_blocks(
-    histories: HistoryProvider, address: DocumentAddress, kind: str, digests: dict[str, str]
+def find_blocks_by_digest(
+    histories: HistoryProvider, address: DocumentAddress, kind: str, digests_by_key: dict[str, str]
 ) -> dict[str, JsonOrAbsent]:
-    """Search a document's versions for the top-level values whose digests are in ``digests``, and return them by key.
+    """Search a document's versions for the top-level values that have these digests, and return them by key.
 
     A key is omitted if no remaining version has its value.
     """
-    blocks: dict[str, JsonOrAbsent] = {key: ABSENT for key, digest in digests.items() if digest == _ABSENT_DIGEST}
-    versions = _iter_versions(histories, address, kind)
-    while (missing_keys := digests.keys() - blocks.keys()) and (document := next(versions, None)) is not None:
-        blocks |= {
-            key: document[key] for key in missing_keys if compute_digest(document.get(key, ABSENT)) == digests[key]
+    values_by_key: dict[str, JsonOrAbsent] = {
+        key: ABSENT for key, digest in digests_by_key.items() if digest == _ABSENT_DIGEST
+    }
+    versions = _iter_version_contents(histories, address, kind)
+    while (missing_keys := digests_by_key.keys() - values_by_key.keys()) and (
+        document := next(versions, None)
+    ) is not None:
+        values_by_key |= {
+            key: document[key]
+            for key in missing_keys
+            if compute_digest(document.get(key, ABSENT)) == digests_by_key[key]
         }
-    return blocks
+    return values_by_key
 
 
 def restore_blocks(
     changed_blocks: Sequence[BlockChange],
-    originals: dict[str, JsonOrAbsent],
-    build_conflict: Callable[[BlockChange], UndoConflictError],
+    original_values: dict[str, JsonOrAbsent],
+    build_conflict_error: Callable[[BlockChange], UndoConflictError],
     document: Json,
 ) -> Json:
     """Return a document with the original blocks instead of the changed ones.
@@ -108,54 +114,54 @@ def restore_blocks(
     """
     for block in changed_blocks:
         if compute_digest(document.get(block.key, ABSENT)) not in {block.before, block.after}:
-            raise build_conflict(block)
-        document = replace_value(document, (block.key,), originals[block.key])
+            raise build_conflict_error(block)
+        document = replace_value(document, (block.key,), original_values[block.key])
     return document
 
 
-def _iter_versions(histories: HistoryProvider, address: DocumentAddress, kind: str) -> Iterator[Document]:
+def _iter_version_contents(histories: HistoryProvider, address: DocumentAddress, kind: str) -> Iterator[Document]:
     for version in histories.list_versions(address, kind):
         yield histories.get_version(address, kind, version.number)
 
 
-def _reverse_rules(change: Change, current: RuleSet) -> list[Rule]:
+def _reverse_rules(change: Change, rule_set: RuleSet) -> list[Rule]:
     """Return the current rules with ``change`` reversed. Raises ``UndoConflictError`` if its rules changed since."""
-    current_rules = {rule.id: rule for rule in current.rules}
-    added_rules = {rule.id: rule for rule in change.added}
+    current_by_id = {rule.id: rule for rule in rule_set.rules}
+    added_by_id = {rule.id: rule for rule in change.added}
     for rule in (*change.added, *change.removed):
-        if current_rules.get(rule.id) != added_rules.get(rule.id):
-            raise _build_conflict(current, change, rule)
-    return [*(rule for rule in current.rules if rule.id not in added_rules), *change.removed]
+        if current_by_id.get(rule.id) != added_by_id.get(rule.id):
+            raise _build_conflict_error(rule_set, change, rule)
+    return [*(rule for rule in rule_set.rules if rule.id not in added_by_id), *change.removed]
 
 
-def _reverse_blocks(
+def _build_undo_edits(
     documents: RawDocuments, histories: HistoryProvider, rule_set: RuleSet, change: Change
 ) -> list[RawEdit]:
     """Return the edits that restore the raw blocks that ``change`` replaced."""
     edits = []
-    for (address, kind), blocks in group_blocks(documents, change.blocks).items():
-        originals = read_blocks(histories, address, kind, {block.key: block.before for block in blocks})
+    for (address, kind), blocks in group_blocks_by_document(documents, change.blocks).items():
+        original_values = find_blocks_by_digest(histories, address, kind, {block.key: block.before for block in blocks})
         for block in blocks:
-            if block.key not in originals:
+            if block.key not in original_values:
                 raise NoSuchEntryError(
                     f"change {change.revision} cannot be undone: the earlier value of {block} is no longer kept",
                     hint="set the earlier value by hand; if ConfigDB is tuning-box, try the undo on the master that"
                     " made the change, because only that master stores the earlier value",
                 )
-        update = partial(restore_blocks, blocks, originals, partial(_build_conflict, rule_set, change))
-        edits.append(RawEdit(address, kind, update, tuple(originals)))
+        update = partial(restore_blocks, blocks, original_values, partial(_build_conflict_error, rule_set, change))
+        edits.append(RawEdit(address, kind, update, tuple(original_values)))
     return edits
 
 
-def _build_conflict(rule_set: RuleSet, change: Change, subject: Rule | BlockChange) -> UndoConflictError:
+def _build_conflict_error(rule_set: RuleSet, change: Change, subject: Rule | BlockChange) -> UndoConflictError:
     """Return the error for a rule or block that was modified after ``change``, naming the later change if known."""
     prefix = f"change {change.revision} cannot be undone: {subject} was changed again by"
     for later_change in reversed(rule_set.history):
-        ids = {
+        changed_ids = {
             *(rule.id for rule in (*later_change.added, *later_change.removed)),
             *(block.id for block in later_change.blocks),
         }
-        if later_change.revision > change.revision and subject.id in ids:
+        if later_change.revision > change.revision and subject.id in changed_ids:
             if later_change.action == f"undo {change.revision}":
                 return UndoConflictError(
                     f"change {change.revision} was already undone by change {later_change.revision}", hint=_LIST_HINT

@@ -39,7 +39,7 @@ class DocumentVersions:
     histories: HistoryProvider
     address: DocumentAddress
     kind: str
-    _contents: dict[int, dict[str, Json]] = field(default_factory=lambda: {0: {}}, repr=False)
+    _contents_by_number: dict[int, dict[str, Json]] = field(default_factory=lambda: {0: {}}, repr=False)
 
     @cached_property
     def versions(self) -> list[DocumentVersion]:
@@ -52,42 +52,50 @@ class DocumentVersions:
 
     def compare(self, old: int | None, new: int | None) -> VersionDiff:
         """Return the differences between two versions. ``old`` defaults to the newest version before ``new``."""
-        new = self._find(new).number
+        new = self._find_version(new).number
         if old is None:
             old = next((version.number for version in self.versions if version.number < new), 0)
         masker = self._rule_set.extend_masker(self.documents.manager.masker)
         return VersionDiff(
-            self.address, self.kind, old, new, diff.diff_documents(self._read(old), self._read(new), masker)
+            self.address,
+            self.kind,
+            old,
+            new,
+            diff.diff_documents(self._read_content(old), self._read_content(new), masker),
         )
 
     def restore(self, number: int, *, reason: str | None, dry_run: bool) -> RawResult:
         """Store an earlier version's content as a new version. Blocks that came from override rules are left out."""
-        content = self._read_without_rendered(number)
+        content = self._read_without_rendered_blocks(number)
         request = build_request("restore", reason or f"revert to version {number}")
         result = self.documents.write([RawEdit(self.address, self.kind, lambda _: content)], request, dry_run=dry_run)
         notes = [
             f"{format_key([key])} is not restored: override rules manage it."
-            for key in self._read(number)
+            for key in self._read_content(number)
             if key not in content
         ]
         return replace(result, notes=(*result.notes, *notes))
 
     def undo(self, number: int | None, *, reason: str | None, dry_run: bool) -> RawResult:
         """Reverse what one version changed. Raises ``UndoConflictError`` if a later one changed the same keys."""
-        version = self._find(number)
-        before, after = self._read_without_rendered(version.number - 1), self._read_without_rendered(version.number)
+        version = self._find_version(number)
+        before, after = (
+            self._read_without_rendered_blocks(version.number - 1),
+            self._read_without_rendered_blocks(version.number),
+        )
         blocks = describe_blocks(DocumentEdit(self.address, self.kind, before, after))
         if version.comment == RENDER_COMMENT or not blocks:
             raise SettingsError(
                 f"version {version.number} changed only keys that are managed by override rules",
                 hint="undo the rule change in `configdb-sync history list`, or use `version` to restore the document",
             )
-        originals = {block.key: before.get(block.key, ABSENT) for block in blocks}
-        update = partial(restore_blocks, blocks, originals, partial(self._build_conflict, version.number))
+        original_values = {block.key: before.get(block.key, ABSENT) for block in blocks}
+        update = partial(restore_blocks, blocks, original_values, partial(self._build_conflict_error, version.number))
         request = build_request("restore", reason or f"undo version {version.number}")
         return self.documents.write([RawEdit(self.address, self.kind, update)], request, dry_run=dry_run)
 
-    def _find(self, number: int | None) -> DocumentVersion:
+    def _find_version(self, number: int | None) -> DocumentVersion:
+        """Return the version with this number, or the newest for None. Raises ``NoSuchEntryError``."""
         for version in self.versions:
             if number in {None, version.number}:
                 return version
@@ -97,27 +105,29 @@ class DocumentVersions:
             hint=f"available versions: {', '.join(str(version.number) for version in self.versions) or 'none'}",
         )
 
-    def _read(self, number: int) -> dict[str, Json]:
-        if number not in self._contents:
-            self._contents[number] = self.histories.get_version(self.address, self.kind, self._find(number).number)
-        return self._contents[number]
+    def _read_content(self, number: int) -> dict[str, Json]:
+        if number not in self._contents_by_number:
+            self._contents_by_number[number] = self.histories.get_version(
+                self.address, self.kind, self._find_version(number).number
+            )
+        return self._contents_by_number[number]
 
-    def _read_without_rendered(self, number: int) -> dict[str, Json]:
+    def _read_without_rendered_blocks(self, number: int) -> dict[str, Json]:
         """Return a version's content without the blocks that were rendered from override rules."""
-        document = self._read(number)
+        document = self._read_content(number)
         if self.kind != OVERRIDES or not self.address.innermost:
             return document
-        raw, rendered = self.documents.read(self.address, self.kind)
+        raw_blocks, rendered_blocks = self.documents.read(self.address, self.kind)
         return {
             key: block
             for key, block in document.items()
-            if is_json_equal(block, raw.get(key, ABSENT))
-            or not (is_json_equal(block, rendered.get(key, ABSENT)) or self._was_rendered(number, key))
+            if is_json_equal(block, raw_blocks.get(key, ABSENT))
+            or not (is_json_equal(block, rendered_blocks.get(key, ABSENT)) or self._was_rendered(number, key))
         }
 
     def _was_rendered(self, number: int, key: str) -> bool:
         """Return whether the value of ``key`` in version ``number`` was rendered from override rules."""
-        origin = self._find_origin(number, key)
+        origin = self._find_origin_version(number, key)
         if origin is not None and (origin.run or self.documents.manager.storage.client.keeps_versions):
             return origin.comment == RENDER_COMMENT
         # The origin is unknown: that version was pruned, or another master wrote it to tuning-box. Assume that a key
@@ -125,17 +135,20 @@ class DocumentVersions:
         past_rules = (rule for change in self._rule_set.history for rule in change.removed)
         return any(rule.key[0] == key for rule in (*self._rule_set.rules, *past_rules))
 
-    def _find_origin(self, number: int, key: str) -> DocumentVersion | None:
+    def _find_origin_version(self, number: int, key: str) -> DocumentVersion | None:
         """Return the version that gave a key the value it has in version ``number``, or None if that is not known."""
         kept_numbers = {0, *(version.number for version in self.versions)}
         while number - 1 in kept_numbers:
-            if not is_json_equal(self._read(number - 1).get(key, ABSENT), self._read(number).get(key, ABSENT)):
-                return self._find(number)
+            if not is_json_equal(
+                self._read_content(number - 1).get(key, ABSENT), self._read_content(number).get(key, ABSENT)
+            ):
+                return self._find_version(number)
             number -= 1
         return None
 
-    def _build_conflict(self, number: int, block: BlockChange) -> UndoConflictError:
-        origin = self._find_origin(self.versions[0].number, block.key)
+    def _build_conflict_error(self, number: int, block: BlockChange) -> UndoConflictError:
+        """Return the error for a block that was changed again after version ``number``."""
+        origin = self._find_origin_version(self.versions[0].number, block.key)
         writer = f"version {origin.number}" if origin and origin.number > number else "another writer"
         return UndoConflictError(
             f"version {number} cannot be undone: {format_key([block.key])} was changed again by {writer}",

@@ -41,10 +41,10 @@ def apply_node(context: RunContext, work: NodeWork) -> NodeReport:
     applier = _NodeApplier(context, work)
     applier.upload()
     applier.store_overrides()
-    applier.verify()
+    applier.verify_effective_data()
     if context.source.supports_writes:
         applier.write_files()
-        applier.record_synced()
+        applier.record_synced_digests()
     failpoints.hit("node-done")
     return applier.build_report()
 
@@ -109,7 +109,7 @@ class _NodeApplier:
             self._move_override(move)
         for document in self.active_documents.copy():
             if document.change and document.change.uploads_values:
-                with self._guard_step(document, "upload"), self.context.deadline.time_step("upload"):
+                with self._catch_document_error(document, "upload"), self.context.deadline.time_step("upload"):
                     self._upload_document(document)
                     self.uploaded_sources.append(document.data_source)
 
@@ -118,32 +118,32 @@ class _NodeApplier:
         rendering = self.work.rendering
         if rendering is None or not self.active_documents:
             return
-        sources = [document.data_source for document in self.active_documents]
+        data_sources = [document.data_source for document in self.active_documents]
         try:
             with self.context.deadline.time_step("render"):
                 storage, revision = self.context.remote.overrides, self.work.rule_set.revision
-                if storage.write_rendering(rendering, revision, sources):
+                if storage.write_rendering(rendering, revision, data_sources):
                     self.is_ledger_changed = True
-                    self.context.rules.catch_up(storage, rendering, revision, sources)
+                    self.context.rules.rerender_if_rules_changed(storage, rendering, revision, data_sources)
         except ConfigDBSyncError as error:
             affected_documents = [
                 document for document in self.active_documents if rendering.is_changed(document.data_source)
             ]
             self._fail_documents(error.with_context(phase="render"), affected_documents)
 
-    def record_synced(self) -> None:
+    def record_synced_digests(self) -> None:
         """Store in the node's ledger the digests of the values that its files now have for overridden keys."""
         rendering = self.work.rendering
         if rendering is None:
             return
-        files = dict(rendering.data.values)
+        file_values_by_source = dict(rendering.data.values)
         for document in self.work.documents:
             original_values = document.document.values if document.document else {}
-            files[document.data_source] = (
+            file_values_by_source[document.data_source] = (
                 document.decision.target if document.data_source in self.written_sources else original_values
             )
         try:
-            self._update_ledger(partial(replace, synced=digest_files(rendering, files)))
+            self._update_ledger(partial(replace, synced=digest_files(rendering, file_values_by_source)))
         except ConfigDBSyncError as error:
             self._fail_documents(error, [])
 
@@ -198,14 +198,14 @@ class _NodeApplier:
             )
 
     def _get_address(self, document: DocumentWork) -> DocumentAddress:
-        definition = self.context.remote.get_definition_id(document.data_source)
-        if definition is None:
+        definition_id = self.context.remote.get_definition_id(document.data_source)
+        if definition_id is None:
             raise UnexpectedResponseError("the data source was created, but ConfigDB does not list it")
         return DocumentAddress(
-            self.context.options.environment, self._levels, document.data_source, definition, innermost=True
+            self.context.options.environment, self._levels, document.data_source, definition_id, innermost=True
         )
 
-    def verify(self) -> None:
+    def verify_effective_data(self) -> None:
         """Check that the effective data of each changed document matches the prediction (U10, U20)."""
         changed_documents = [document for document in self.active_documents if document.change]
         etags = None
@@ -216,22 +216,22 @@ class _NodeApplier:
                 self._fail_documents(error, changed_documents)
                 return
         for document in changed_documents:
-            with self._guard_step(document, "verify"):
+            with self._catch_document_error(document, "verify"):
                 address = self._get_address(document)
                 document_etags = None if etags is None else etags.get(address.definition)
                 try:
-                    check_effective(
+                    check_effective_data(
                         self.context.client, address, document.decision, document_etags, document.directory_keys
                     )
                 except UnexpectedResponseError:
-                    self.context.remote.note_concurrent_writer()
+                    self.context.remote.stop_assuming_empty()
                     raise
 
     def write_files(self) -> None:
         """Store pending records, write the files, then store the records that confirm the writes."""
         prepared_writes: dict[str, PreparedWrite] = {}
         for document in self.active_documents.copy():
-            with self._guard_step(document, "write"):
+            with self._catch_document_error(document, "write"):
                 prepared_writes[document.data_source] = prepare_write(document)
         failpoints.hit("before-record")
         self._record_writer.save({name: write.pending_record for name, write in prepared_writes.items()})
@@ -247,7 +247,7 @@ class _NodeApplier:
         for document in self.active_documents.copy():
             prepared_write = prepared_writes[document.data_source]
             if document.decision.file_action is not FileAction.NONE:
-                with self._guard_step(document, "write"), self.context.deadline.time_step("write"):
+                with self._catch_document_error(document, "write"), self.context.deadline.time_step("write"):
                     failpoints.hit("before-write")
                     self._write_file(document, prepared_write.content)
                     failpoints.hit("after-write")
@@ -262,6 +262,7 @@ class _NodeApplier:
                 self._fail_documents(error, [])
 
     def _write_file(self, document: DocumentWork, content: bytes | None) -> None:
+        """Write ``content`` to the document's file on the node, or remove the file, as its decision requires."""
         if document.decision.file_action is FileAction.REMOVE:
             if document.file is not None:
                 self.context.nodes.remove(self.node_id, document.file)
@@ -270,14 +271,17 @@ class _NodeApplier:
             self.transferred_bytes += len(content)
 
     def _fail_documents(self, error: ConfigDBSyncError, documents: Sequence[DocumentWork] | None = None) -> None:
-        """Report an error and skip the remaining steps of ``documents``, by default of all active documents."""
+        """Report an error and skip the remaining steps of ``documents``, by default of all active documents.
+
+        Raises the error if it must stop the whole run; see ``CircuitBreaker``.
+        """
         self.context.breaker.record_failure(error)
         failed_documents = self.active_documents if documents is None else documents
         self.problems.append(error.with_context(node=self.node_id))
         self.active_documents = [document for document in self.active_documents if document not in failed_documents]
 
     @contextmanager
-    def _guard_step(self, document: DocumentWork, phase: str) -> Iterator[None]:
+    def _catch_document_error(self, document: DocumentWork, phase: str) -> Iterator[None]:
         """Enclose one step of one document. If it fails, report the error and skip the document's remaining steps."""
         try:
             yield
@@ -310,7 +314,7 @@ class _NodeApplier:
         has_problems = plan.problems or self.problems or plan.unsafe_changes
         if has_problems or plan.moves or plan.stranded_overrides or self.written_sources:
             return None
-        state = remote.compute_state(self.work.files_digest, self.etags)
+        state = remote.compute_fingerprint_state(self.work.files_digest, self.etags)
         if state is None:
             return None
         return NodeFingerprint(
@@ -325,7 +329,7 @@ class _NodeApplier:
         )
 
 
-def check_effective(
+def check_effective_data(
     client: ConfigDBClient,
     address: DocumentAddress,
     decision: Decision,
@@ -343,7 +347,7 @@ def check_effective(
     if hash_document(_omit_keys(effective, ignored_keys)) != expected_digest:
         raise UnexpectedResponseError(
             "ConfigDB's effective data does not match its values and overrides:"
-            f" {_describe_difference(decision.effective, effective)}",
+            f" {_format_differing_keys(decision.effective, effective)}",
             hint="the file was not written; if someone just changed an override, run the sync again",
         )
 
@@ -352,14 +356,14 @@ def _omit_keys(document: Document, keys: Collection[str]) -> dict[str, Json]:
     return {key: value for key, value in document.items() if key not in keys}
 
 
-def _describe_difference(expected: Document, actual: Document) -> str:
-    keys = [key for key in {**expected, **actual} if key not in expected or key not in actual]
-    keys += [key for key in expected if key in actual and dumps(expected[key]) != dumps(actual[key])]
-    examples = ", ".join(map(repr, keys[:_MAX_LISTED_KEYS]))
-    return f"{len(keys)} keys differ ({examples}{', ...' if len(keys) > _MAX_LISTED_KEYS else ''})"
+def _format_differing_keys(expected: Document, actual: Document) -> str:
+    differing_keys = [key for key in {**expected, **actual} if key not in expected or key not in actual]
+    differing_keys += [key for key in expected if key in actual and dumps(expected[key]) != dumps(actual[key])]
+    examples = ", ".join(map(repr, differing_keys[:_MAX_LISTED_KEYS]))
+    return f"{len(differing_keys)} keys differ ({examples}{', ...' if len(differing_keys) > _MAX_LISTED_KEYS else ''})"
 
 
-def move_override(client: ConfigDBClient, remote: RemoteEnvironment, environment: int, move: OverrideMove) -> None:
+def move_override(client: ConfigDBClient, remote: RemoteEnvironment, environment_id: int, move: OverrideMove) -> None:
     """Move an override from a directory document to its file's data source. Does nothing if it was already moved.
 
     The old override is removed only after the new one has been written and read back. If the run is killed, at least
@@ -372,16 +376,16 @@ def move_override(client: ConfigDBClient, remote: RemoteEnvironment, environment
     if creation_error is not None:
         raise creation_error
     with remote.move_lock:
-        source = _get_move_address(remote, environment, move.directory, move.source, move)
-        target = _get_move_address(remote, environment, move.data_source, move.target, move)
-        source_overrides = changes.read_document(client, source, OVERRIDES)
+        source_address = _get_move_address(remote, environment_id, move.directory, move.source, move)
+        target_address = _get_move_address(remote, environment_id, move.data_source, move.target, move)
+        source_overrides = changes.read_document(client, source_address, OVERRIDES)
         if not _is_move_pending(source_overrides, move):
             return
-        reason = _build_move_comment(client, source, move)
-        if source == target:
+        reason = _build_move_comment(client, source_address, move)
+        if source_address == target_address:
             changes.update_document(
                 client,
-                source,
+                source_address,
                 lambda overrides: _add_override(_remove_override(overrides, move), move),
                 kind=OVERRIDES,
                 reason=reason,
@@ -389,36 +393,40 @@ def move_override(client: ConfigDBClient, remote: RemoteEnvironment, environment
             failpoints.hit("override-replaced")
             return
         changes.update_document(
-            client, target, lambda overrides: _add_override(overrides, move), kind=OVERRIDES, reason=reason
+            client, target_address, lambda overrides: _add_override(overrides, move), kind=OVERRIDES, reason=reason
         )
         failpoints.hit("override-copied")
-        target_overrides = changes.read_document(client, target, OVERRIDES)
+        target_overrides = changes.read_document(client, target_address, OVERRIDES)
         if any(
             key not in target_overrides or not is_json_equal(target_overrides[key], value)
             for key, value in move.content.items()
         ):
             raise UnexpectedResponseError(
-                f"the copy of the override {_format_origin(move)} could not be read back; the original was kept",
+                f"the copy of the override {_format_source_key(move)} could not be read back; the original was kept",
                 hint="run the sync again",
             )
         failpoints.hit("override-confirmed")
         removal_reason = f"moved to {move.data_source}"
         changes.update_document(
-            client, source, lambda overrides: _remove_override(overrides, move), kind=OVERRIDES, reason=removal_reason
+            client,
+            source_address,
+            lambda overrides: _remove_override(overrides, move),
+            kind=OVERRIDES,
+            reason=removal_reason,
         )
         failpoints.hit("override-moved")
 
 
 def _get_move_address(
-    remote: RemoteEnvironment, environment: int, data_source: str, level: LevelPath, move: OverrideMove
+    remote: RemoteEnvironment, environment_id: int, data_source: str, level: LevelPath, move: OverrideMove
 ) -> DocumentAddress:
-    definition = remote.get_definition_id(data_source)
-    if definition is None:
+    definition_id = remote.get_definition_id(data_source)
+    if definition_id is None:
         raise UnexpectedResponseError(
-            f"ConfigDB has no data source {data_source}, so the override {_format_origin(move)} was not moved",
+            f"ConfigDB has no data source {data_source!r}, so the override {_format_source_key(move)} was not moved",
             hint="run the sync again",
         )
-    return DocumentAddress(environment, level, data_source, definition, innermost=remote.is_innermost(level))
+    return DocumentAddress(environment_id, level, data_source, definition_id, innermost=remote.is_innermost(level))
 
 
 def _is_move_pending(overrides: dict[str, Json], move: OverrideMove) -> bool:
@@ -427,34 +435,39 @@ def _is_move_pending(overrides: dict[str, Json], move: OverrideMove) -> bool:
 
 
 def _add_override(overrides: dict[str, Json], move: OverrideMove) -> dict[str, Json]:
+    """Return ``overrides`` with the move's content added. Raises ``AmbiguousError`` if a key conflicts."""
     conflicting_keys = [
         key for key, value in move.content.items() if key in overrides and not is_json_equal(overrides[key], value)
     ]
     if conflicting_keys:
         raise AmbiguousError(
-            f"{', '.join(conflicting_keys)}: someone just set an override that conflicts with {_format_origin(move)}",
+            f"the override {_format_source_key(move)} conflicts with overrides that someone just set for these keys:"
+            f" {', '.join(conflicting_keys)}",
             hint="remove one of the two with `configdb-sync config rm-override --node NODE -r NAME --key KEY`",
         )
     return {**overrides, **move.content}
 
 
 def _remove_override(overrides: dict[str, Json], move: OverrideMove) -> dict[str, Json]:
-    # If someone has changed the override since it was copied, leave it for the next run.
+    """Return ``overrides`` without the moved one. If someone has changed it meanwhile, it is left for the next run."""
     return _omit_keys(overrides, {move.stem}) if _is_move_pending(overrides, move) else overrides
 
 
-def _format_origin(move: OverrideMove) -> str:
+def _format_source_key(move: OverrideMove) -> str:
     return format_key((move.directory, move.stem))
 
 
-def _build_move_comment(client: ConfigDBClient, source: DocumentAddress, move: OverrideMove) -> str:
+def _build_move_comment(client: ConfigDBClient, source_address: DocumentAddress, move: OverrideMove) -> str:
     """Return the history comment for a move: the override's origin and, if the server knows it, its author."""
-    comment = f"moved from {_format_origin(move)}"
+    comment = f"moved from {_format_source_key(move)}"
     if move.source != move.target:
         comment += f" at {move.source_path}"
     if not client.keeps_versions:
         return comment
-    last_version = next(iter(client.list_versions(source.env, source.levels, source.definition, OVERRIDES)), None)
+    last_version = next(
+        iter(client.list_versions(source_address.env, source_address.levels, source_address.definition, OVERRIDES)),
+        None,
+    )
     if last_version is not None and last_version.author:
         comment += f", set by {last_version.author} on {last_version.time}"
     if last_version is not None and last_version.comment:

@@ -79,31 +79,37 @@ def needs_stored_values(file: ParsedFile | None, record: Record | None) -> bool:
 def derive_node_values(
     file: ParsedFile | None,
     record: Record | None,
-    stored: Document | None,
-    effective: Document,
+    stored_values: Document | None,
+    effective_data: Document,
     accept: Accept = Accept.NEITHER,
 ) -> NodeValues:
     """Return the node's own values, based on the record or, where that is not enough, on ConfigDB's documents (U18).
 
-    A missing file has no values (U23). ``stored`` and ``effective`` are ConfigDB's documents before this run, and are
-    used only if ``needs_stored_values`` is true. Pass None for ``stored`` if the file cannot contain overrides.
+    A missing file has no values (U23). ``stored_values`` and ``effective_data`` are ConfigDB's documents before this
+    run, and are used only if ``needs_stored_values`` is true. Pass None for ``stored_values`` if the file cannot
+    contain overrides.
     """
     if file is None:
         return NodeValues({}, combine_digests(()))
-    if not needs_stored_values(file, record) or stored is None:
+    if not needs_stored_values(file, record) or stored_values is None:
         if record is None or not record.overridden:
             return NodeValues(file.values, file.digest)
         values = recover_node_values(file.values, record.overridden)
         return NodeValues(values, combine_digests(compute_key_digests(values, file).items()))
     overridden = {} if record is None else record.overridden
-    uncertain_keys = {*file.values, *stored} if record is None else set(record.ambiguous_keys)
+    uncertain_keys = {*file.values, *stored_values} if record is None else set(record.ambiguous_keys)
     values = recover_node_values(_omit_keys(file.values, uncertain_keys), _omit_keys(overridden, uncertain_keys))
     resolution = resolve_by_leaves(
-        *(_select_keys(document, uncertain_keys) for document in (file.values, stored, effective, overridden))
+        *(
+            _select_keys(document, uncertain_keys)
+            for document in (file.values, stored_values, effective_data, overridden)
+        )
     )
     if accept is Accept.NEITHER:
         values |= {
-            key: value for key, value in resolution.values.items() if key not in resolution.unresolved or key in stored
+            key: value
+            for key, value in resolution.values.items()
+            if key not in resolution.unresolved or key in stored_values
         }
     else:
         accepted_values = {**resolution.values, **(resolution.node_values if accept is Accept.NODE else {})}
@@ -150,7 +156,7 @@ class Decision:
     overridden: Mapping[str, OverriddenKey] = field(repr=False)
 
 
-def decide(
+def decide_document(
     file: ParsedFile | None,
     node_values: NodeValues,
     outer_levels: Sequence[LevelDocuments],
@@ -162,7 +168,7 @@ def decide(
     ``file`` is None if the node has no such file. ``outer_levels`` are the levels above the node's, root first, and
     ``overrides`` are those at the node's level.
     """
-    if file is not None and _is_passthrough(file, node_values, outer_levels, overrides):
+    if file is not None and _has_nothing_to_merge(file, node_values, outer_levels, overrides):
         values = node_values.values
         return Decision(
             node_values, values, node_values.digest, target=values, file_action=FileAction.NONE, overridden={}
@@ -193,7 +199,7 @@ def decide(
     )
 
 
-def _is_passthrough(
+def _has_nothing_to_merge(
     file: ParsedFile, node_values: NodeValues, outer_levels: Sequence[LevelDocuments], overrides: Document
 ) -> bool:
     """Return whether nothing is merged with the file's data. This is the fast path for most documents."""
@@ -205,27 +211,29 @@ def _is_passthrough(
     )
 
 
-def _find_overridden_keys(node_values: NodeValues, file_values: Document, target: Document) -> dict[str, OverriddenKey]:
-    """Return the keys whose value in the file differs from the node's own, before or after ``target`` is written."""
+def _find_overridden_keys(
+    node_values: NodeValues, file_values: Document, target_values: Document
+) -> dict[str, OverriddenKey]:
+    """Return the keys whose value in the file differs from the node's own, before or after the write."""
     overridden = dict(node_values.unresolved)
-    for key in dict.fromkeys([*node_values.values, *file_values, *target]):
+    for key in dict.fromkeys([*node_values.values, *file_values, *target_values]):
         if key in node_values.unresolved:
             continue
         node_value = node_values.values.get(key, ABSENT)
-        before, after = file_values.get(key, ABSENT), target.get(key, ABSENT)
+        before, after = file_values.get(key, ABSENT), target_values.get(key, ABSENT)
         written_values = (before,) if is_json_equal(before, after) else (before, after)
         if any(not is_json_equal(node_value, value) for value in written_values):
             overridden[key] = OverriddenKey(node_value, written_values)
     return overridden
 
 
-def confirm_overridden_keys(decision: Decision) -> dict[str, OverriddenKey]:
+def get_keys_overridden_after_write(decision: Decision) -> dict[str, OverriddenKey]:
     """Return the keys that are overridden after a successful write, without the file's previous content."""
     overridden = dict(decision.node_values.unresolved)
-    for key, state in decision.overridden.items():
+    for key, overridden_key in decision.overridden.items():
         if key in decision.node_values.unresolved:
             continue
-        final_value = state.written_values[-1]
-        if not is_json_equal(state.node_value, final_value):
-            overridden[key] = OverriddenKey(state.node_value, (final_value,))
+        final_value = overridden_key.written_values[-1]
+        if not is_json_equal(overridden_key.node_value, final_value):
+            overridden[key] = OverriddenKey(overridden_key.node_value, (final_value,))
     return overridden

@@ -40,47 +40,54 @@ class DeploymentResult:
     has_warning: bool = False
 
 
-def evaluate_report(
-    report: Report, stage: Stage, policy: FailurePolicy, statuses: Mapping[str, str] | None
+def apply_policy_to_report(
+    report: Report, stage: Stage, policy: FailurePolicy, node_statuses: Mapping[str, str] | None
 ) -> DeploymentResult:
-    """Apply the failure policy to a report.
+    """Return the deployment task's exit code for a finished run, according to the failure policy.
 
-    ``statuses`` is Nailgun's status of each node, by ID. Without it, every node counts as being deployed.
+    ``node_statuses`` is Nailgun's status of each node, by ID. Without it, every node counts as being deployed.
     """
     if report.exit_code is ExitCode.OK:
         return DeploymentResult(ExitCode.OK)
-    failed_ids = {node.plan.node for node in report.nodes if not all(map(_is_outage, node.problems))}
-    if report.fatal_error is not None and not _is_outage(report.fatal_error):
+    failed_ids = {node.plan.node for node in report.nodes if not all(map(_is_configdb_outage, node.problems))}
+    if report.fatal_error is not None and not _is_configdb_outage(report.fatal_error):
         # A timeout, a lost lock or a changed plan counts as a failure of each node that was not processed.
         failed_ids.update(report.unattempted_nodes)
         if not failed_ids and not report.nodes:
-            return _build_result(report.exit_code, stage, policy, is_fatal=bool(policy))
-    is_fatal = FailureKind.CONFIGDB in policy and any(map(_is_outage, report.problems))
-    is_fatal = is_fatal or _has_fatal_node(failed_ids, policy, statuses)
-    return _build_result(report.exit_code, stage, policy, is_fatal=is_fatal)
+            return _build_failure_result(report.exit_code, stage, policy, is_fatal=bool(policy))
+    is_fatal = FailureKind.CONFIGDB in policy and any(map(_is_configdb_outage, report.problems))
+    is_fatal = is_fatal or _has_fatal_node_failure(failed_ids, policy, node_statuses)
+    return _build_failure_result(report.exit_code, stage, policy, is_fatal=is_fatal)
 
 
-def evaluate_error(error: ConfigDBSyncError, code: ExitCode, stage: Stage, policy: FailurePolicy) -> DeploymentResult:
-    """Apply the failure policy to an error that stopped the run before any node was processed."""
+def apply_policy_to_error(
+    error: ConfigDBSyncError, exit_code: ExitCode, stage: Stage, policy: FailurePolicy
+) -> DeploymentResult:
+    """Return the deployment task's exit code for an error that stopped the run before any node was processed."""
     is_fatal = FailureKind.CONFIGDB in policy if isinstance(error, ConfigDBError) else bool(policy)
-    return _build_result(code, stage, policy, is_fatal=is_fatal)
+    return _build_failure_result(exit_code, stage, policy, is_fatal=is_fatal)
 
 
-def _build_result(code: ExitCode, stage: Stage, policy: FailurePolicy, *, is_fatal: bool) -> DeploymentResult:
+def _build_failure_result(
+    exit_code: ExitCode, stage: Stage, policy: FailurePolicy, *, is_fatal: bool
+) -> DeploymentResult:
+    """Return a failure if it is fatal in this stage, else a success with a warning."""
     if is_fatal and (stage is not Stage.POST or FailureKind.POST in policy):
-        return DeploymentResult(code)
+        return DeploymentResult(exit_code)
     return DeploymentResult(ExitCode.OK, has_warning=True)
 
 
-def _is_outage(problem: ConfigDBSyncError) -> bool:
+def _is_configdb_outage(problem: ConfigDBSyncError) -> bool:
     return isinstance(problem, (AccessError, UnavailableError))
 
 
-def _has_fatal_node(failed_ids: Collection[str], policy: FailurePolicy, statuses: Mapping[str, str] | None) -> bool:
-    # A node with any other status (provisioned, stopped, error) is not part of this deployment (F6).
+def _has_fatal_node_failure(
+    failed_ids: Collection[str], policy: FailurePolicy, node_statuses: Mapping[str, str] | None
+) -> bool:
     """Return whether the policy makes the failure of any of these nodes fatal, given their statuses in Nailgun."""
-    kinds = {DEPLOYING: FailureKind.DEPLOYING, READY: FailureKind.READY}
-    return any(kinds.get((statuses or {}).get(node_id, DEPLOYING)) in policy for node_id in failed_ids)
+    # A node with any other status (provisioned, stopped, error) is not part of this deployment (F6).
+    kinds_by_status = {DEPLOYING: FailureKind.DEPLOYING, READY: FailureKind.READY}
+    return any(kinds_by_status.get((node_statuses or {}).get(node_id, DEPLOYING)) in policy for node_id in failed_ids)
 
 
 MAX_LOGGED_PROBLEMS = 10
@@ -97,7 +104,7 @@ def format_stage_log(report: Report, result: DeploymentResult) -> Iterator[str]:
         f" {format_count(report.writes, 'file')} written in {report.seconds:.0f} s"
     )
     for note, node_ids in find_shared_notes(skipped_plans, min_nodes=1).items():
-        yield format_note(node_ids, note)
+        yield format_note_log_line(node_ids, note)
     warnings = format_warnings((node.plan for node in report.nodes), report.warnings)
     for warning in warnings[:MAX_LOGGED_PROBLEMS]:
         yield sanitize_line(f"note: {warning}", MAX_LINE_CHARS)
@@ -115,7 +122,7 @@ def format_stage_log(report: Report, result: DeploymentResult) -> Iterator[str]:
         yield f"{_format_status(result)}: {_suggest_next_step(report)}"
 
 
-def format_note(node_ids: Collection[str], note: str) -> str:
+def format_note_log_line(node_ids: Collection[str], note: str) -> str:
     """Return the log line for a note that applies to each of the given nodes."""
     return sanitize_line(
         f"note: {'node' if len(node_ids) == 1 else 'nodes'} {format_names(node_ids)}: {note}", MAX_LINE_CHARS
@@ -144,12 +151,14 @@ def _suggest_next_step(report: Report) -> str:
             f"changes were withheld as unsafe: review them with `configdb-sync plan --env {report.environment}`,"
             f" allow them with `configdb-sync approve {report.unsafe_digest}`, and deploy again"
         )
-    failed_ids = sanitize_line(format_names(node.plan.node for node in report.nodes if node.problems), MAX_LINE_CHARS)
+    failed_ids_text = sanitize_line(
+        format_names(node.plan.node for node in report.nodes if node.problems), MAX_LINE_CHARS
+    )
     advice = {
         ExitCode.ACCESS: "ConfigDB rejected the credentials: correct them in the plugin's settings, and deploy again",
         ExitCode.CONFIGDB: "ConfigDB is unreachable or returned an error: check that it is running, and deploy again",
         ExitCode.BUSY: "another run is active: wait until it finishes, and deploy again",
         ExitCode.OUT_OF_TIME: "the time limit was reached: the next attempt continues with the remaining nodes",
         ExitCode.CHANGED: "something changed after the plan was created: review the new plan with `configdb-sync plan`",
-    }.get(report.exit_code, f"nodes {failed_ids} have problems: fix the errors above, and deploy again")
+    }.get(report.exit_code, f"nodes {failed_ids_text} have problems: fix the errors above, and deploy again")
     return f"{advice} (full report: configdb-sync history show {report.run_id})"

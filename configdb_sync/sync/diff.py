@@ -53,12 +53,12 @@ def add_provenance(
         matching_rules = (
             rule for rule in rules if rule.data_source in {None, data_source} and is_prefix(rule.key, change.path)
         )
-        changes.append(_annotate(change, next((rule.provenance for rule in matching_rules), None)))
+        changes.append(_copy_with_provenance(change, next((rule.provenance for rule in matching_rules), None)))
     return tuple(changes)
 
 
 @functools.lru_cache(maxsize=4096)
-def _annotate(change: LeafChange, provenance: Provenance | None) -> LeafChange:
+def _copy_with_provenance(change: LeafChange, provenance: Provenance | None) -> LeafChange:
     # Cached to save memory: a report keeps the changes of all nodes, and most are identical.
     return replace(change, provenance=provenance)
 
@@ -69,15 +69,15 @@ def diff_new_document(document: Document, masker: Masker) -> tuple[LeafChange, .
 
 
 @functools.lru_cache(maxsize=4096)
-def _build_addition(key: str, text: str | None) -> LeafChange:
-    # Cached to save memory, like _annotate.
-    return LeafChange((key,), None, text)
+def _build_addition(key: str, value_text: str | None) -> LeafChange:
+    # Cached to save memory, like _copy_with_provenance.
+    return LeafChange((key,), None, value_text)
 
 
 def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: Masker) -> Iterator[LeafChange]:
     if is_json_equal(before, after):
         return
-    old_mapping, new_mapping = _as_mapping(before), _as_mapping(after)
+    old_mapping, new_mapping = _mapping_or_empty(before), _mapping_or_empty(after)
     if not old_mapping and not new_mapping:
         yield LeafChange(path, *format_difference(path, before, after, masker))
         return
@@ -89,5 +89,5 @@ def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: 
         yield LeafChange(path, None, format_masked_value(path, after, masker))
 
 
-def _as_mapping(value: JsonOrAbsent) -> dict[str, Json]:
+def _mapping_or_empty(value: JsonOrAbsent) -> dict[str, Json]:
     return value if isinstance(value, dict) else {}

@@ -76,29 +76,36 @@ class RecordWriter:
 
     def save(self, records: Mapping[str, Record]) -> None:
         """Store records durably. Call this before making the changes that they describe. Raises ``StateError``."""
-        removed_names = [name for name, record in records.items() if record == EMPTY_RECORD and name in self._records]
+        removed_sources = [
+            data_source
+            for data_source, record in records.items()
+            if record == EMPTY_RECORD and data_source in self._records
+        ]
         changed_records = {
-            name: record
-            for name, record in records.items()
-            if record != EMPTY_RECORD and (record != self._records.get(name) or name in self._outdated_sources)
+            data_source: record
+            for data_source, record in records.items()
+            if record != EMPTY_RECORD
+            and (record != self._records.get(data_source) or data_source in self._outdated_sources)
         }
         self._outdated_sources -= changed_records.keys()
         self._store.save(self._node_id, changed_records)
-        self._store.delete(self._node_id, removed_names)
+        self._store.delete(self._node_id, removed_sources)
         self._records |= changed_records
-        for name in removed_names:
-            del self._records[name]
-        self._is_published = self._is_published and not changed_records and not removed_names
+        for data_source in removed_sources:
+            del self._records[data_source]
+        self._is_published = self._is_published and not changed_records and not removed_sources
 
     def publish(self) -> None:
         """Store the records' digests (for other masters) and the hierarchy (for lookups) in ConfigDB."""
         if self._remote is None or (self._is_published and self._hierarchy is None):
             return
-        digest_records = {name: serialize_record(record) for name, record in self._records.items()}
+        digest_records = {data_source: serialize_record(record) for data_source, record in self._records.items()}
         if self._is_published and not self._remote.is_hierarchy_outdated(self._hierarchy, digest_records):
             return
         other_records = {
-            name: record for name, record in self._remote.get_records().items() if name not in self._data_sources
+            data_source: record
+            for data_source, record in self._remote.get_records().items()
+            if data_source not in self._data_sources
         }
         self._remote.put_records({**other_records, **digest_records}, self._hierarchy)
         self._is_published = True
@@ -134,14 +141,14 @@ def serialize_record(record: Record) -> dict[str, Json]:
     """Return the form of a record that is published in ConfigDB. Empty fields are omitted."""
     key_digests = {
         key: {
-            "values": _hash_if_present(state.node_value),
-            "written": [_hash_if_present(written_value) for written_value in state.written_values],
+            "values": _hash_if_present(overridden_key.node_value),
+            "written": [_hash_if_present(written_value) for written_value in overridden_key.written_values],
             "leaves": {
                 dumps_canonical(list(path)): sorted({hash_value(leaf) for leaf in leaves})
-                for path, leaves in find_written_leaves(state).items()
+                for path, leaves in find_written_leaves(overridden_key).items()
             },
         }
-        for key, state in record.overridden.items()
+        for key, overridden_key in record.overridden.items()
     }
     fields: dict[str, Json] = {
         "hidden": key_digests,
@@ -173,7 +180,9 @@ def parse_digest_record(value: Json) -> DigestRecord | None:
         return None
 
 
-def recover_record(digests: DigestRecord, file: Document | None, stored: Document, sha256: str | None) -> Record:
+def recover_record(
+    digests: DigestRecord, file: Document | None, stored_values: Document, file_sha256: str | None
+) -> Record:
     """Rebuild a record from its digests, for a master that has no local record.
 
     If an overridden key's value in the file matches a written digest, the node's own value is the stored one. Any other
@@ -183,7 +192,7 @@ def recover_record(digests: DigestRecord, file: Document | None, stored: Documen
     overridden: dict[str, OverriddenKey] = {}
     ambiguous_keys = [key for key in digests.ambiguous_keys if key not in digests.overridden]
     for key, key_digests in digests.overridden.items():
-        file_value, stored_value = file_values.get(key, ABSENT), stored.get(key, ABSENT)
+        file_value, stored_value = file_values.get(key, ABSENT), stored_values.get(key, ABSENT)
         if _hash_if_present(file_value) in key_digests.written_values:
             overridden[key] = OverriddenKey(stored_value, (file_value,))
             continue
@@ -193,10 +202,10 @@ def recover_record(digests: DigestRecord, file: Document | None, stored: Documen
             overridden[key] = OverriddenKey(stored_value, (written_value,))
     return Record(
         values_digest="",
-        file_digests=(sha256,),
+        file_digests=(file_sha256,),
         overridden=overridden,
         marks=digests.types,
-        created=sha256 in digests.created,
+        created=file_sha256 in digests.created,
         ambiguous_keys=tuple(ambiguous_keys),
     )
 
@@ -217,23 +226,22 @@ def reconcile_records(
     overridden = dict(recovered_record.overridden)
     ambiguous_keys = []
     for key in recovered_record.ambiguous_keys:
-        state = local_record.overridden.get(key)
-        if state is not None and key in digests.overridden:
+        local_key = local_record.overridden.get(key)
+        if local_key is not None and key in digests.overridden:
             key_digests = digests.overridden[key]
-            written_digests = {_hash_if_present(value) for value in state.written_values}
-            if _hash_if_present(state.node_value) == key_digests.node_value and written_digests >= set(
-                key_digests.written_values
-            ):
-                overridden[key] = state
+            written_digests = {_hash_if_present(value) for value in local_key.written_values}
+            is_same_node_value = _hash_if_present(local_key.node_value) == key_digests.node_value
+            if is_same_node_value and written_digests.issuperset(key_digests.written_values):
+                overridden[key] = local_key
                 if key not in digests.ambiguous_keys:
                     continue
         ambiguous_keys.append(key)
-    for key, state in local_record.overridden.items():
+    for key, local_key in local_record.overridden.items():
         file_value = file_values.get(key, ABSENT)
         if (
             key not in overridden
             and key not in ambiguous_keys
-            and not is_json_equal(recover_node_value(state, file_value), file_value)
+            and not is_json_equal(recover_node_value(local_key, file_value), file_value)
         ):
             ambiguous_keys.append(key)
     return replace(

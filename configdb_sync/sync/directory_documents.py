@@ -49,7 +49,7 @@ class OverrideMove:
         return format_level_path(self.target)
 
     @property
-    def intent(self) -> tuple[str, ...]:
+    def signature(self) -> tuple[str, ...]:
         """The fields that the plan's digest covers."""
         content_digest = hash_document(dict(self.content))
         return ("move", self.directory, self.stem, self.source_path, self.data_source, self.target_path, content_digest)
@@ -87,10 +87,10 @@ class DirectoryDocuments:
     def locate(self, data_source: str) -> tuple[str, str] | None:
         """Return the directory document and the key that hold a data source's file, or None."""
         path = self.node_map.get_path(data_source)
-        directory, _, file = (path or "").rpartition("/")
-        return (directory, file.removesuffix(SUFFIX)) if directory in self.names else None
+        directory, _, file_name = (path or "").rpartition("/")
+        return (directory, file_name.removesuffix(SUFFIX)) if directory in self.names else None
 
-    def is_also_file(self, directory: str) -> bool:
+    def is_also_file_source(self, directory: str) -> bool:
         """Return whether a single file's data source has the directory's name, like ``override/configuration``."""
         return self.node_map.get_path(directory) is not None
 
@@ -104,13 +104,13 @@ class DirectoryDocuments:
 
     def is_directory_document(self, directory: str, values: Document) -> bool:
         """Return whether the values of a document without a record look like the files of a directory."""
-        if not self.is_also_file(directory):
+        if not self.is_also_file_source(directory):
             return bool(values)
         if not values or not all(_is_file_content(value) for value in values.values()):
             return False
-        return not self._is_file_inside(directory) or all(self._is_node_file(directory, stem) for stem in values)
+        return not self._is_file_inside(directory) or all(self._is_per_node_file(directory, stem) for stem in values)
 
-    def _is_node_file(self, directory: str, stem: str) -> bool:
+    def _is_per_node_file(self, directory: str, stem: str) -> bool:
         """Return whether a key names a per-node file: either this node's, or one named after another node's FQDN."""
         return self.get_data_source(directory, stem) is not None or "." in stem
 
@@ -140,7 +140,9 @@ class DirectoryDocuments:
                     message = f"the file {directory}/{stem}{SUFFIX} is not a data source"
                     stranded_overrides.append(StrandedOverride(directory, stem, level_path, message))
                 continue
-            target, reason = self._choose_target(data_source, level, node_levels, is_shadowed=stem in shadowed_stems)
+            target, reason = self._choose_target_level(
+                data_source, level, node_levels, is_shadowed=stem in shadowed_stems
+            )
             if not isinstance(content, dict):
                 reason = "its value is not a mapping"
             elif not content:
@@ -148,7 +150,9 @@ class DirectoryDocuments:
             if reason:
                 stranded_overrides.append(StrandedOverride(directory, stem, level_path, reason))
                 continue
-            omitted_keys = tuple(key for key in normalize_content(directory_values.get(stem)) if key not in content)
+            omitted_keys = tuple(
+                key for key in normalize_file_content(directory_values.get(stem)) if key not in content
+            )
             moves.append(OverrideMove(directory, stem, data_source, level, target, content, omitted_keys))
         return moves, stranded_overrides
 
@@ -157,28 +161,28 @@ class DirectoryDocuments:
 
         Otherwise it is an ordinary key of the single file that shares the directory's name.
         """
-        if not self.is_also_file(directory) or stem in directory_values:
+        if not self.is_also_file_source(directory) or stem in directory_values:
             return True
         if self._is_file_inside(directory):
             return isinstance(content, dict) and "." in stem
         return not self.has_file(directory) and (bool(directory_values) or isinstance(content, dict))
 
-    def _choose_target(
+    def _choose_target_level(
         self, data_source: str, level: LevelPath, node_levels: LevelPath, *, is_shadowed: bool
     ) -> tuple[LevelPath, str | None]:
         """Return the level to move an override to, and the reason if it cannot be moved."""
-        facts = self.template_facts.get(data_source, ())
-        if level == node_levels or not facts:
+        path_facts = self.template_facts.get(data_source, ())
+        if level == node_levels or not path_facts:
             return level, None
         # At an outer level this data source would reach every node, but the override is only for the node that it
         # names.
-        if not _UNIQUE_FACTS & set(facts):
-            return node_levels, f"several nodes share the file; override {data_source} for each of them"
+        if not _UNIQUE_FACTS & set(path_facts):
+            return node_levels, f"several nodes share the file; override {data_source!r} for each of them"
         return node_levels, "the override is shadowed by the node's own level" if is_shadowed else None
 
 
 def detect_directory_documents(
-    node_map: NodeMap, sources: Iterable[DataSource], files: Collection[str], definitions: Collection[str]
+    node_map: NodeMap, sources: Iterable[DataSource], file_paths: Collection[str], definition_names: Collection[str]
 ) -> DirectoryDocuments | None:
     """Return an environment's directory documents, or None if it has none.
 
@@ -186,39 +190,42 @@ def detect_directory_documents(
     data source exists, fuel-plugin-lcm filled the environment, and any data source named after a directory may hold
     one.
     """
-    directories = {path.rpartition("/")[0] for path in [*node_map.sources.values(), *files]} | node_map.families
-    names = frozenset(name for name in definitions if name in directories)
-    if not any(node_map.get_path(name) is None for name in names):
+    directories = {path.rpartition("/")[0] for path in [*node_map.sources.values(), *file_paths]} | node_map.families
+    directory_names = frozenset(name for name in definition_names if name in directories)
+    if not any(node_map.get_path(name) is None for name in directory_names):
         return None
     path_facts = {source.name: source.template.facts for source in sources if not source.is_family}
     return DirectoryDocuments(
-        node_map, names, {name: facts for name, facts in path_facts.items() if facts}, frozenset(files)
+        node_map, directory_names, {name: facts for name, facts in path_facts.items() if facts}, frozenset(file_paths)
     )
 
 
-def normalize_content(value: Json) -> dict[str, Json]:
+def normalize_file_content(value: Json) -> dict[str, Json]:
     """Return the content of a file in a directory document, where an empty file is stored as null or false."""
     return value if isinstance(value, dict) else {}
 
 
-def restore_symbols(values: Document, file: Document, marks: Mapping[str, Json]) -> dict[str, Json]:
+def restore_symbols(
+    stored_values: Document, file_values: Document, marks_by_key: Mapping[str, Json]
+) -> dict[str, Json]:
     """Return the stored values, replacing those that differ from the file's only in how Symbols are written.
 
-    Ruby's JSON drops the colon of a Symbol. ``marks`` are the file's type marks, which locate its Symbols.
+    Ruby's JSON drops the colon of a Symbol. ``marks_by_key`` are the file's type marks, which locate its Symbols.
     """
-    restored_values = dict(values)
-    for key, mark in marks.items():
+    restored_values = dict(stored_values)
+    for key, mark in marks_by_key.items():
         type_marks = mark if isinstance(mark, dict) else {}
         plain_key = _to_ruby_json(restore_key_type(key, type_marks.get("key")))
-        if plain_key in values and is_json_equal(
-            values[plain_key], _to_ruby_json(restore_types(file[key], type_marks.get("value")))
+        if plain_key in stored_values and is_json_equal(
+            stored_values[plain_key], _to_ruby_json(restore_types(file_values[key], type_marks.get("value")))
         ):
             del restored_values[plain_key]
-            restored_values[key] = file[key]
+            restored_values[key] = file_values[key]
     return restored_values
 
 
 def _to_ruby_json(value: Value) -> Json:
+    """Return a value as Ruby's JSON encoder writes it, which turns Symbols into strings without a colon."""
     if isinstance(value, RubyScalar):
         return value.text.removeprefix(":") if value.kind == "symbol" else value.text
     if isinstance(value, dict):

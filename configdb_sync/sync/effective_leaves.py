@@ -46,7 +46,7 @@ class Leaf:
 
 
 def read_levels(
-    client: ConfigDBClient, environment: int, levels: LevelPath, definition: int
+    client: ConfigDBClient, environment_id: int, levels: LevelPath, definition_id: int
 ) -> tuple[list[StoredLevel], dict[str, Json]]:
     """Return the documents from the root down to ``levels``, and the server's effective data there.
 
@@ -55,13 +55,13 @@ def read_levels(
     stored_levels = []
     for depth in range(len(levels) + 1):
         level_path = levels[:depth]
-        values = client.get_values(environment, level_path, definition)
+        values = client.get_values(environment_id, level_path, definition_id)
         stored_levels.append(
             StoredLevel(
-                format_level_path(level_path), values, client.get_overrides(environment, level_path, definition)
+                format_level_path(level_path), values, client.get_overrides(environment_id, level_path, definition_id)
             )
         )
-    return stored_levels, client.get_effective(environment, levels, definition)
+    return stored_levels, client.get_effective(environment_id, levels, definition_id)
 
 
 def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf]:
@@ -73,8 +73,8 @@ def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf
     for key in dict.fromkeys([*effective, *values, *overrides]):
         block, override_level = overrides.get(key, (ABSENT, None))
         _, effective_level = origins.get(key, (ABSENT, None))
-        rows = _zip_leaves((key,), values.get(key, ABSENT), block, effective.get(key, ABSENT))
-        leaves += [Leaf(*row, effective_level, override_level) for row in rows]
+        leaf_values = _zip_leaves((key,), values.get(key, ABSENT), block, effective.get(key, ABSENT))
+        leaves += [Leaf(*path_and_values, effective_level, override_level) for path_and_values in leaf_values]
     return sorted(leaves, key=lambda leaf: (not leaf.is_overridden, leaf.override_level is None))
 
 
@@ -82,14 +82,13 @@ def _zip_leaves(
     path: Path, value: JsonOrAbsent, override: JsonOrAbsent, effective: JsonOrAbsent
 ) -> Iterator[tuple[Path, JsonOrAbsent, JsonOrAbsent, JsonOrAbsent]]:
     """Descend into three values together while all that exist are mappings. Yield each leaf's path and three values."""
-    present_sides = [side for side in (value, override, effective) if side is not ABSENT]
-    if present_sides and all(isinstance(side, dict) and side for side in present_sides):
-        for key in dict.fromkeys(
-            key for side in (effective, value, override) if isinstance(side, dict) for key in side
-        ):
-            sides = [
-                side.get(key, ABSENT) if isinstance(side, dict) else ABSENT for side in (value, override, effective)
-            ]
-            yield from _zip_leaves((*path, key), *sides)
+    existing_values = [item for item in (value, override, effective) if item is not ABSENT]
+    if existing_values and all(isinstance(item, dict) and item for item in existing_values):
+        values, overrides, effective_data = (
+            item if isinstance(item, dict) else {} for item in (value, override, effective)
+        )
+        for key in dict.fromkeys([*effective_data, *values, *overrides]):
+            children = (mapping.get(key, ABSENT) for mapping in (values, overrides, effective_data))
+            yield from _zip_leaves((*path, key), *children)
     else:
         yield path, value, override, effective

@@ -35,11 +35,11 @@ class FileSource:
         self, source: SourceDocument, remote: RemoteNode, context: RunContext
     ) -> tuple[NodeValues, tuple[str, ...]]:
         """Return the file's values without the overrides that earlier runs wrote to it (U18)."""
-        name, document, record = source.data_source, source.document, source.record
-        _probe_effective(source, remote, context.rules.rule_set)
+        data_source, document, record = source.data_source, source.document, source.record
+        _prefetch_effective_data(source, remote, context.rules.rule_set)
         may_contain_overrides = record is not None or source.has_lost_record
         if may_contain_overrides and needs_stored_values(document, record):
-            stored, effective = remote.get_values(name), remote.get_effective(name)
+            stored, effective = remote.get_values(data_source), remote.get_effective(data_source)
             return derive_node_values(document, record, stored, effective, context.options.accept), ()
         return derive_node_values(document, record, None, {}), ()
 
@@ -61,16 +61,16 @@ class FileSource:
         record_writer.publish()
 
 
-def _probe_effective(source: SourceDocument, remote: RemoteNode, rule_set: RuleSet) -> None:
+def _prefetch_effective_data(source: SourceDocument, remote: RemoteNode, rule_set: RuleSet) -> None:
     """Fetch the effective data of a document that is probably empty or unchanged.
 
     On a server without ETags, this one request replaces those for the values and overrides at every level.
     """
-    name, document, record = source.data_source, source.document, source.record
+    data_source, document, record = source.data_source, source.document, source.record
     if record is None:
-        remote.probe_effective(name, None)
+        remote.infer_digests_from_effective(data_source, None)
     elif document is not None and record.is_plain and document.digest == record.values_digest:
         # Effective data does not reveal an override that equals the node's value, but rendering must know about it.
         has_rules = any(rule.key[0] in document.values for rule in rule_set.rules)
-        has_blocks = rule_set.revision and any(block.data_source == name for block in remote.ledger.blocks)
-        remote.probe_effective(name, None if has_rules or has_blocks else record.values_digest)
+        has_blocks = rule_set.revision and any(block.data_source == data_source for block in remote.ledger.blocks)
+        remote.infer_digests_from_effective(data_source, None if has_rules or has_blocks else record.values_digest)

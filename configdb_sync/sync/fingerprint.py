@@ -58,23 +58,23 @@ def compute_files_digest(
     settings = [
         __version__,
         [list(level) for level in levels],
-        [entry if isinstance(entry, str) else dict(entry) for entry in data_sources],
+        [data_source if isinstance(data_source, str) else dict(data_source) for data_source in data_sources],
     ]
-    files = {path: [file.sha256, file.target] for path, file in snapshot.files.items()}
-    inputs: list[Any] = [settings, files]
+    digest_and_target_by_path = {path: [file.sha256, file.target] for path, file in snapshot.files.items()}
+    inputs: list[Any] = [settings, digest_and_target_by_path]
     if snapshot.hiera_yaml is not None:
         inputs.append(hashlib.sha256(snapshot.hiera_yaml).hexdigest())
     return hashlib.sha256(dumps_canonical(inputs).encode("ascii")).hexdigest()
 
 
-def compute_state_digest(files_digest: str, etags: Sequence[Mapping[int, Etags]]) -> str:
-    """Return a node's state digest. ``etags`` are those of each level from the root down to the node's."""
+def compute_state_digest(files_digest: str, etags_by_depth: Sequence[Mapping[int, Etags]]) -> str:
+    """Return a node's state digest. ``etags_by_depth`` are those of each level from the root down to the node's."""
     level_digests = [
         {
-            str(definition): [digests.values, digests.overrides, digests.effective]
-            for definition, digests in level.items()
+            str(definition_id): [digests.values, digests.overrides, digests.effective]
+            for definition_id, digests in level_etags.items()
             if {digests.values, digests.overrides, digests.effective} != {EMPTY_DIGEST}
         }
-        for level in etags
+        for level_etags in etags_by_depth
     ]
     return hashlib.sha256(dumps_canonical([files_digest, level_digests]).encode("ascii")).hexdigest()

@@ -38,7 +38,7 @@ _REASON = "the node is gone"
 
 
 @dataclass(frozen=True)
-class Census:
+class ExistingNodes:
     """The nodes that exist now.
 
     Attributes:
@@ -105,33 +105,33 @@ class ForgetResult:
     errors: tuple[ConfigDBSyncError, ...] = ()
 
 
-class NodeCollector:
-    """Forgets the nodes that are missing from a census. Hold the environment's lock from the census onward."""
+class RemovedNodeCleaner:
+    """Forgets the nodes that no longer exist. Hold the environment's lock from the moment the nodes are listed."""
 
-    def __init__(self, manager: OverrideManager, database: Database, census: Census) -> None:
+    def __init__(self, manager: OverrideManager, database: Database, existing_nodes: ExistingNodes) -> None:
         self._manager = manager
         self._database = database
-        self._census = census
+        self._existing = existing_nodes
         self._storage = manager.storage
         self._client = manager.storage.client
         self._environment_id = manager.storage.environment_id
         self._records = load_environment_records(database, self._environment_id)
         self._fqdns = load_fqdns(database, self._environment_id)
 
-    def find(self, names: Sequence[str] = ()) -> ForgetResult:
+    def find(self, node_names: Sequence[str] = ()) -> ForgetResult:
         """Return the named nodes, or all removed ones. Raises ``SettingsError`` for a node that may still exist."""
         rules = self._manager.read_rules().rules
-        candidates = self._select_candidates(names) if names else self._list_candidates()
+        candidates = self._select_missing_nodes(node_names) if node_names else self._list_missing_nodes()
         indexed_ids = {node.id for node in self._manager.inventory.nodes}
         nodes, unconfirmed_ids = [], []
         for candidate in candidates:
-            removed_node = self._inspect(candidate, rules)
+            removed_node = self._collect_node_data(candidate, rules)
             has_data = any(document.digests or document.has_record for document in removed_node.documents)
             has_fqdn_only = any(not self._records[candidate.id][source] for source in removed_node.sources)
             if not (has_data or has_fqdn_only or removed_node.rules or candidate.id in indexed_ids):
                 continue
             has_other_source = bool(set(removed_node.other_sources) - {NAILGUN_LOCATION})
-            if self._census.is_partial and (has_other_source or not removed_node.sources):
+            if self._existing.is_partial and (has_other_source or not removed_node.sources):
                 unconfirmed_ids.append(candidate.id)
             else:
                 nodes.append(removed_node)
@@ -140,26 +140,26 @@ class NodeCollector:
             node_list = format_names(unconfirmed_ids)
             message = f"cannot confirm from the last sync's directory that these nodes are gone: {node_list}"
             error = SettingsError(message, hint="pass `source` or `nailgun` to provide the list of existing nodes")
-            if names:
+            if node_names:
                 raise error
             notes.append(str(error))
         unknown_ids = {node.id for node in candidates} - {removed_node.node.id for removed_node in nodes}
-        if names and unknown_ids:
+        if node_names and unknown_ids:
             raise SettingsError(
                 f"no data is stored for node {format_names(sorted(unknown_ids))}, so there is nothing to forget",
                 hint="see `configdb-sync node list`",
             )
         if not self._client.get_capabilities().supports_level_listing:
             notes.append("this server cannot list nodes, so only nodes with local records were checked")
-        return ForgetResult(tuple(nodes), self._census.is_environment_gone, tuple(notes))
+        return ForgetResult(tuple(nodes), self._existing.is_environment_gone, tuple(notes))
 
-    def forget(self, names: Sequence[str] = (), *, remove_overrides: bool) -> ForgetResult:
+    def forget(self, node_names: Sequence[str] = (), *, remove_overrides: bool) -> ForgetResult:
         """Delete the data of removed nodes. Those with overrides are kept unless ``remove_overrides`` is set."""
-        result = self.find(names)
+        result = self.find(node_names)
         skipped_ids = [
             removed_node.node.id for removed_node in result.nodes if removed_node.has_overrides and not remove_overrides
         ]
-        if names and skipped_ids:
+        if node_names and skipped_ids:
             raise SettingsError(
                 f"node {format_names(skipped_ids)} still has overrides",
                 hint="move the overrides with `configdb-sync node replace OLD NEW`, or pass `remove_overrides`",
@@ -169,61 +169,68 @@ class NodeCollector:
         if rules := {rule for removed_node in nodes for rule in removed_node.rules}:
             self._manager.change(ChangeRequest("forget", lambda current: set(current.rules) - rules, _REASON))
             nodes = [
-                self._inspect(removed_node.node, ()) if removed_node.rules else removed_node for removed_node in nodes
+                self._collect_node_data(removed_node.node, ()) if removed_node.rules else removed_node
+                for removed_node in nodes
             ]
         errors = [error for removed_node in nodes for error in self._remove_node(removed_node)]
         failed_ids = {error.node for error in errors}
         forgotten_ids = tuple(removed_node.node.id for removed_node in nodes if removed_node.node.id not in failed_ids)
         return replace(result, forgotten_ids=forgotten_ids, errors=tuple(errors))
 
-    def _select_candidates(self, names: Sequence[str]) -> list[Node]:
+    def _select_missing_nodes(self, node_names: Sequence[str]) -> list[Node]:
         """Return the absent nodes with these names. Raises ``SettingsError`` if one of them still exists."""
-        candidates = self._list_candidates()
-        nodes_by_id = {node.id: node for node in (*self._census.nodes, *candidates, *self._manager.inventory.nodes)}
+        missing_nodes = self._list_missing_nodes()
+        nodes_by_id = {
+            node.id: node for node in (*self._existing.nodes, *missing_nodes, *self._manager.inventory.nodes)
+        }
         inventory = replace(self._manager.inventory, nodes=tuple(nodes_by_id.values()))
         selected_nodes = []
-        for node_id in dict.fromkeys(map(inventory.resolve_id, names)):
-            if any(node.id == node_id for node in self._census.nodes):
+        for node_id in dict.fromkeys(map(inventory.resolve_id, node_names)):
+            if any(node.id == node_id for node in self._existing.nodes):
                 raise SettingsError(f"node {node_id} still exists", hint="remove the node from the environment first")
-            selected_nodes += [node for node in candidates if node.id == node_id] or [Node(node_id)]
+            selected_nodes += [node for node in missing_nodes if node.id == node_id] or [Node(node_id)]
         return selected_nodes
 
-    def _list_candidates(self) -> list[Node]:
-        """Return the known nodes that are missing from the census.
+    def _list_missing_nodes(self) -> list[Node]:
+        """Return the nodes that have stored data but no longer exist.
 
         A level that belongs to no known node is returned as a node too, with the level's value as its ID.
         """
         inventory, addresses = self._manager.inventory, self._manager.inventory.addresses
-        present_ids = {node.id for node in self._census.nodes}
+        present_ids = {node.id for node in self._existing.nodes}
         vacant_levels = {
             get_innermost_value(path): path
             for path in inventory.vacant_levels
             if get_innermost_name(path) == addresses.node_level
         }
-        nodes = {node.id: node for node in inventory.nodes if node.id not in present_ids}
-        for node_id in sorted(self._records.keys() - present_ids - nodes.keys()):
+        nodes_by_id = {node.id: node for node in inventory.nodes if node.id not in present_ids}
+        for node_id in sorted(self._records.keys() - present_ids - nodes_by_id.keys()):
             fqdn = next(reversed(self._fqdns.get(node_id, ())), None)
-            nodes[node_id] = Node(node_id, vacant_levels.pop(addresses.get_level_value(node_id, fqdn) or "", ()), fqdn)
-        candidates = [replace(node, levels=()) if self._is_occupied(node.levels) else node for node in nodes.values()]
+            nodes_by_id[node_id] = Node(
+                node_id, vacant_levels.pop(addresses.get_level_value(node_id, fqdn) or "", ()), fqdn
+            )
+        missing_nodes = [
+            replace(node, levels=()) if self._is_level_in_use(node.levels) else node for node in nodes_by_id.values()
+        ]
         # After a change of the level templates, an old level may be named like a node that exists.
-        candidates += [
+        missing_nodes += [
             Node(format_level_path(path) if value in present_ids else value, path)
             for value, path in vacant_levels.items()
-            if not self._is_occupied(path)
+            if not self._is_level_in_use(path)
         ]
-        return sorted(candidates, key=lambda node: natural_sort_key(node.id))
+        return sorted(missing_nodes, key=lambda node: natural_sort_key(node.id))
 
-    def _is_occupied(self, levels: LevelPath) -> bool:
+    def _is_level_in_use(self, levels: LevelPath) -> bool:
         """Return whether a level path belongs to a node that still exists."""
-        return bool(levels) and get_innermost_value(levels) in self._occupied_values
+        return bool(levels) and get_innermost_value(levels) in self._level_values_in_use
 
     @cached_property
-    def _occupied_values(self) -> set[str]:
+    def _level_values_in_use(self) -> set[str]:
         """The level values of the nodes that exist. A replacement may have inherited one with the old node's FQDN."""
         inventory = self._manager.inventory
         indexed_values = {node.id: get_innermost_value(node.levels) for node in inventory.nodes}
         occupied_values = set()
-        for node in self._census.nodes:
+        for node in self._existing.nodes:
             derived_values = [
                 inventory.addresses.get_level_value(node.id, fqdn)
                 for fqdn in (node.fqdn, *self._fqdns.get(node.id, ()))
@@ -238,7 +245,8 @@ class NodeCollector:
         return occupied_values
 
     @cached_property
-    def _last_changes(self) -> dict[tuple[str, str], OverrideSummary]:
+    def _last_override_changes(self) -> dict[tuple[str, str], OverrideSummary]:
+        """The last change to each override document, by data source and level path. Empty without a history."""
         if not self._client.get_capabilities().supports_history:
             return {}
         return {
@@ -246,38 +254,40 @@ class NodeCollector:
             for summary in self._client.list_overrides(self._environment_id)
         }
 
-    def _inspect(self, node: Node, rules: Collection[Rule]) -> RemovedNode:
+    def _collect_node_data(self, node: Node, rules: Collection[Rule]) -> RemovedNode:
         """Collect the documents, rules and records that are stored for a removed node."""
         all_sources = sorted(self._records.get(node.id, ()))
-        sources = tuple(source for source in all_sources if self._census.source in {None, source})
+        sources = tuple(source for source in all_sources if self._existing.source in {None, source})
         return RemovedNode(
             node,
-            tuple(self._inspect_documents(node, sources)),
+            tuple(self._find_stale_documents(node, sources)),
             tuple(rule for rule in rules if rule.scope == Scope("node", node.id)),
             sources,
             tuple(source for source in all_sources if source not in sources),
         )
 
-    def _inspect_documents(self, node: Node, sources: Collection[str]) -> Iterator[StaleDocument]:
+    def _find_stale_documents(self, node: Node, sources: Collection[str]) -> Iterator[StaleDocument]:
         """Yield each data source in which a removed node still has values, overrides or a record."""
         cache = DocumentCache(self._client, self._environment_id)
         etags = self._client.get_etags(self._environment_id, node.levels) if node.levels else None
 
-        def read_documents(name: str) -> tuple[Document, Document]:
-            definition = self._storage.definitions.get(name)
-            if definition is None or not node.levels:
+        def read_documents(data_source: str) -> tuple[Document, Document]:
+            definition_id = self._storage.definitions.get(data_source)
+            if definition_id is None or not node.levels:
                 return {}, {}
-            values = cache.read(node.levels, definition, "values", etags)
-            return values, cache.read(node.levels, definition, "overrides", etags)
+            values = cache.read(node.levels, definition_id, "values", etags)
+            return values, cache.read(node.levels, definition_id, "overrides", etags)
 
         local_records = self._records.get(node.id, {})
         stored_records, ledger_document = read_documents(RECORDS_DATA_SOURCE)
         ledger = Ledger.from_document(ledger_document)
-        names = {*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY_KEY}
-        for name in sorted(names):
-            values, overrides = read_documents(name)
-            records: list[Record | DigestRecord | None] = [by_name.get(name) for by_name in local_records.values()]
-            records.append(parse_digest_record(stored_records.get(name)))
+        data_sources = {*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY_KEY}
+        for data_source in sorted(data_sources):
+            values, overrides = read_documents(data_source)
+            records: list[Record | DigestRecord | None] = [
+                source_records.get(data_source) for source_records in local_records.values()
+            ]
+            records.append(parse_digest_record(stored_records.get(data_source)))
             retained_keys = {
                 key for record in records if record for key in (*record.overridden, *record.ambiguous_keys)
             }
@@ -287,12 +297,18 @@ class NodeCollector:
             digests = {OVERRIDES: hash_document(overrides)} if overrides else {}
             if removable_keys:
                 digests[VALUES] = hash_document(values)
-            is_recorded = name in stored_records or any(name in local_records[source] for source in sources)
+            is_recorded = data_source in stored_records or any(
+                data_source in local_records[source] for source in sources
+            )
             if digests or is_recorded:
-                raw_keys = tuple(key for key, block in overrides.items() if not ledger.owns(name, key, block))
-                last_change = self._last_changes.get((name, format_level_path(node.levels[-1:]))) if raw_keys else None
+                raw_keys = tuple(key for key, block in overrides.items() if not ledger.owns(data_source, key, block))
+                last_change = (
+                    self._last_override_changes.get((data_source, format_level_path(node.levels[-1:])))
+                    if raw_keys
+                    else None
+                )
                 yield StaleDocument(
-                    data_source=name,
+                    data_source=data_source,
                     value_count=len(removable_keys),
                     raw_keys=raw_keys,
                     last_change=last_change,
@@ -315,16 +331,18 @@ class NodeCollector:
         return errors
 
     def _clear_document(self, levels: LevelPath, document: StaleDocument, kind: str) -> None:
+        """Empty the values or overrides, except for retained keys. Raises ``ConcurrentChangeError`` if they changed."""
+
         def clear(stored: Document) -> dict[str, Json]:
             if hash_document(stored) != document.digests[kind]:
                 raise ConcurrentChangeError(
                     f"the {kind} were changed concurrently and were not removed", hint="run the command again"
                 )
-            return _keep_keys(stored, document.retained_keys if kind == VALUES else ())
+            return _select_keys(stored, document.retained_keys if kind == VALUES else ())
 
         self._manager.check_writable(document.data_source)
         changes.update_document(
-            self._client, self._locate(levels, document.data_source), clear, kind=kind, reason=_REASON
+            self._client, self._build_address(levels, document.data_source), clear, kind=kind, reason=_REASON
         )
 
     def _remove_records(self, removed_node: RemovedNode) -> None:
@@ -340,16 +358,16 @@ class NodeCollector:
                 retained_sources = [
                     document.data_source for document in removed_node.documents if document.retained_keys
                 ]
-                address = self._locate(node.levels, RECORDS_DATA_SOURCE)
-                changes.update_document(self._client, address, lambda records: _keep_keys(records, retained_sources))
-            remove_from_index(self._client, self._locate((), RECORDS_DATA_SOURCE), [node.id])
-        names = [document.data_source for document in removed_node.documents if document.has_record]
-        delete_node_records(self._database, self._environment_id, node.id, removed_node.sources, names)
+                address = self._build_address(node.levels, RECORDS_DATA_SOURCE)
+                changes.update_document(self._client, address, lambda records: _select_keys(records, retained_sources))
+            remove_from_index(self._client, self._build_address((), RECORDS_DATA_SOURCE), [node.id])
+        recorded_sources = [document.data_source for document in removed_node.documents if document.has_record]
+        delete_node_records(self._database, self._environment_id, node.id, removed_node.sources, recorded_sources)
 
-    def _locate(self, levels: LevelPath, data_source: str) -> DocumentAddress:
-        definition = self._storage.definitions[data_source]
-        return DocumentAddress(self._environment_id, levels, data_source, definition, innermost=bool(levels))
+    def _build_address(self, levels: LevelPath, data_source: str) -> DocumentAddress:
+        definition_id = self._storage.definitions[data_source]
+        return DocumentAddress(self._environment_id, levels, data_source, definition_id, innermost=bool(levels))
 
 
-def _keep_keys(document: Document, keys: Collection[str]) -> dict[str, Json]:
+def _select_keys(document: Document, keys: Collection[str]) -> dict[str, Json]:
     return {key: value for key, value in document.items() if key in keys}

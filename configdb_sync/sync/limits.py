@@ -24,10 +24,12 @@ class Deadline:
     reserve for the report. ``guards`` are called before each step and may raise, for example if the lock is lost.
     """
 
-    def __init__(self, clock: Clock, limit: float | None = None, guards: tuple[Callable[[], None], ...] = ()) -> None:
+    def __init__(
+        self, clock: Clock, limit_seconds: float | None = None, guards: tuple[Callable[[], None], ...] = ()
+    ) -> None:
         self._clock = clock
-        self._expires_at = math.inf if limit is None else clock.monotonic() + limit
-        self._limit = limit
+        self._expires_at = math.inf if limit_seconds is None else clock.monotonic() + limit_seconds
+        self._limit = limit_seconds
         self._guards = guards
         self._longest_step_seconds: dict[str, float] = {}
         self._lock = threading.Lock()
@@ -57,30 +59,32 @@ class Deadline:
         """Shorten a wait so that it ends before the deadline."""
         return max(0.0, min(seconds, self.remaining_seconds - self.reserve_seconds))
 
-    def check(self, kind: str) -> None:
+    def check(self, step_kind: str) -> None:
         """Call the guards, then raise ``OutOfTimeError`` if there is no time for a step of this kind."""
         for guard in self._guards:
             guard()
-        if self.remaining_seconds < self.reserve_seconds + _SAFETY_FACTOR * self._longest_step_seconds.get(kind, 0.0):
+        if self.remaining_seconds < self.reserve_seconds + _SAFETY_FACTOR * self._longest_step_seconds.get(
+            step_kind, 0.0
+        ):
             raise self.build_error()
 
     @contextmanager
-    def time_step(self, kind: str) -> Iterator[None]:
+    def time_step(self, step_kind: str) -> Iterator[None]:
         """Call ``check``, then measure the duration of the enclosed step."""
-        self.check(kind)
+        self.check(step_kind)
         start_time = self._clock.monotonic()
         try:
             yield
         finally:
             duration = self._clock.monotonic() - start_time
             with self._lock:
-                self._longest_step_seconds[kind] = max(duration, self._longest_step_seconds.get(kind, 0.0))
+                self._longest_step_seconds[step_kind] = max(duration, self._longest_step_seconds.get(step_kind, 0.0))
 
     def build_error(self) -> OutOfTimeError:
         """Return the error for a run that is out of time."""
-        limit = "" if self._limit is None else f" of {self._limit:g} s"
+        limit_text = "" if self._limit is None else f" of {self._limit:g} s"
         return OutOfTimeError(
-            f"too little of the time limit{limit} is left for the next step",
+            f"too little of the time limit{limit_text} is left for the next step",
             hint="run again to continue with the remaining nodes, or increase `time_limit`",
         )
 

@@ -54,9 +54,10 @@ class NailgunSource:
             {} if remote.get_records().get(name) == NAILGUN_RECORD else remote.get_values(name)
             for name in _FUEL10_DATA_SOURCES
         )
-        parts = split_node_data(data, self._common_keys, *previous_values)
-        files = {f"{name}.yaml": part for name, part in zip(_FUEL10_DATA_SOURCES, parts, strict=True)}
-        return replace(snapshot, files={path: build_document_file(path, part) for path, part in files.items()})
+        documents = split_node_data(data, self._common_keys, *previous_values)
+        values_by_path = {f"{name}.yaml": values for name, values in zip(_FUEL10_DATA_SOURCES, documents, strict=True)}
+        files = {path: build_document_file(path, values) for path, values in values_by_path.items()}
+        return replace(snapshot, files=files)
 
     def parse(self, file: NodeFile) -> HieraDocument:
         """Parse a file of JSON data. Raises ``DocumentError`` if it is not a mapping."""
@@ -69,23 +70,24 @@ class NailgunSource:
         self, source: SourceDocument, remote: RemoteNode, context: RunContext
     ) -> tuple[NodeValues, tuple[str, ...]]:
         """Return Nailgun's data, but keep the stored values of keys that are overridden in the node's file."""
-        name, document = source.data_source, source.document
+        data_source, document = source.data_source, source.document
         if document is None:
             raise NodeError("Nailgun has no data for this file")
-        digests = parse_digest_record(remote.get_records().get(name))
+        digests = parse_digest_record(remote.get_records().get(data_source))
         if digests is None and source.has_lost_record:
             # Another client uploaded the values and may have written overrides to the node's file. Replacing the
             # values would make those overrides unrecognizable.
-            stored, effective = remote.get_values(name), remote.get_effective(name)
+            stored, effective = remote.get_values(data_source), remote.get_effective(data_source)
             return derive_node_values(document, None, stored, effective, context.options.accept), ()
         protected_keys = [] if digests is None else sorted({*digests.overridden, *digests.ambiguous_keys})
-        stored = remote.get_values(name) if protected_keys else {}
+        stored = remote.get_values(data_source) if protected_keys else {}
         values: dict[str, Json] = {key: value for key, value in document.values.items() if key not in protected_keys}
         values |= {key: stored[key] for key in protected_keys if key in stored}
         node_values = NodeValues(values, jsonvalues.combine_digests(compute_key_digests(values, document).items()))
         if all(is_json_equal(document.values.get(key), values.get(key)) for key in protected_keys):
             return node_values, ()
-        note = f"{name}: kept the node's own values of {', '.join(protected_keys)}, which are overridden in its file"
+        keys_text = ", ".join(protected_keys)
+        note = f"{data_source}: kept the node's own values of {keys_text}, which are overridden in its file"
         return node_values, (note,)
 
     def store_baseline_records(self, work: NodeWork, _record_writer: RecordWriter, /) -> None:
@@ -123,9 +125,9 @@ def detect_release_layout(data: Document) -> Layout:
     return Layout.FUEL9
 
 
-def find_common_keys(nodes: Iterable[Document]) -> frozenset[str]:
+def find_common_keys(node_documents: Iterable[Document]) -> frozenset[str]:
     """Return the top-level keys that all nodes have with equal values."""
-    documents = list(nodes)
+    documents = list(node_documents)
     if not documents:
         return frozenset()
     first, others = documents[0], documents[1:]
@@ -159,7 +161,7 @@ def split_node_data(
 
 def _split_value(value: Json, node_value: Json, cluster_value: Json) -> tuple[Json, Json]:
     """Split the value of a key that both files had into the parts for ``node`` and ``cluster``."""
-    if all(isinstance(side, Mapping) for side in (value, node_value, cluster_value)):
+    if all(isinstance(item, Mapping) for item in (value, node_value, cluster_value)):
         return split_node_data(value, (), node_value, cluster_value)
     # If both files had the same value, update both. Otherwise Nailgun shows only the node's, so keep the cluster's.
     return value, value if is_json_equal(node_value, cluster_value) else cluster_value

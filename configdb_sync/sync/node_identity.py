@@ -47,15 +47,17 @@ class NodeIdentifier:
         if self.roster is not None:
             self.roster.check_node_identity(facts.uid, facts.fqdn)
 
-    def list_data_sources(self, layout: Layout, base: Mapping[str, Json]) -> tuple[DataSource, ...]:
+    def list_data_sources(self, layout: Layout, facts: Mapping[str, Json]) -> tuple[DataSource, ...]:
         """Return the data sources of a node with these facts. Raises ``SettingsError`` for an invalid entry."""
-        return list_data_sources(layout, base, self.options.data_sources)
+        return list_data_sources(layout, facts, self.options.data_sources)
 
-    def identify(self, layout: Layout, base: Mapping[str, Document]) -> tuple[NodeFacts, LevelPath, tuple[str, ...]]:
+    def identify(
+        self, layout: Layout, base_documents: Mapping[str, Document]
+    ) -> tuple[NodeFacts, LevelPath, tuple[str, ...]]:
         """Return the facts, the levels and the data source names of a node with these base files."""
-        facts = extract_facts(layout, base)
-        names = tuple(source.name for source in self.list_data_sources(layout, facts.scope))
-        return facts, self.options.addresses.resolve_facts(facts.scope), names
+        facts = extract_facts(layout, base_documents)
+        data_source_names = tuple(source.name for source in self.list_data_sources(layout, facts.scope))
+        return facts, self.options.addresses.resolve_facts(facts.scope), data_source_names
 
 
 @dataclass(frozen=True)

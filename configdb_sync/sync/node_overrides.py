@@ -33,7 +33,7 @@ class RunRules:
         self.rule_set = storage.read_rules()
         self.masker = self.rule_set.extend_masker(masker)
 
-    def refresh(self, ledger: Ledger) -> RuleSet:
+    def get_current_rules(self, ledger: Ledger) -> RuleSet:
         """Return the rules to render for a node. Raises ``DamagedRulesError`` if the stored rules have been lost.
 
         If the node's ledger shows that another master has rendered a newer revision, the rules are read again, so that
@@ -41,11 +41,13 @@ class RunRules:
         """
         with self._lock:
             if ledger.revision > self.rule_set.revision:
-                self._reload(self._storage)
+                self._reload_rules(self._storage)
             check_rules_exist(self.rule_set, ledger)
             return self.rule_set
 
-    def catch_up(self, storage: OverrideStorage, rendering: Rendering, revision: int, sources: Collection[str]) -> None:
+    def rerender_if_rules_changed(
+        self, storage: OverrideStorage, rendering: Rendering, revision: int, data_sources: Collection[str]
+    ) -> None:
         """Render a node's overrides again if the rules have changed since ``revision``, which this run just wrote.
 
         The master that changed the rules may not have updated this node itself: renewing an expired rule writes nothing
@@ -53,15 +55,16 @@ class RunRules:
         so the outdated file is not written.
         """
         with self._lock:
-            self._reload(storage)
+            self._reload_rules(storage)
             rule_set = self.rule_set
         if rule_set.revision != revision:
             ledger = storage.read_ledger(rendering.data.node.levels)
             check_rules_exist(rule_set, ledger)
             data = replace(rendering.data, rendered=rendering.overrides, ledger=ledger)
-            storage.write_rendering(render(data, rule_set.rules, self.now), rule_set.revision, sources)
+            storage.write_rendering(render(data, rule_set.rules, self.now), rule_set.revision, data_sources)
 
-    def _reload(self, storage: OverrideStorage) -> None:
+    def _reload_rules(self, storage: OverrideStorage) -> None:
+        """Read the rules again. If their revision has changed, use them and mask the secrets that they add."""
         rule_set = storage.read_rules()
         if rule_set.revision != self.rule_set.revision:
             self.rule_set, self.masker = rule_set, rule_set.extend_masker(self.masker)
@@ -72,7 +75,7 @@ class RunRules:
         return hash_value([rule.effect_digest for rule in rules])
 
 
-def track_stale_values(data: NodeData, stored_values: Documents, records: Mapping[str, Record]) -> Ledger:
+def add_stale_values_to_ledger(data: NodeData, stored_values: Documents, records: Mapping[str, Record]) -> Ledger:
     """Return the node's ledger, updated with the values that overrides make stale.
 
     These are Fuel's new values that a raw override holds back, and overridden values that Fuel has copied to
@@ -84,21 +87,21 @@ def track_stale_values(data: NodeData, stored_values: Documents, records: Mappin
     """
     held_back: set[HeldBackValue] = set()
     for override in data.raw:
-        source = override.address.data_source
+        data_source = override.address.data_source
         if override.hidden_by is None:
-            held_back.update(find_held_back(data, override, stored_values.get(source, data.values[source])))
+            held_back.update(find_held_back(data, override, stored_values.get(data_source, data.values[data_source])))
     copies = {copy for copy in data.ledger.copied if is_present(copy, data.values)}
     input_sources = filter(is_input_source, records) if GLOBALS in stored_values else ()
-    for source in input_sources:
-        for top_key, state in records[source].overridden.items():
-            for block in state.written_values:
-                for key in find_changed_paths(state.node_value, block, (top_key,)):
+    for data_source in input_sources:
+        for top_key, overridden_key in records[data_source].overridden.items():
+            for block in overridden_key.written_values:
+                for key in find_changed_paths(overridden_key.node_value, block, (top_key,)):
                     value = get_value(block, key[1:])  # The block is the value of the key's first segment.
-                    copies.update(find_copies(source, key, value, stored_values[GLOBALS], data.values[GLOBALS]))
+                    copies.update(find_copies(data_source, key, value, stored_values[GLOBALS], data.values[GLOBALS]))
     return replace(data.ledger, held_back=frozenset(held_back), copied=frozenset(copies))
 
 
-def find_orphans(
+def find_orphan_warnings(
     storage: OverrideStorage,
     inventory: Inventory,
     rules: RunRules,
@@ -125,7 +128,9 @@ def find_orphans(
     for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):
         name, value = levels[-1]
         if name == addresses.node_level and value not in occupied_values:
-            keys = sorted({(override.address.key,) for override in storage.read_raw_overrides(levels)})
-            if keys:
-                subject = f"the raw overrides of {format_names(map(format_key, keys))} at {format_level_path(levels)}"
-                yield OverrideWarning(WarningKind.ORPHANED, keys[0], f"{subject} reach no node; {hint}", levels)
+            key_paths = sorted({(override.address.key,) for override in storage.read_raw_overrides(levels)})
+            if key_paths:
+                subject = (
+                    f"the raw overrides of {format_names(map(format_key, key_paths))} at {format_level_path(levels)}"
+                )
+                yield OverrideWarning(WarningKind.ORPHANED, key_paths[0], f"{subject} reach no node; {hint}", levels)

@@ -17,7 +17,7 @@ from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.rules import NO_RULES, RuleSet
 from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.store.records import Record, RecordStore
-from configdb_sync.sync.decision import Decision, FileAction, NodeValues, confirm_overridden_keys
+from configdb_sync.sync.decision import Decision, FileAction, NodeValues, get_keys_overridden_after_write
 from configdb_sync.sync.digest_records import RecordWriter
 from configdb_sync.sync.directory_documents import OverrideMove
 from configdb_sync.sync.limits import CircuitBreaker, Deadline
@@ -160,7 +160,7 @@ def prepare_write(work: DocumentWork) -> PreparedWrite:
         new_digest, new_texts = None, {}
     else:
         new_digest, new_texts = hashlib.sha256(rewrite.raw).hexdigest(), dict(rewrite.original_texts)
-    overridden = confirm_overridden_keys(decision)
+    overridden = get_keys_overridden_after_write(decision)
     is_created = action is FileAction.CREATE or (action is not FileAction.REMOVE and _was_created(work))
     confirmed_record = Record(
         values_digest=decision.node_values.digest,
@@ -186,6 +186,7 @@ def prepare_write(work: DocumentWork) -> PreparedWrite:
 
 
 def _render_file(work: DocumentWork) -> Rewrite | None:
+    """Return the file's new content, or None if the file is left alone or removed."""
     decision = work.decision
     if decision.file_action is FileAction.CREATE:
         return Rewrite(render_new_file(decision.target, work.inherited_marks), {})

@@ -64,8 +64,8 @@ class DocumentChange:
         return self.digests.stored != self.digests.values
 
     @property
-    def intent(self) -> tuple[str | None, ...]:
-        """The fields that the plan's digest covers. Equal intents make the same change to the same data."""
+    def signature(self) -> tuple[str | None, ...]:
+        """The fields that the plan's digest covers. Equal signatures make the same change to the same data."""
         return (self.data_source, self.path, self.file_action.value, *vars(self.digests).values())
 
 
@@ -173,8 +173,8 @@ class Plan:
     @property
     def digest(self) -> str:
         """16 hex digits that identify the changes and the data they start from. They do not depend on the time."""
-        rows: list[list[str | None]] = [[node.node, *change.intent] for node, change in self.iter_changes()]
-        rows += [[node.node, *move.intent] for node in self.nodes for move in node.moves]
+        change_rows: list[list[str | None]] = [[node.node, *change.signature] for node, change in self.iter_changes()]
+        change_rows += [[node.node, *move.signature] for node in self.nodes for move in node.moves]
         unsafe_rows = sorted(
             [change.node, change.data_source, change.before, change.after] for change in self.unsafe_changes
         )
@@ -182,18 +182,18 @@ class Plan:
             self.environment,
             self.environment_change.creates_environment,
             sorted(self.environment_change.data_sources),
-            sorted(rows, key=dumps_canonical),
+            sorted(change_rows, key=dumps_canonical),
             unsafe_rows,
         ]
         return hashlib.sha256(dumps_canonical(content).encode("ascii")).hexdigest()[:16]
 
 
-def sort_node_plans(nodes: Iterable[NodePlan]) -> tuple[NodePlan, ...]:
+def sort_node_plans(plans: Iterable[NodePlan]) -> tuple[NodePlan, ...]:
     """Sort node plans by node ID in natural order."""
-    return tuple(sorted(nodes, key=lambda node: natural_sort_key(node.node)))
+    return tuple(sorted(plans, key=lambda plan: natural_sort_key(plan.node)))
 
 
-Intent = tuple[str | None, ...]
+ChangeSignature = tuple[str | None, ...]
 
 
 @dataclass(frozen=True)
@@ -203,12 +203,12 @@ class ExpectedPlan:
     ``approved_documents`` are the (node ID, data source) pairs whose changes the plan withheld but which are approved.
     """
 
-    intents: Mapping[str, frozenset[Intent]]
+    signatures: Mapping[str, frozenset[ChangeSignature]]
     approved_documents: frozenset[tuple[str, str]]
 
     def check(self, plan: NodePlan) -> None:
         """Raise ``PlanChangedError`` if the node's current plan differs from the expected one."""
-        if _collect_intents(plan, self.approved_documents) != self.intents.get(plan.node, frozenset()):
+        if _collect_signatures(plan, self.approved_documents) != self.signatures.get(plan.node, frozenset()):
             raise PlanChangedError(
                 f"the files or documents of node {plan.node} changed after the plan was created;"
                 " this node and the remaining ones were not synced",
@@ -224,11 +224,13 @@ def pin_plan(plan: Plan, digest: str, approved_changes: Collection[UnsafeChange]
             hint=f"review the new plan with `configdb-sync plan`; its digest is {plan.digest}",
         )
     approved_documents = frozenset((change.node, change.data_source) for change in approved_changes)
-    intents = {node.node: _collect_intents(node, approved_documents) for node in plan.nodes}
-    return ExpectedPlan(intents, approved_documents)
+    signatures = {node.node: _collect_signatures(node, approved_documents) for node in plan.nodes}
+    return ExpectedPlan(signatures, approved_documents)
 
 
-def _collect_intents(plan: NodePlan, approved_documents: Collection[tuple[str, str]]) -> frozenset[Intent]:
+def _collect_signatures(plan: NodePlan, approved_documents: Collection[tuple[str, str]]) -> frozenset[ChangeSignature]:
     """Return the identifying fields of each change and move in a node's plan, except for the approved documents."""
-    intents = {change.intent for change in plan.changes if (plan.node, change.data_source) not in approved_documents}
-    return frozenset(intents | {move.intent for move in plan.moves})
+    signatures = {
+        change.signature for change in plan.changes if (plan.node, change.data_source) not in approved_documents
+    }
+    return frozenset(signatures | {move.signature for move in plan.moves})

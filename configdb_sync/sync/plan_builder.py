@@ -40,7 +40,7 @@ class PlanBuilder:
     stranded_overrides: tuple[StrandedOverride, ...] = ()
 
     @classmethod
-    def from_map(cls, node_id: str, fqdn: str | None, node_map: NodeMap) -> PlanBuilder:
+    def from_node_map(cls, node_id: str, fqdn: str | None, node_map: NodeMap) -> PlanBuilder:
         """Return a builder that starts with the notes and errors from mapping the node's files to data sources."""
         notes = [f"{name}: {note}" for name, note in node_map.notes.items()]
         return cls(
@@ -57,11 +57,11 @@ class PlanBuilder:
         return NodePlan(**fields)
 
 
-def describe_change(
+def build_document_change(
     source: SourceDocument, remote: RemoteNode, stored_digest: str, decision: Decision, masker: Masker
 ) -> DocumentChange:
-    """Return the plan's entry for a document."""
-    name, node_values = source.data_source, decision.node_values
+    """Return the planned change to a document: the keys that differ in ConfigDB and in the file, and the digests."""
+    data_source, node_values = source.data_source, decision.node_values
     value_changes: tuple[LeafChange, ...] = ()
     file_changes: tuple[LeafChange, ...] = ()
     is_first_upload = stored_digest == EMPTY_DIGEST
@@ -69,13 +69,13 @@ def describe_change(
         value_changes = (
             diff_new_document(node_values.values, masker)
             if is_first_upload
-            else diff_documents(remote.get_raw_values(name), node_values.values, masker)
+            else diff_documents(remote.get_raw_values(data_source), node_values.values, masker)
         )
     if decision.file_action is not FileAction.NONE:
         file_values = {} if source.document is None else source.document.values
         file_changes = diff_documents(file_values, decision.target, masker)
     return DocumentChange(
-        data_source=name,
+        data_source=data_source,
         path=source.path,
         is_first_upload=is_first_upload,
         value_changes=value_changes,
@@ -84,7 +84,7 @@ def describe_change(
         digests=Digests(
             file=None if source.file is None else source.file.sha256,
             stored=stored_digest,
-            effective_before=remote.get_effective_digest(name),
+            effective_before=remote.get_effective_digest(data_source),
             values=node_values.digest,
             target=decision.effective_digest,
         ),

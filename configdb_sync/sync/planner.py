@@ -34,16 +34,16 @@ from configdb_sync.sync.decision import (
     Decision,
     FileAction,
     NodeValues,
-    decide,
+    decide_document,
 )
 from configdb_sync.sync.diff import add_provenance
 from configdb_sync.sync.directory_documents import detect_directory_documents
 from configdb_sync.sync.fingerprint import compute_files_digest, decode_fingerprint
 from configdb_sync.sync.node_identity import IdentityGuard, NodeIdentifier
-from configdb_sync.sync.node_overrides import track_stale_values
+from configdb_sync.sync.node_overrides import add_stale_values_to_ledger
 from configdb_sync.sync.node_work import DocumentWork, NodeWork, RunContext, SourceDocument
 from configdb_sync.sync.plan import DocumentChange, NodePlan
-from configdb_sync.sync.plan_builder import PlanBuilder, describe_change
+from configdb_sync.sync.plan_builder import PlanBuilder, build_document_change
 from configdb_sync.sync.record_recovery import ForeignRecords, OtherEnvironments, RecordResolver, is_changed_externally
 from configdb_sync.sync.remote_node import RemoteNode, TakeoverNode
 from configdb_sync.sync.run_options import Stage
@@ -97,12 +97,12 @@ class NodePlanner:
             plan = NodePlan(snapshot.node_id, snapshot.fqdn, notes=(f"skipped: {snapshot.reason}",), is_skipped=True)
             return NodeWork(replace(plan, is_silent=snapshot.is_silent))
         try:
-            return self._plan_node(snapshot)
+            return self._plan_from_snapshot(snapshot)
         except ConfigDBSyncError as error:
             self._context.breaker.record_failure(error)
             return NodeWork(NodePlan(snapshot.node_id, problems=(error.with_context(node=snapshot.node_id),)))
 
-    def _open_remote(self, levels: LevelPath) -> RemoteNode:
+    def _open_remote_node(self, levels: LevelPath) -> RemoteNode:
         return RemoteNode(self._context.client, self._context.remote, self._context.options.environment, levels)
 
     def _plan_from_fingerprint(self, node_id: str, files_digest: str) -> tuple[NodeWork | None, RemoteNode | None]:
@@ -115,16 +115,16 @@ class NodePlanner:
         fingerprint = None if encoded_fingerprint is None else decode_fingerprint(encoded_fingerprint)
         if fingerprint is None or fingerprint.rules_digest != context.rules.compute_digest(fingerprint.node):
             return None, None
-        remote = self._open_remote(fingerprint.node.levels)
+        remote = self._open_remote_node(fingerprint.node.levels)
         if (
-            not context.remote.can_sync(fingerprint.required_sources)
-            or remote.compute_state(files_digest) != fingerprint.state
+            not context.remote.are_owners_active(fingerprint.required_sources)
+            or remote.compute_fingerprint_state(files_digest) != fingerprint.state
         ):
             return None, remote
         if context.roster is not None:
             context.roster.check_node_identity(node_id, fingerprint.node.fqdn)
         context.remote.claim_level(fingerprint.node.levels, node_id)
-        context.remote.require(fingerprint.required_sources)
+        context.remote.require_data_sources(fingerprint.required_sources)
         plan = NodePlan(
             node_id,
             fingerprint.node.fqdn,
@@ -136,7 +136,8 @@ class NodePlanner:
         )
         return NodeWork(plan, remote), remote
 
-    def _plan_node(self, snapshot: NodeSnapshot) -> NodeWork:
+    def _plan_from_snapshot(self, snapshot: NodeSnapshot) -> NodeWork:
+        """Identify a node from its files and plan its documents. Raises ``ConfigDBSyncError`` if the node fails."""
         context, options, node_id = self._context, self._context.options, snapshot.node_id
         snapshot = context.source.prepare_snapshot(snapshot, context)
         files_digest: str | None = None
@@ -159,9 +160,9 @@ class NodePlanner:
         levels = options.addresses.resolve_facts(facts.scope)
         context.remote.claim_level(levels, node_id)
         if remote is None or remote.levels != levels:
-            remote = self._open_remote(levels)
+            remote = self._open_remote_node(levels)
 
-        plan = PlanBuilder.from_map(node_id, facts.fqdn, node_map)
+        plan = PlanBuilder.from_node_map(node_id, facts.fqdn, node_map)
         local_records = context.records.load(node_id)
         foreign_records = context.records.load_from_other_environments(node_id)
         if context.source.supports_takeover:
@@ -179,7 +180,7 @@ class NodePlanner:
         node = _NodeInputs(snapshot, base_documents, guard, records, remote, plan)
 
         required_sources = tuple(dict.fromkeys([*node_map.sources, *(move.data_source for move in plan.moves)]))
-        context.remote.require(required_sources)
+        context.remote.require_data_sources(required_sources)
         rule_set, rendering, documents = self._plan_documents(node, node_map, facts)
         return NodeWork(
             plan=plan.build(),
@@ -201,22 +202,24 @@ class NodePlanner:
     ) -> tuple[RuleSet, Rendering | None, tuple[DocumentWork, ...]]:
         """Derive the node's own values in all documents, render the rules on them, and decide on each document."""
         plan = node.plan
-        source_paths = self._list_paths(node, node_map)
-        loaded_documents = self._try_each(node, source_paths, partial(self._load_document, node))
+        source_paths = self._map_sources_to_paths(node, node_map)
+        loaded_documents = self._run_for_each_source(node, source_paths, partial(self._load_document, node))
         own_values = {loaded.source.path: loaded.node_values.values for loaded in loaded_documents.values() if loaded}
         with suppress(NodeError):
             # Roles come from Fuel's values, so that a rule cannot change which rules apply.
             facts = extract_facts(node.guard.layout, {**node.guard.base, **own_values})
         plan.inventory_node = Node.from_facts(facts, node.remote.levels)
-        rule_set, rendering = self._render(
+        rule_set, rendering = self._render_rules(
             node, plan.inventory_node, {**node_map.sources, **source_paths}, loaded_documents
         )
 
         def plan_document(name: str, _path: str) -> DocumentWork | None:
             loaded = loaded_documents[name]
-            return None if loaded is None else self._decide(node, loaded, rendering)
+            return None if loaded is None else self._plan_document(node, loaded, rendering)
 
-        work_by_source = self._try_each(node, {name: source_paths[name] for name in loaded_documents}, plan_document)
+        work_by_source = self._run_for_each_source(
+            node, {name: source_paths[name] for name in loaded_documents}, plan_document
+        )
         documents = tuple(work for work in work_by_source.values() if work)
         # An override is only moved together with its file.
         plan.moves = tuple(move for move in plan.moves if move.data_source in work_by_source)
@@ -225,52 +228,59 @@ class NodePlanner:
             plan.warnings += self._find_override_warnings(rendering, rule_set, documents)
         return rule_set, rendering, documents
 
-    def _try_each(self, node: _NodeInputs, paths: Mapping[str, str], step: Callable[[str, str], T]) -> dict[str, T]:
+    def _run_for_each_source(
+        self, node: _NodeInputs, paths_by_source: Mapping[str, str], step: Callable[[str, str], T]
+    ) -> dict[str, T]:
         """Call ``step`` with each data source and its path. Failures go to the plan and are left out of the result."""
-        results = {}
-        for name, path in paths.items():
+        results_by_source = {}
+        for data_source, path in paths_by_source.items():
             try:
-                results[name] = step(name, path)
+                results_by_source[data_source] = step(data_source, path)
             except ConfigDBSyncError as error:
                 self._context.breaker.record_failure(error)
-                node.plan.problems.append(error.with_context(node=node.plan.node, file=path, data_source=name))
+                node.plan.problems.append(error.with_context(node=node.plan.node, file=path, data_source=data_source))
             else:
                 self._context.breaker.record_success()
-        return results
+        return results_by_source
 
-    def _load_document(self, node: _NodeInputs, name: str, path: str) -> _LoadedDocument | None:
+    def _load_document(self, node: _NodeInputs, data_source: str, path: str) -> _LoadedDocument | None:
         """Parse a document and derive the node's own values. Return None if this run must skip it."""
         context, snapshot, remote = self._context, node.snapshot, node.remote
-        context.remote.check_owner(name)
-        remote.check_conflicts(name)
+        context.remote.check_owner_active(data_source)
+        remote.check_conflicts(data_source)
         read_error = snapshot.find_error(path)
         if read_error is not None:
             raise read_error
         if context.options.stage is Stage.PRE and path not in snapshot.files:
             # The deployment may still write the file (U2).
-            if remote.get_values_digest(name) != EMPTY_DIGEST or remote.get_effective_digest(name) != EMPTY_DIGEST:
+            if (
+                remote.get_values_digest(data_source) != EMPTY_DIGEST
+                or remote.get_effective_digest(data_source) != EMPTY_DIGEST
+            ):
                 node.plan.notes.append(f"{path}: the file does not exist yet; the main stage will handle it")
             return None
-        if remote.is_directory_only(name):
+        if remote.is_directory_only(data_source):
             return None
         document = node.base_documents.get(path) or self._parse_file(snapshot, path)
         has_lost_record = node.has_lost_records
-        if name not in node.records.local and document is not None:
-            has_lost_record = remote.has_lost_record(name, document, is_unknown_node=node.records.is_unknown_node)
-        source = SourceDocument(name, path, snapshot.files.get(path), document, None, has_lost_record)
+        if data_source not in node.records.local and document is not None:
+            has_lost_record = remote.has_lost_record(
+                data_source, document, is_unknown_node=node.records.is_unknown_node
+            )
+        source = SourceDocument(data_source, path, snapshot.files.get(path), document, None, has_lost_record)
         source = node.records.attach_record(source)
         node_values, notes = context.source.derive_values(source, remote, context)
         node.plan.notes += notes
         # Fetch these now, so that a failure counts against this document alone.
-        remote.get_outer_levels(name)
-        remote.get_overrides(name)
+        remote.get_outer_levels(data_source)
+        remote.get_overrides(data_source)
         return _LoadedDocument(source, node_values)
 
-    def _render(
+    def _render_rules(
         self,
         node: _NodeInputs,
         inventory_node: Node,
-        names: Collection[str],
+        data_sources: Collection[str],
         loaded_documents: Mapping[str, _LoadedDocument | None],
     ) -> tuple[RuleSet, Rendering | None]:
         """Render the rules on the values that this run uploads. The rendering is None if nothing is overridden."""
@@ -281,50 +291,54 @@ class NodePlanner:
             map(remote.has_overrides, documents)
         )
         ledger = remote.ledger if has_overrides or rules.rule_set.revision or remote.has_etags else Ledger()
-        rule_set = rules.refresh(ledger)
+        rule_set = rules.get_current_rules(ledger)
         if not has_overrides and ledger == Ledger() and not select_rules(rule_set.rules, inventory_node, rules.now):
             return rule_set, None
         # A document that this run cannot read still decides where rules go, so its stored values are used instead.
         values = {
-            name: documents[name].node_values.values if name in documents else remote.get_values(name) for name in names
+            name: documents[name].node_values.values if name in documents else remote.get_values(name)
+            for name in data_sources
         }
         base_values = {path.removesuffix(SUFFIX): document.values for path, document in node.base_documents.items()}
         node_hierarchy = hierarchy.from_json(node.records.hierarchy or remote.hierarchy)
         order = LayerBuilder(self._context.options.data_sources).order_sources(values | base_values, node_hierarchy)
-        stacks = {name: [*remote.get_outer_levels(name), (values[name], remote.get_overrides(name))] for name in names}
-        data = NodeData.from_documents(inventory_node, order.hierarchy, stacks, ledger)
+        levels_by_source = {
+            name: [*remote.get_outer_levels(name), (values[name], remote.get_overrides(name))] for name in data_sources
+        }
+        data = NodeData.from_documents(inventory_node, order.hierarchy, levels_by_source, ledger)
         replaced_values = {
             name: remote.get_values(name)
             for name, loaded in documents.items()
             if loaded.node_values.digest != remote.get_values_digest(name)
         }
-        ledger = track_stale_values(data, replaced_values, records)
+        ledger = add_stale_values_to_ledger(data, replaced_values, records)
         return rule_set, render(replace(data, ledger=ledger), rule_set.rules, rules.now)
 
     def _find_override_warnings(
         self, rendering: Rendering, rule_set: RuleSet, documents: Sequence[DocumentWork]
     ) -> Iterator[OverrideWarning]:
         """Yield warnings about overrides that are expired, have no effect, or leave stale values on the node."""
-        files = {work.data_source: work.document.values for work in documents if work.document}
-        yield from check_expiry(rendering, rule_set.rules, files, self._context.rules.now)
+        file_values = {work.data_source: work.document.values for work in documents if work.document}
+        yield from check_expiry(rendering, rule_set.rules, file_values, self._context.rules.now)
         yield from check_states(rendering)
         yield from check_stale_values(rendering)
         # In the pre stage, Fuel's globals task has not run yet.
-        if GLOBALS in files and self._context.options.stage is not Stage.PRE:
-            yield from check_globals_inputs(files, {work.data_source: work.decision.target for work in documents})
+        if GLOBALS in file_values and self._context.options.stage is not Stage.PRE:
+            yield from check_globals_inputs(file_values, {work.data_source: work.decision.target for work in documents})
 
-    def _list_paths(self, node: _NodeInputs, node_map: NodeMap) -> dict[str, str]:
+    def _map_sources_to_paths(self, node: _NodeInputs, node_map: NodeMap) -> dict[str, str]:
         """Return the path of each of the node's data sources, including files that an override may create."""
         if not self._context.source.supports_writes:
-            return {name: path for name, path in node_map.sources.items() if path in node.snapshot.files}
+            return {data_source: path for data_source, path in node_map.sources.items() if path in node.snapshot.files}
         paths = dict(node_map.sources)
-        for name in (*self._context.remote.data_sources, *node.remote.move_targets):
-            path = None if name in paths else node_map.get_path(name)
+        for data_source in (*self._context.remote.data_sources, *node.remote.move_targets):
+            path = None if data_source in paths else node_map.get_path(data_source)
             if path is not None:
-                paths[name] = path
+                paths[data_source] = path
         return paths
 
     def _parse_base_file(self, snapshot: NodeSnapshot, path: str) -> HieraDocument:
+        """Parse a file that holds the node's facts. Raises ``NodeError`` if it is missing or unreadable."""
         if path in snapshot.errors:
             raise NodeError(f"cannot read the node's facts: {snapshot.errors[path].message}", file=path)
         document = self._parse_file(snapshot, path)
@@ -341,21 +355,21 @@ class NodePlanner:
         except DocumentError as error:
             raise error.with_context(node=snapshot.node_id, file=path) from error
 
-    def _decide(self, node: _NodeInputs, loaded: _LoadedDocument, rendering: Rendering | None) -> DocumentWork:
+    def _plan_document(self, node: _NodeInputs, loaded: _LoadedDocument, rendering: Rendering | None) -> DocumentWork:
         """Decide what to upload and write for one document, and add the outcome to the node's plan."""
         context, remote, plan = self._context, node.remote, node.plan
         source, node_values = loaded
-        name, document = source.data_source, source.document
+        data_source, document = source.data_source, source.document
         record = source.record if context.source.supports_writes else None
-        stored_digest = remote.get_values_digest(name)
-        overrides = remote.get_overrides(name)
-        updates_overrides = rendering is not None and rendering.is_changed(name)
+        stored_digest = remote.get_values_digest(data_source)
+        overrides = remote.get_overrides(data_source)
+        updates_overrides = rendering is not None and rendering.is_changed(data_source)
         if rendering is not None and updates_overrides:
-            overrides = rendering.update_document(name, overrides)
-        decision = decide(document, node_values, remote.get_outer_levels(name), overrides, record)
+            overrides = rendering.update_document(data_source, overrides)
+        decision = decide_document(document, node_values, remote.get_outer_levels(data_source), overrides, record)
         if context.source.supports_writes:
             node.guard.check(source.path, decision)
-            plan.notes += _list_file_notes(loaded, stored_digest)
+            plan.notes += _iter_document_notes(loaded, stored_digest)
         elif document is not None:
             # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
             decision = replace(decision, file_action=FileAction.NONE, target=document.values, overridden={})
@@ -365,17 +379,24 @@ class NodePlanner:
         ]
         change = None
         if stored_digest != node_values.digest or decision.file_action is not FileAction.NONE or updates_overrides:
-            change = describe_change(source, remote, stored_digest, decision, context.rules.masker)
+            change = build_document_change(source, remote, stored_digest, decision, context.rules.masker)
             if rendering is not None:
-                file_changes = add_provenance(change.file_changes, name, rendering)
+                file_changes = add_provenance(change.file_changes, data_source, rendering)
                 change = replace(change, file_changes=file_changes, updates_overrides=updates_overrides)
             if document is not None:
                 self._check_safety(node, change, document, decision)
             plan.changes.append(change)
         else:
-            plan.unchanged_sources.append(name)
+            plan.unchanged_sources.append(data_source)
         return DocumentWork(
-            name, source.path, source.file, document, decision, record, change, remote.get_directory_keys(name)
+            data_source,
+            source.path,
+            source.file,
+            document,
+            decision,
+            record,
+            change,
+            remote.get_directory_keys(data_source),
         )
 
     def _check_safety(
@@ -395,7 +416,8 @@ class NodePlanner:
             raise build_unsafe_error(unsafe_change)
 
 
-def _list_file_notes(loaded: _LoadedDocument, stored_digest: str) -> Iterator[str]:
+def _iter_document_notes(loaded: _LoadedDocument, stored_digest: str) -> Iterator[str]:
+    """Yield the plan's notes for a document: an external change to its values, and the parser's warnings."""
     source, node_values = loaded
     if source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record):
         yield f"{source.data_source}: someone else changed its values in ConfigDB; the node's values replace them"
@@ -408,12 +430,14 @@ def _inherit_type_marks(rendering: Rendering, documents: Sequence[DocumentWork])
 
     For example, Puppet's ``:undef`` must not become a string (U19).
     """
-    files = {work.data_source: work.document for work in documents if work.document}
+    documents_by_source = {work.data_source: work.document for work in documents if work.document}
     for work in documents:
         marks = {}
         for key in work.decision.target.keys() - work.decision.node_values.values.keys():
             base_source = find_base_source(rendering.data, get_blocks(rendering.data.values, key), work.data_source)
-            if base_source in files and (mark := files[base_source].get_type_marks().get(key)):
+            if base_source in documents_by_source and (
+                mark := documents_by_source[base_source].get_type_marks().get(key)
+            ):
                 marks[key] = mark
         yield replace(work, inherited_marks=marks) if marks else work
 

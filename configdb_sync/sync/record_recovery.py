@@ -56,12 +56,12 @@ class RecordResolver:
     @functools.cached_property
     def _matches_published_records(self) -> bool:
         """Whether the local records match the digests in ConfigDB, or ConfigDB has no digests."""
-        return self.remote.is_consistent_with(
+        return self.remote.has_same_or_no_records(
             {name: serialize_record(record) for name, record in self.local.items()}, self.hierarchy
         )
 
     @functools.cached_property
-    def _is_restored(self) -> bool:
+    def _has_restored_records(self) -> bool:
         """Whether any local record was restored from a backup."""
         return any(record.restored for record in self.local.values())
 
@@ -70,18 +70,18 @@ class RecordResolver:
         local_record, foreign_record = self.local.get(source.data_source), self.foreign.get(source.data_source)
         record = local_record if self._matches_published_records else _choose_record(local_record, source, self.remote)
         source = replace(source, record=record)
-        if self._is_restored:
-            source = _distrust_restored_record(source, self.remote)
+        if self._has_restored_records:
+            source = _mark_ambiguous_after_restore(source, self.remote)
         file, document = source.file, source.document
         if file is None or document is None:
-            return _disown_rewritten_file(source)
+            return _clear_created_flag_if_rewritten(source)
         if foreign_record is not None and (local_record is None or file.sha256 not in local_record.file_digests):
             source = _merge_foreign_record(source, foreign_record, file.sha256)
         if local_record is None and (foreign_record is None or foreign_record.restored):
             for digests, values in self.find_foreign_digests(source.data_source):
                 recovered_record = _recover_foreign_record(digests, document.values, values, file.sha256)
                 source = _merge_foreign_record(source, recovered_record, file.sha256)
-        return _disown_rewritten_file(source)
+        return _clear_created_flag_if_rewritten(source)
 
 
 def _choose_record(local_record: Record | None, source: SourceDocument, remote: RemoteNode) -> Record | None:
@@ -100,8 +100,8 @@ def _choose_record(local_record: Record | None, source: SourceDocument, remote: 
     return record if local_record is None else reconcile_records(local_record, digests, record, file_values)
 
 
-def _distrust_restored_record(source: SourceDocument, remote: RemoteNode) -> SourceDocument:
-    """Adjust the record of a node whose records were restored from a backup.
+def _mark_ambiguous_after_restore(source: SourceDocument, remote: RemoteNode) -> SourceDocument:
+    """Mark a document's keys as ambiguous if its record, which was restored from a backup, may be outdated.
 
     If the file has changed since the backup or has no record, a new value may be either the node's own or a later
     override. All of its keys are then resolved leaf by leaf.
@@ -117,8 +117,8 @@ def _distrust_restored_record(source: SourceDocument, remote: RemoteNode) -> Sou
     return replace(source, record=replace(record, ambiguous_keys=tuple(keys)))
 
 
-def _merge_foreign_record(source: SourceDocument, foreign_record: Record, sha256: str) -> SourceDocument:
-    """Take into account the record from an environment that the node was in before. ``sha256`` is the file's digest.
+def _merge_foreign_record(source: SourceDocument, foreign_record: Record, file_sha256: str) -> SourceDocument:
+    """Return the document with the record from the node's previous environment merged into its own.
 
     If the file is exactly as that environment left it, the foreign record applies. Otherwise the node either kept its
     files or was reinstalled with the same values. Keys that still look overridden by either environment, and keys that
@@ -127,10 +127,10 @@ def _merge_foreign_record(source: SourceDocument, foreign_record: Record, sha256
     A foreign record that was recovered from digests has no file digests, and may be older than the local record.
     """
     file_values = {} if source.document is None else source.document.values
-    if sha256 in foreign_record.file_digests:
+    if file_sha256 in foreign_record.file_digests:
         values_digest = "" if source.record is None else source.record.values_digest
         return replace(source, record=replace(foreign_record, values_digest=values_digest))
-    record = source.record or Record(values_digest="", file_digests=(sha256,))
+    record = source.record or Record(values_digest="", file_digests=(file_sha256,))
     local_states = _find_overridden_keys(record, file_values)
     foreign_states = _find_overridden_keys(foreign_record, file_values)
     is_foreign_newer = bool(foreign_record.file_digests)
@@ -142,26 +142,30 @@ def _merge_foreign_record(source: SourceDocument, foreign_record: Record, sha256
     }
     if not ambiguous_states:
         return source
-    keys = dict.fromkeys([*(file_values if source.has_lost_record else ()), *record.ambiguous_keys, *ambiguous_states])
+    ambiguous_keys = dict.fromkeys(
+        [*(file_values if source.has_lost_record else ()), *record.ambiguous_keys, *ambiguous_states]
+    )
     merged_record = replace(
         record,
         overridden={**record.overridden, **ambiguous_states},
         original_texts={**record.original_texts, **foreign_record.original_texts},
-        ambiguous_keys=tuple(keys),
+        ambiguous_keys=tuple(ambiguous_keys),
     )
     return replace(source, record=merged_record)
 
 
-def _recover_foreign_record(digests: DigestRecord, file: Document, values: Document, sha256: str) -> Record:
+def _recover_foreign_record(
+    digests: DigestRecord, file_values: Document, stored_values: Document, file_sha256: str
+) -> Record:
     """Rebuild another environment's record of a file from its digests and stored values.
 
     The digests cannot prove that the file is unchanged, unless the file was created for an override.
     """
-    record = recover_record(digests, file, values, sha256)
+    record = recover_record(digests, file_values, stored_values, file_sha256)
     unverifiable_states = {
-        key: OverriddenKey(values.get(key, ABSENT), ())
+        key: OverriddenKey(stored_values.get(key, ABSENT), ())
         for key in record.ambiguous_keys
-        if _is_unverifiable(digests, key)
+        if _is_key_unverifiable(digests, key)
     }
     return replace(
         record,
@@ -171,7 +175,7 @@ def _recover_foreign_record(digests: DigestRecord, file: Document, values: Docum
     )
 
 
-def _is_unverifiable(digests: DigestRecord, key: str) -> bool:
+def _is_key_unverifiable(digests: DigestRecord, key: str) -> bool:
     """Return whether the digests cannot show if a key's value in the file contains an override.
 
     An override that only removes keys writes no leaves that could be recognized.
@@ -182,22 +186,22 @@ def _is_unverifiable(digests: DigestRecord, key: str) -> bool:
 def _find_overridden_keys(record: Record, file_values: Document) -> dict[str, OverriddenKey]:
     """Return the record's overridden keys whose value in the file may still contain an override."""
     return {
-        key: state
-        for key, state in record.overridden.items()
+        key: overridden_key
+        for key, overridden_key in record.overridden.items()
         if key in file_values
-        and not is_json_equal(state.node_value, file_values[key])
+        and not is_json_equal(overridden_key.node_value, file_values[key])
         and (
             key in record.ambiguous_keys
-            or not is_json_equal(recover_node_value(state, file_values[key]), file_values[key])
+            or not is_json_equal(recover_node_value(overridden_key, file_values[key]), file_values[key])
         )
     }
 
 
-def _has_same_node_value(state: OverriddenKey, other: OverriddenKey | None) -> bool:
-    return other is not None and is_json_equal(state.node_value, other.node_value)
+def _has_same_node_value(overridden_key: OverriddenKey, other: OverriddenKey | None) -> bool:
+    return other is not None and is_json_equal(overridden_key.node_value, other.node_value)
 
 
-def _disown_rewritten_file(source: SourceDocument) -> SourceDocument:
+def _clear_created_flag_if_rewritten(source: SourceDocument) -> SourceDocument:
     """Clear the record's ``created`` flag if the node has rewritten a file that a run created (U23)."""
     record, file = source.record, source.file
     if record is None or not record.created or (file is not None and file.sha256 in record.file_digests):
@@ -332,6 +336,7 @@ class ForeignRecords:
 
     @functools.cached_property
     def _records(self) -> list[tuple[_OtherEnvironment, LevelPath, dict[str, Json]]]:
+        """For each other environment that may know the node: the environment, the node's levels, and its records."""
         return [
             (environment, levels, environment.get_records(levels))
             for environment, levels in self._environments.locate_node(self._levels, self._facts)

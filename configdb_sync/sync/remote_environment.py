@@ -69,7 +69,7 @@ class RemoteEnvironment:
             raise EnvironmentMismatchError(
                 f"environment {self._environment_id} has the hierarchy levels {_format_level_names(stored_names)},"
                 f" but the settings have {_format_level_names(self._level_names)}; nothing was changed",
-                hint="set `levels` to the environment's levels, outermost first; the default is nodes=%{uid}",
+                hint="set `levels` to the environment's levels, outermost first; the default is 'nodes=%{uid}'",
             )
         self._load_definitions(self._environment)
         recorded_tenant = None
@@ -77,11 +77,14 @@ class RemoteEnvironment:
             self._root_records = self._client.get_values(self._environment_id, (), self._records_id)
             if isinstance(self._root_records.get("tenant"), str):
                 recorded_tenant = self._root_records["tenant"]
-            self._check_templates(addresses.read_recorded_levels(self._root_records))
+            self._load_recorded_levels(addresses.read_recorded_levels(self._root_records))
         self._tenant = self._owners.get_home_tenant(self._environment_id, recorded_tenant, self._default_tenant)
 
-    def _check_templates(self, recorded_levels: Levels | None) -> None:
-        """Reject level templates that differ from the recorded ones, since nodes would lose their overrides (U6)."""
+    def _load_recorded_levels(self, recorded_levels: Levels | None) -> None:
+        """Adopt the recorded level templates. Raises ``EnvironmentMismatchError`` if the settings have other ones.
+
+        With other templates, nodes would lose their overrides (U6).
+        """
         self._recorded_levels = recorded_levels
         if recorded_levels is not None and not self._addresses.starts_with(recorded_levels):
             raise EnvironmentMismatchError(
@@ -91,7 +94,7 @@ class RemoteEnvironment:
                 f" run `configdb-sync config del --env {self._environment_id} -r {RECORDS_DATA_SOURCE} --key levels`",
             )
 
-    def _record_levels(self) -> None:
+    def _store_level_templates(self) -> None:
         """Store the level templates for later runs and commands. The default templates need no record."""
         levels = self._addresses.levels
         is_recorded = (
@@ -104,6 +107,7 @@ class RemoteEnvironment:
         self._recorded_levels = levels
 
     def _load_definitions(self, environment: StoredEnvironment, components: Sequence[Component] | None = None) -> None:
+        """Cache the environment's data sources, the ID of its records data source, and the names of components."""
         all_components = self._client.list_components() if components is None else components
         definitions = self._client.get_definitions(environment, all_components)
         self._component_names = {component.id: component.name for component in all_components}
@@ -117,15 +121,15 @@ class RemoteEnvironment:
     def _get_component_name(self, definition: Definition) -> str | None:
         return None if definition.component_id is None else self._component_names.get(definition.component_id)
 
-    def check_owner(self, data_source: str) -> None:
+    def check_owner_active(self, data_source: str) -> None:
         """Raise ``ConfigDBSyncError`` if the data source's tenant is marked for deletion."""
         self._owners.check(self._environment_id, data_source, self._tenant)
 
-    def register(self) -> None:
+    def register_with_owners(self) -> None:
         """Register the environment's home tenant and the data sources in its component, if the environment exists."""
         if self._environment is None:
             return
-        component_name = self._get_home_component()
+        component_name = self._format_home_component_name()
         definition_ids = {
             definition.name: definition.id
             for definition in self._definitions.values()
@@ -179,7 +183,7 @@ class RemoteEnvironment:
         """
         return self.has_levels(levels) and not self._is_newly_created
 
-    def note_concurrent_writer(self) -> None:
+    def stop_assuming_empty(self) -> None:
         """Stop assuming that a newly created environment is empty, because another client writes to it."""
         with self._lock:
             self._is_newly_created = False
@@ -210,11 +214,11 @@ class RemoteEnvironment:
             owner_id = self._level_owners.setdefault(value, node_id)
         if owner_id != node_id:
             raise NodeError(
-                f"hierarchy level {name} is {value!r} for both this node and node {owner_id}; they would share data",
-                hint="the last level in `levels` must be unique for each node, like nodes=%{uid}",
+                f"hierarchy level {name!r} is {value!r} for both this node and node {owner_id}; they would share data",
+                hint="the last level in `levels` must be unique for each node, like 'nodes=%{uid}'",
             )
 
-    def require(self, data_sources: Iterable[str]) -> None:
+    def require_data_sources(self, data_sources: Iterable[str]) -> None:
         """Note that the run needs these data sources. Those that do not exist become part of ``planned_change``."""
         with self._lock:
             self._missing_sources.update(name for name in data_sources if name not in self._definitions)
@@ -223,13 +227,15 @@ class RemoteEnvironment:
     def planned_change(self) -> EnvironmentChange:
         """What must be created in ConfigDB. An environment is created only if it needs a data source."""
         creates_environment = self._was_missing and bool(self._missing_sources)
-        return EnvironmentChange(creates_environment, self._get_home_component(), tuple(sorted(self._missing_sources)))
+        return EnvironmentChange(
+            creates_environment, self._format_home_component_name(), tuple(sorted(self._missing_sources))
+        )
 
     @property
     def applied_change(self) -> EnvironmentChange:
         """The part of ``planned_change`` that has been created so far."""
         created_sources = tuple(sorted(name for name in self._missing_sources if name in self._definitions))
-        return EnvironmentChange(self._was_missing and self.exists, self._get_home_component(), created_sources)
+        return EnvironmentChange(self._was_missing and self.exists, self._format_home_component_name(), created_sources)
 
     def create_missing(self, data_sources: Collection[str]) -> None:
         """Create the environment and the tenant's data sources if they are missing. Raises ``ConfigDBError``.
@@ -249,16 +255,16 @@ class RemoteEnvironment:
                 self._add_records_component(self._get_environment())
             if missing_sources and any(name not in self._definitions for name in missing_sources):
                 self._add_data_sources(self._get_environment(), missing_sources)
-            self._record_levels()
-            self.register()
+            self._store_level_templates()
+            self.register_with_owners()
 
-    def can_sync(self, data_sources: Iterable[str]) -> bool:
+    def are_owners_active(self, data_sources: Iterable[str]) -> bool:
         """Return whether all of the data sources belong to tenants that are not marked for deletion."""
         return all(self._has_active_owner(name) for name in data_sources)
 
     def _has_active_owner(self, data_source: str) -> bool:
         try:
-            self.check_owner(data_source)
+            self.check_owner_active(data_source)
         except ConfigDBSyncError:
             return False
         return True
@@ -271,26 +277,28 @@ class RemoteEnvironment:
         assert self._environment is not None
         return self._environment
 
-    def _get_home_component(self) -> str:
+    def _format_home_component_name(self) -> str:
         return format_component_name(self._tenant, self._environment_id)
 
     def _create_environment(self, data_sources: Collection[str]) -> None:
-        component = self._client.create_component(self._get_home_component(), list(data_sources))
-        records = self._client.create_component(
+        """Create the environment with a component for these data sources and another for the records."""
+        component = self._client.create_component(self._format_home_component_name(), list(data_sources))
+        records_component = self._client.create_component(
             format_records_component_name(self._environment_id), [RECORDS_DATA_SOURCE]
         )
-        components = [component.id, records.id]
-        self._environment = self._client.create_environment(self._environment_id, components, self._level_names)
+        component_ids = [component.id, records_component.id]
+        self._environment = self._client.create_environment(self._environment_id, component_ids, self._level_names)
         self._is_newly_created = self._environment.is_new
-        self._load_definitions(self._environment, [component, records])
+        self._load_definitions(self._environment, [component, records_component])
         if self._records_id is not None:
             document = addresses.with_recorded_levels({"tenant": self._tenant}, self._addresses.levels)
             self._client.put_values(self._environment_id, (), self._records_id, document)
             self._recorded_levels = self._addresses.levels
 
     def _add_data_sources(self, environment: StoredEnvironment, data_sources: Collection[str]) -> None:
+        """Add data sources to the home component. Failures are saved for ``get_creation_error``."""
         try:
-            component = self._client.create_component(self._get_home_component(), list(data_sources))
+            component = self._client.create_component(self._format_home_component_name(), list(data_sources))
             if component.id not in environment.components:
                 self._environment = self._client.attach_component(environment, component.id)
         except ConfigDBError as error:
@@ -316,7 +324,7 @@ class RemoteEnvironment:
         except UnsupportedError:
             self._records_unsupported = True
 
-    def filter_etags(self, levels: LevelPath, etags: Mapping[int, Etags]) -> Mapping[int, Etags]:
+    def omit_shared_record_etags(self, levels: LevelPath, etags: Mapping[int, Etags]) -> Mapping[int, Etags]:
         """Return a level's ETags without the environment-wide records, which change whenever any node is added."""
         if self._records_id is None or self._records_id not in etags:
             return etags
@@ -333,14 +341,14 @@ class RemoteEnvironment:
                 etags = self._etags[levels[:depth]]
             if etags is None:
                 return None
-            outer_etags.append(self.filter_etags(levels[:depth], etags))
+            outer_etags.append(self.omit_shared_record_etags(levels[:depth], etags))
         return outer_etags
 
-    def get_outer_levels(self, definition: int, levels: LevelPath) -> tuple[LevelDocuments, ...]:
+    def get_outer_levels(self, definition_id: int, levels: LevelPath) -> tuple[LevelDocuments, ...]:
         """Return a data source's documents at the levels above the node's, root first. They are cached for the run."""
-        return tuple(self._read_level(levels[:depth], definition) for depth in range(len(levels)))
+        return tuple(self._read_outer_level(levels[:depth], definition_id) for depth in range(len(levels)))
 
-    def _read_level(self, levels: LevelPath, definition: int) -> LevelDocuments:
+    def _read_outer_level(self, levels: LevelPath, definition_id: int) -> LevelDocuments:
         """Return a data source's values and overrides at an outer level. Each document is fetched at most once."""
         if not self.may_have_documents(levels):
             return {}, {}
@@ -348,16 +356,16 @@ class RemoteEnvironment:
             if levels not in self._etags:
                 self._etags[levels] = self._client.get_etags(self._environment_id, levels)
             etags = self._etags[levels]
-            document_etags = None if etags is None else etags.get(definition)
+            document_etags = None if etags is None else etags.get(definition_id)
             if document_etags is not None and document_etags.values == document_etags.overrides == EMPTY_DIGEST:
                 return {}, {}
-            if (levels, definition) not in self._outer_levels:
-                self._outer_levels[levels, definition] = (
-                    self._client.get_values(self._environment_id, levels, definition),
-                    self._client.get_overrides(self._environment_id, levels, definition),
+            if (levels, definition_id) not in self._outer_levels:
+                self._outer_levels[levels, definition_id] = (
+                    self._client.get_values(self._environment_id, levels, definition_id),
+                    self._client.get_overrides(self._environment_id, levels, definition_id),
                 )
-            return self._outer_levels[levels, definition]
+            return self._outer_levels[levels, definition_id]
 
 
-def _format_level_names(levels: tuple[str, ...]) -> str:
-    return ", ".join(levels) if levels else "(none)"
+def _format_level_names(level_names: tuple[str, ...]) -> str:
+    return ", ".join(level_names) if level_names else "(none)"

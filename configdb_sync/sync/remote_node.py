@@ -23,7 +23,7 @@ from configdb_sync.sync.directory_documents import (
     DirectoryDocuments,
     OverrideMove,
     StrandedOverride,
-    normalize_content,
+    normalize_file_content,
     restore_symbols,
 )
 from configdb_sync.sync.fingerprint import compute_state_digest
@@ -37,13 +37,15 @@ class RemoteNode:
     Methods raise ``ConfigDBError``.
     """
 
-    def __init__(self, client: ConfigDBClient, remote: RemoteEnvironment, environment: int, levels: LevelPath) -> None:
+    def __init__(
+        self, client: ConfigDBClient, remote: RemoteEnvironment, environment_id: int, levels: LevelPath
+    ) -> None:
         self._client = client
         self._remote = remote
-        self._environment = environment
+        self._environment_id = environment_id
         self.levels = levels
         self._may_have_documents = remote.may_have_documents(levels)
-        self._etags = client.get_etags(environment, levels) if self._may_have_documents else None
+        self._etags = client.get_etags(environment_id, levels) if self._may_have_documents else None
         self._cache: dict[tuple[str, str], dict[str, Json]] = {}
         self._records: dict[str, Json] | None = None
         self._inferred_etags: dict[str, Etags] = {}
@@ -71,7 +73,7 @@ class RemoteNode:
         """
         return is_unknown_node and self.has_values
 
-    def compute_state(self, files_digest: str, etags: Mapping[int, Etags] | None = None) -> str | None:
+    def compute_fingerprint_state(self, files_digest: str, etags: Mapping[int, Etags] | None = None) -> str | None:
         """Return the state digest for the node's fingerprint, or None if the server provides no ETags.
 
         ``etags`` are those at the node's level, and default to the ones read at the start.
@@ -80,27 +82,30 @@ class RemoteNode:
         outer_etags = self._remote.get_outer_etags(self.levels) if node_etags is not None else None
         if node_etags is None or outer_etags is None:
             return None
-        return compute_state_digest(files_digest, [*outer_etags, self._remote.filter_etags(self.levels, node_etags)])
+        return compute_state_digest(
+            files_digest, [*outer_etags, self._remote.omit_shared_record_etags(self.levels, node_etags)]
+        )
 
-    def probe_effective(self, data_source: str, synced_digest: str | None) -> None:
+    def infer_digests_from_effective(self, data_source: str, synced_digest: str | None) -> None:
         """On a server without ETags, try to infer a data source's digests from its effective data, with one request.
 
         If the effective data is empty, nothing is stored at any level. If its digest equals ``synced_digest`` (that of
         the last upload), the values are unchanged and have no overrides. Otherwise the documents are fetched later as
         usual.
         """
-        definition = self._remote.get_definition_id(data_source)
-        if definition is None or not self._may_have_documents or self._etags is not None:
+        definition_id = self._remote.get_definition_id(data_source)
+        if definition_id is None or not self._may_have_documents or self._etags is not None:
             return
-        digest = hash_document(self._client.get_effective(self._environment, self.levels, definition))
+        digest = hash_document(self._client.get_effective(self._environment_id, self.levels, definition_id))
         if digest in (EMPTY_DIGEST, synced_digest):
             self._inferred_etags[data_source] = Etags(digest, EMPTY_DIGEST, digest)
 
     def _get_etags(self, data_source: str) -> Etags | None:
-        definition = self._remote.get_definition_id(data_source)
-        if definition is None or not self._may_have_documents:
+        """Return a data source's digests at the node's level, or None if they are not known without a request."""
+        definition_id = self._remote.get_definition_id(data_source)
+        if definition_id is None or not self._may_have_documents:
             return Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)
-        return self._inferred_etags.get(data_source) if self._etags is None else self._etags.get(definition)
+        return self._inferred_etags.get(data_source) if self._etags is None else self._etags.get(definition_id)
 
     def get_values(self, data_source: str) -> dict[str, Json]:
         """Return the values that the node uploaded last."""
@@ -108,11 +113,11 @@ class RemoteNode:
 
     def get_raw_values(self, data_source: str) -> dict[str, Json]:
         """Return the values stored at the node's level."""
-        return self._fetch(data_source, "values")
+        return self._get_document(data_source, "values")
 
     def get_overrides(self, data_source: str) -> dict[str, Json]:
         """Return the overrides at the node's level."""
-        return self._fetch(data_source, "overrides")
+        return self._get_document(data_source, "overrides")
 
     def has_overrides(self, data_source: str) -> bool:
         """Return whether a data source has overrides at the node's level or above."""
@@ -120,14 +125,15 @@ class RemoteNode:
             overrides for _, overrides in self.get_outer_levels(data_source)
         )
 
-    def _fetch(self, data_source: str, kind: Literal["values", "overrides"]) -> dict[str, Json]:
+    def _get_document(self, data_source: str, kind: Literal["values", "overrides"]) -> dict[str, Json]:
+        """Return the values or overrides at the node's level, fetching them only if they may be non-empty."""
         if (data_source, kind) not in self._cache:
-            etags, definition = self._get_etags(data_source), self._remote.get_definition_id(data_source)
-            if definition is None or (etags and getattr(etags, kind) == EMPTY_DIGEST):
+            etags, definition_id = self._get_etags(data_source), self._remote.get_definition_id(data_source)
+            if definition_id is None or (etags and getattr(etags, kind) == EMPTY_DIGEST):
                 self._cache[data_source, kind] = {}
             else:
                 fetch = self._client.get_values if kind == "values" else self._client.get_overrides
-                self._cache[data_source, kind] = fetch(self._environment, self.levels, definition)
+                self._cache[data_source, kind] = fetch(self._environment_id, self.levels, definition_id)
         return self._cache[data_source, kind]
 
     def get_records(self) -> dict[str, Json]:
@@ -142,8 +148,8 @@ class RemoteNode:
     @cached_property
     def ledger(self) -> Ledger:
         """The record of the node's rendered overrides."""
-        definition = self._remote.records_id
-        etags = self._etags.get(definition) if self._etags and definition is not None else None
+        definition_id = self._remote.records_id
+        etags = self._etags.get(definition_id) if self._etags and definition_id is not None else None
         if not self._may_have_documents or (etags and etags.overrides == EMPTY_DIGEST):
             return Ledger()
         return self._remote.overrides.read_ledger(self.levels)
@@ -154,25 +160,25 @@ class RemoteNode:
         return self._get_records_document().get(HIERARCHY_KEY)
 
     def _get_records_document(self) -> dict[str, Json]:
-        definition = self._remote.records_id
+        definition_id = self._remote.records_id
         if self._records is None:
-            etags = None if self._etags is None or definition is None else self._etags.get(definition)
-            if definition is None or not self._may_have_documents or (etags and etags.values == EMPTY_DIGEST):
+            etags = None if self._etags is None or definition_id is None else self._etags.get(definition_id)
+            if definition_id is None or not self._may_have_documents or (etags and etags.values == EMPTY_DIGEST):
                 self._records = {}
             else:
-                self._records = self._client.get_values(self._environment, self.levels, definition)
+                self._records = self._client.get_values(self._environment_id, self.levels, definition_id)
         return self._records
 
-    def is_consistent_with(self, records: dict[str, Json], hierarchy: Json = None) -> bool:
+    def has_same_or_no_records(self, records: dict[str, Json], hierarchy: Json = None) -> bool:
         """Return whether ConfigDB has exactly these digest records, or none at all.
 
         ``hierarchy`` is the node's hierarchy, if known. It may be stored in the same document.
         """
-        definition = self._remote.records_id
-        if definition is None or not self._may_have_documents:
+        definition_id = self._remote.records_id
+        if definition_id is None or not self._may_have_documents:
             return True
-        etags = None if self._etags is None else self._etags.get(definition)
-        if etags is not None and etags.values in {EMPTY_DIGEST, *_compute_record_digests(records, hierarchy)}:
+        etags = None if self._etags is None else self._etags.get(definition_id)
+        if etags is not None and etags.values in {EMPTY_DIGEST, *_hash_possible_records_documents(records, hierarchy)}:
             return True
         return not self.get_records() or is_json_equal(self.get_records(), records)
 
@@ -181,10 +187,10 @@ class RemoteNode:
 
         If ``records`` are the published records, the ETag is enough to decide without a request.
         """
-        definition = self._remote.records_id
-        if hierarchy is None or definition is None or not self._remote.has_levels(self.levels):
+        definition_id = self._remote.records_id
+        if hierarchy is None or definition_id is None or not self._remote.has_levels(self.levels):
             return False
-        etags = None if self._etags is None else self._etags.get(definition)
+        etags = None if self._etags is None else self._etags.get(definition_id)
         if (
             self._records is None
             and etags is not None
@@ -196,27 +202,27 @@ class RemoteNode:
     @property
     def may_have_records(self) -> bool:
         """Whether ConfigDB may have records of this node. Sends no request, so it is true when in doubt."""
-        definition = self._remote.records_id
-        etags = None if self._etags is None or definition is None else self._etags.get(definition)
+        definition_id = self._remote.records_id
+        etags = None if self._etags is None or definition_id is None else self._etags.get(definition_id)
         return self._may_have_documents and (etags is None or etags.values != EMPTY_DIGEST)
 
     def put_records(self, records: dict[str, Json], hierarchy: Json = None) -> None:
         """Publish the node's digest records unless they are unchanged. If ``hierarchy`` is None, it is preserved."""
-        definition = self._remote.records_id
-        if definition is None:
+        definition_id = self._remote.records_id
+        if definition_id is None:
             return
         hierarchy = self._get_records_document().get(HIERARCHY_KEY) if hierarchy is None else hierarchy
         document = records if hierarchy is None else {**records, HIERARCHY_KEY: hierarchy}
         if not is_json_equal(document, self._get_records_document()):
-            self._client.put_values(self._environment, self.levels, definition, document)
+            self._client.put_values(self._environment_id, self.levels, definition_id, document)
             self._records = document
 
     def get_outer_levels(self, data_source: str) -> tuple[LevelDocuments, ...]:
         """Return the documents at the levels above the node's, root first."""
-        definition = self._remote.get_definition_id(data_source)
-        if definition is None or data_source in self._inferred_etags:
+        definition_id = self._remote.get_definition_id(data_source)
+        if definition_id is None or data_source in self._inferred_etags:
             return ()
-        return self._remote.get_outer_levels(definition, self.levels)
+        return self._remote.get_outer_levels(definition_id, self.levels)
 
     @cached_property
     def has_values(self) -> bool:
@@ -240,7 +246,7 @@ class RemoteNode:
         return hash_document(self.get_effective(data_source)) if etags is None else etags.effective
 
 
-def _compute_record_digests(records: dict[str, Json], hierarchy: Json) -> list[str]:
+def _hash_possible_records_documents(records: dict[str, Json], hierarchy: Json) -> list[str]:
     """Return the possible digests of a node's records document: without the hierarchy, then with it."""
     documents = [records] if hierarchy is None else [records, {**records, HIERARCHY_KEY: hierarchy}]
     return [hash_document(document) for document in documents]
@@ -269,19 +275,20 @@ class TakeoverNode(RemoteNode):
             set() if recorded_sources else {name for name in directories.node_map.sources if directories.locate(name)}
         )
 
-    def probe_effective(self, _data_source: str, _synced_digest: str | None) -> None:
+    def infer_digests_from_effective(self, _data_source: str, _synced_digest: str | None) -> None:
         """Do nothing, because a data source's effective data does not include its directory document."""
 
     def _get_directory_values(self, directory: str) -> dict[str, Json]:
         """Return the values at the node's level if they hold a directory, else an empty mapping."""
-        is_also_file = self.directories.is_also_file(directory)
-        if directory not in self.directories.names or (is_also_file and directory in self._recorded_sources):
+        is_also_file_source = self.directories.is_also_file_source(directory)
+        if directory not in self.directories.names or (is_also_file_source and directory in self._recorded_sources):
             return {}
         values = self.get_raw_values(directory)
         return values if self.directories.is_directory_document(directory, values) else {}
 
     @cached_property
     def _directory_overrides(self) -> _DirectoryOverrides:
+        """The node's overrides in directory documents, sorted into movable, stranded and conflicting ones."""
         moves: list[OverrideMove] = []
         stranded_overrides: list[StrandedOverride] = []
         for directory in sorted(self.directories.names):
@@ -359,7 +366,7 @@ class TakeoverNode(RemoteNode):
             if move.data_source == data_source:
                 raise AmbiguousError(
                     f"{', '.join(keys)}: overridden at {move.target_path}, and with a different value in the directory"
-                    f" document {move.directory} (key {move.stem}, at {move.source_path}); nothing was changed",
+                    f" document {move.directory!r} (key {move.stem!r}, at {move.source_path}); nothing was changed",
                     hint="remove one of the two with `configdb-sync config rm-override --node NODE -r NAME --key KEY`",
                     data_source=data_source,
                 )
@@ -418,7 +425,7 @@ class TakeoverNode(RemoteNode):
         values, location = self._get_own_values(data_source), self.directories.locate(data_source)
         if not values and location is not None and data_source in self._pending_sources:
             directory, stem = location
-            values = normalize_content(self._get_directory_values(directory).get(stem))
+            values = normalize_file_content(self._get_directory_values(directory).get(stem))
         document = self._documents.get(data_source)
         return values if document is None else restore_symbols(values, document.values, document.get_type_marks())
 
@@ -466,5 +473,5 @@ class TakeoverNode(RemoteNode):
         return super().get_effective_digest(data_source)
 
     def _merge_levels(self, data_source: str) -> dict[str, Json]:
-        levels = (self.get_values(data_source), self.get_overrides(data_source))
-        return merge_levels([*self.get_outer_levels(data_source), levels])
+        node_documents = (self.get_values(data_source), self.get_overrides(data_source))
+        return merge_levels([*self.get_outer_levels(data_source), node_documents])

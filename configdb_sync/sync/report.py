@@ -280,18 +280,18 @@ class RunProgress:
 class ProgressListener(Protocol):
     """Receives the progress of a run."""
 
-    def on_start(self, nodes: int) -> None:
+    def on_start(self, node_count: int) -> None:
         """Handle the start of a run over this many nodes."""
 
-    def on_node_done(self, node: str, problems: int, *, has_changes: bool) -> None:
+    def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
         """Handle a finished node, given its ID, its number of problems, and whether it needed changes."""
 
 
 class NullListener:
     """Ignores the progress of a run."""
 
-    def on_start(self, nodes: int) -> None:
+    def on_start(self, node_count: int) -> None:
         """Ignore the start of the run."""
 
-    def on_node_done(self, node: str, problems: int, *, has_changes: bool) -> None:
+    def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
         """Ignore the finished node."""

@@ -34,7 +34,7 @@ from configdb_sync.sync.apply import apply_node
 from configdb_sync.sync.file_source import FileSource
 from configdb_sync.sync.fingerprint import encode_fingerprint
 from configdb_sync.sync.limits import Deadline
-from configdb_sync.sync.node_overrides import RunRules, find_orphans
+from configdb_sync.sync.node_overrides import RunRules, find_orphan_warnings
 from configdb_sync.sync.node_work import DocumentSource, RunContext
 from configdb_sync.sync.owners import NoOwners, Owners
 from configdb_sync.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
@@ -85,7 +85,7 @@ class Run:
         differ from the settings, ``ConfigDBError`` and ``OutOfTimeError``.
         """
         all_node_ids = list(self.nodes.list_ids())
-        context, node_ids = self._prepare(all_node_ids)
+        context, node_ids = self._create_context_and_select_nodes(all_node_ids)
         planner = NodePlanner(context)
         plans: list[NodePlan] = []
 
@@ -97,7 +97,7 @@ class Run:
                 raise outcome
             self.listener.on_node_done(node_id, len(outcome.problems), has_changes=outcome.has_changes)
             plans.append(outcome)
-        warnings = self._find_orphans(context, plans, all_node_ids) + self._find_legacy_warnings(context)
+        warnings = self._find_orphan_warnings(context, plans, all_node_ids) + self._find_legacy_warnings(context)
         missing_ids = self._find_missing_ids(context, plans, node_ids)
         change = context.remote.planned_change
         return Plan(self.options.environment, change, sort_node_plans(plans), warnings, missing_ids)
@@ -120,11 +120,11 @@ class Run:
         node_ids = list(self.nodes.list_ids())
         if self.journal is not None:
             node_ids = self.journal.order_nodes(node_ids)
-        context, node_ids = self._prepare(node_ids, approved_changes)
+        context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes)
         planner = NodePlanner(context)
         progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
         progress.warnings = self._find_legacy_warnings(context)
-        context.remote.register()
+        context.remote.register_with_owners()
         self.owners.mark_run_started(options.environment, self.run_id)
         failpoints.hit("run-started")
 
@@ -161,6 +161,7 @@ class Run:
         return None if self.options.nodes else set(node_ids) - {plan.node for plan in plans if plan.is_silent}
 
     def _find_missing_ids(self, context: RunContext, plans: list[NodePlan], node_ids: list[str]) -> tuple[str, ...]:
+        """Return the IDs of the nodes that were synced before but were not found now."""
         found_ids = self._collect_found_ids(plans, node_ids)
         nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
         return () if found_ids is None else find_missing_ids(context.remote.root_records, nodes, found_ids)
@@ -177,7 +178,7 @@ class Run:
         except ConfigDBError as error:
             progress.stop(error)
 
-    def _prepare(
+    def _create_context_and_select_nodes(
         self, node_ids: list[str], approved_changes: frozenset[UnsafeChange] = frozenset()
     ) -> tuple[RunContext, list[str]]:
         """Load the environment. Return the run's context and the selected ``node_ids`` in their original order."""
@@ -204,7 +205,7 @@ class Run:
     def _find_legacy_warnings(self, context: RunContext) -> tuple[OverrideWarning, ...]:
         return LegacyStore(context.remote.overrides, self.database).find_warnings(context.remote.root_records)
 
-    def _find_orphans(
+    def _find_orphan_warnings(
         self, context: RunContext, plans: list[NodePlan], node_ids: list[str]
     ) -> tuple[OverrideWarning, ...]:
         if not context.remote.exists:
@@ -216,7 +217,9 @@ class Run:
         )
         examined_nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
         storage, can_forget = context.remote.overrides, self.can_forget_nodes
-        return tuple(find_orphans(storage, inventory, context.rules, examined_nodes, node_ids, can_forget=can_forget))
+        return tuple(
+            find_orphan_warnings(storage, inventory, context.rules, examined_nodes, node_ids, can_forget=can_forget)
+        )
 
 
 @dataclass(frozen=True)
@@ -251,24 +254,26 @@ class RunSession:
             except ConfigDBSyncError as error:
                 exit_code = get_exit_code(error)
                 if self._is_invocation_error(exit_code):
-                    self._discard(journal)
+                    self._discard_run_record(journal)
                 else:
-                    self._abort(journal, error, exit_code.name, exit_code)
+                    self._record_aborted_run(journal, error, exit_code.name, exit_code)
                 raise
             except BaseException:
-                self._abort(journal, ConfigDBSyncError("the run was interrupted"), INTERRUPTED, ExitCode.INTERNAL)
+                self._record_aborted_run(
+                    journal, ConfigDBSyncError("the run was interrupted"), INTERRUPTED, ExitCode.INTERNAL
+                )
                 raise
             if self._is_invocation_error(report.exit_code):
-                self._discard(journal)
+                self._discard_run_record(journal)
                 return report
             self._update_approvals(report)
             self._resolve_findings(report)
-            self._finish(journal, report)
+            self._record_finished_run(journal, report)
             return report
 
     def save_partial_report(self, report: Report) -> None:
         """Record a run that has timed out, just before the process exits."""
-        self._finish(self._open_journal(), report)
+        self._record_finished_run(self._open_journal(), report)
 
     @contextmanager
     def _lock_environment(self) -> Iterator[Deadline]:
@@ -331,17 +336,19 @@ class RunSession:
             return not RunStore(self.run.database, self.run.clock).list_sources(options.environment)
         return exit_code in {ExitCode.USAGE, ExitCode.CHANGED} and not self.progress.has_started
 
-    def _discard(self, journal: RunJournal) -> None:
+    def _discard_run_record(self, journal: RunJournal) -> None:
         journal.discard()
         self.run.owners.mark_run_finished(self.run.options.environment)
 
-    def _finish(self, journal: RunJournal, report: Report) -> None:
+    def _record_finished_run(self, journal: RunJournal, report: Report) -> None:
         journal.finish(
             report.exit_code, report.totals, render_for_storage(report), self.run.nodes.list_ids(), self.keep_runs
         )
         self.run.owners.mark_run_finished(self.run.options.environment)
 
-    def _abort(self, journal: RunJournal, error: ConfigDBSyncError, outcome: str, exit_code: ExitCode) -> None:
+    def _record_aborted_run(
+        self, journal: RunJournal, error: ConfigDBSyncError, outcome: str, exit_code: ExitCode
+    ) -> None:
         self.progress.stop(error)
         journal.abort(outcome, exit_code, render_for_storage(self.progress.build_report()))
         self.run.owners.mark_run_finished(self.run.options.environment)
@@ -350,36 +357,36 @@ class RunSession:
 def process_nodes(
     nodes: Nodes,
     node_ids: Sequence[str],
-    process: Callable[[NodeSnapshot | NodeError], T],
+    process_node: Callable[[NodeSnapshot | NodeError], T],
     deadline: Deadline,
-    parallel: int,
+    thread_count: int,
 ) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
-    """Call ``process`` for each node in ``parallel`` threads, and yield each node's ID and outcome as it finishes.
+    """Call ``process_node`` for each node in a thread pool, and yield each node's ID and outcome as it finishes.
 
-    If ``process`` raises or the deadline is reached, the error is yielded and no more nodes are started.
+    If ``process_node`` raises or the deadline is reached, the error is yielded and no more nodes are started.
     """
-    futures: dict[Future[T], str] = {}
+    node_ids_by_future: dict[Future[T], str] = {}
 
     def process_timed(snapshot: NodeSnapshot | NodeError) -> T:
         with deadline.time_step("node"):
-            return process(snapshot)
+            return process_node(snapshot)
 
-    with ThreadPoolExecutor(parallel, thread_name_prefix="node") as pool:
+    with ThreadPoolExecutor(thread_count, thread_name_prefix="node") as pool:
         for snapshot in _read_until_deadline(nodes, node_ids, deadline):
             if isinstance(snapshot, (OutOfTimeError, BusyError)):
                 yield "", snapshot
                 break
             node_id = (snapshot.node or "") if isinstance(snapshot, NodeError) else snapshot.node_id
-            futures[pool.submit(process_timed, snapshot)] = node_id
+            node_ids_by_future[pool.submit(process_timed, snapshot)] = node_id
             should_stop = False
-            if len(futures) > parallel:
-                for finished_id, outcome in _collect_finished(futures):
+            if len(node_ids_by_future) > thread_count:
+                for finished_id, outcome in _pop_finished_nodes(node_ids_by_future):
                     should_stop = should_stop or isinstance(outcome, ConfigDBSyncError)
                     yield finished_id, outcome
             if should_stop:
                 break
-        while futures:
-            yield from _collect_finished(futures)
+        while node_ids_by_future:
+            yield from _pop_finished_nodes(node_ids_by_future)
 
 
 def _read_until_deadline(
@@ -399,10 +406,11 @@ def _read_until_deadline(
         yield snapshot
 
 
-def _collect_finished(futures: dict[Future[T], str]) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
-    finished_futures, _ = wait(futures, return_when=FIRST_COMPLETED)
+def _pop_finished_nodes(node_ids_by_future: dict[Future[T], str]) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
+    """Wait until a node finishes. Remove the finished futures, and yield each node's ID and result or error."""
+    finished_futures, _ = wait(node_ids_by_future, return_when=FIRST_COMPLETED)
     for future in finished_futures:
-        node_id = futures.pop(future)
+        node_id = node_ids_by_future.pop(future)
         error = future.exception()
         if isinstance(error, ConfigDBSyncError):
             yield node_id, error

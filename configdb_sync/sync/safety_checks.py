@@ -59,11 +59,11 @@ def find_unsafe_change(
 
 def build_unsafe_error(change: UnsafeChange) -> UnsafeError:
     """Return the error for a change that is withheld as unsafe."""
-    keys = ", ".join(change.removed_keys[:_MAX_LISTED_KEYS])
+    keys_text = ", ".join(change.removed_keys[:_MAX_LISTED_KEYS])
     if len(change.removed_keys) > _MAX_LISTED_KEYS:
-        keys += ", ..."
+        keys_text += ", ..."
     return UnsafeError(
-        f"withheld a change that {change.reason} ({keys})",
+        f"withheld a change that {change.reason} ({keys_text})",
         hint="run `configdb-sync plan` to review the change and get the command that approves it",
     )
 

@@ -20,38 +20,42 @@ LeafPath: TypeAlias = tuple[str, ...]
 """The keys that lead to a leaf."""
 
 
-def recover_node_values(file: Document, overridden: Mapping[str, OverriddenKey]) -> dict[str, Json]:
+def recover_node_values(file_values: Document, overridden: Mapping[str, OverriddenKey]) -> dict[str, Json]:
     """Return the node's own values in the file's key order. Keys that an override removed from the file come last."""
     node_values: dict[str, Json] = {}
-    for key, file_value in file.items():
+    for key, file_value in file_values.items():
         value = recover_node_value(overridden[key], file_value) if key in overridden else file_value
         if value is not ABSENT:
             node_values[key] = value
-    for key, state in overridden.items():
-        if key not in file:
-            value = recover_node_value(state, ABSENT)
+    for key, overridden_key in overridden.items():
+        if key not in file_values:
+            value = recover_node_value(overridden_key, ABSENT)
             if value is not ABSENT:
                 node_values[key] = value
     return node_values
 
 
-def recover_node_value(state: OverriddenKey, file_value: JsonOrAbsent) -> JsonOrAbsent:
+def recover_node_value(overridden_key: OverriddenKey, file_value: JsonOrAbsent) -> JsonOrAbsent:
     """Return the node's own value of an overridden key, given its current value in the file."""
-    if any(is_json_equal(written_value, file_value) for written_value in state.written_values):
-        return state.node_value
+    if any(is_json_equal(written_value, file_value) for written_value in overridden_key.written_values):
+        return overridden_key.node_value
     if file_value is ABSENT:
         return ABSENT
     # A written value that equals the node's own overrides nothing, so any change to it was made by the node.
     surviving_writes = [
         written_value
-        for written_value in state.written_values
-        if not is_json_equal(written_value, state.node_value)
-        and _has_written_leaf(written_value, state.node_value, file_value)
+        for written_value in overridden_key.written_values
+        if not is_json_equal(written_value, overridden_key.node_value)
+        and _has_written_leaf(written_value, overridden_key.node_value, file_value)
     ]
-    return _merge(state.node_value, surviving_writes, file_value) if surviving_writes else file_value
+    return (
+        _apply_node_edits(overridden_key.node_value, surviving_writes, file_value) if surviving_writes else file_value
+    )
 
 
-def _merge(node_value: JsonOrAbsent, written_values: Sequence[JsonOrAbsent], file_value: JsonOrAbsent) -> JsonOrAbsent:
+def _apply_node_edits(
+    node_value: JsonOrAbsent, written_values: Sequence[JsonOrAbsent], file_value: JsonOrAbsent
+) -> JsonOrAbsent:
     """Apply the node's edits, which turned one of ``written_values`` into ``file_value``, to ``node_value``."""
     if any(is_json_equal(written_value, file_value) for written_value in written_values):
         return node_value
@@ -61,7 +65,7 @@ def _merge(node_value: JsonOrAbsent, written_values: Sequence[JsonOrAbsent], fil
     base = node_value if isinstance(node_value, dict) else {}
     merged: dict[str, Json] = {}
     for key in [*base, *(key for key in file_value if key not in base)]:
-        value = _merge(
+        value = _apply_node_edits(
             base.get(key, ABSENT),
             [written_value.get(key, ABSENT) for written_value in written_mappings],
             file_value.get(key, ABSENT),
@@ -97,16 +101,17 @@ def _iter_leaves(value: JsonOrAbsent, path: LeafPath = ()) -> Iterator[tuple[Lea
         yield from iter_leaves(value, path)
 
 
-def find_written_leaves(state: OverriddenKey) -> dict[LeafPath, list[Json]]:
+def find_written_leaves(overridden_key: OverriddenKey) -> dict[LeafPath, list[Json]]:
     """Return the leaves that runs wrote to an overridden key and that the node's own value does not have."""
-    leaves: dict[LeafPath, list[Json]] = {}
-    for written_value in state.written_values:
-        for path, leaf in _find_new_leaves(state.node_value, written_value):
-            leaves.setdefault(path, []).append(leaf)
-    return leaves
+    leaves_by_path: dict[LeafPath, list[Json]] = {}
+    for written_value in overridden_key.written_values:
+        for path, leaf in _find_new_leaves(overridden_key.node_value, written_value):
+            leaves_by_path.setdefault(path, []).append(leaf)
+    return leaves_by_path
 
 
 def _find_new_leaves(before: JsonOrAbsent, after: JsonOrAbsent, path: LeafPath = ()) -> Iterator[tuple[LeafPath, Json]]:
+    """Yield the path and value of each leaf that ``after`` adds or changes."""
     if is_json_equal(before, after):
         return
     if isinstance(before, dict) and isinstance(after, dict) and after:
@@ -128,6 +133,7 @@ def overlay_written_leaves(
 
 
 def _replace_leaf(value: JsonOrAbsent, path: LeafPath, leaf: Json) -> Json:
+    """Return a copy of ``value`` with ``leaf`` at ``path``, creating mappings on the way as needed."""
     if not path:
         return leaf
     mapping = value if isinstance(value, dict) else {}
@@ -155,9 +161,9 @@ class LeafResolution:
 
 
 def resolve_by_leaves(
-    file: Document,
-    stored: Document,
-    effective: Document,
+    file_values: Document,
+    stored_values: Document,
+    effective_data: Document,
     overridden: Mapping[str, OverriddenKey] = MappingProxyType({}),
 ) -> LeafResolution:
     """Compare a file with ConfigDB's documents leaf by leaf. ``overridden`` is the recorded state of its keys.
@@ -169,18 +175,18 @@ def resolve_by_leaves(
     values: dict[str, Json] = {}
     node_values: dict[str, JsonOrAbsent] = {}
     unresolved: dict[str, OverriddenKey] = {}
-    for key in dict.fromkeys([*file, *stored, *overridden]):
+    for key in dict.fromkeys([*file_values, *stored_values, *overridden]):
         file_value, stored_value, effective_value = (
-            document.get(key, ABSENT) for document in (file, stored, effective)
+            document.get(key, ABSENT) for document in (file_values, stored_values, effective_data)
         )
-        state = overridden.get(key, OverriddenKey(stored_value, ()))
+        overridden_key = overridden.get(key, OverriddenKey(stored_value, ()))
         if stored_value is ABSENT:
-            stored_value = state.node_value
+            stored_value = overridden_key.node_value
         written_values = [
             effective_value,
-            *(value for value in state.written_values if not is_json_equal(value, effective_value)),
+            *(value for value in overridden_key.written_values if not is_json_equal(value, effective_value)),
         ]
-        node_value = _merge(stored_value, [stored_value, *written_values], file_value)
+        node_value = _apply_node_edits(stored_value, [stored_value, *written_values], file_value)
         if stored_value is not ABSENT:
             values[key] = stored_value
         if not is_json_equal(node_value, stored_value):

@@ -106,17 +106,17 @@ def include_current_version(
     ]
 
 
-def build_document_key(server: str, address: DocumentAddress, kind: str) -> DocumentKey:
-    """Return the key under which a document's versions are stored locally. ``server`` is the server's URL."""
-    return DocumentKey(server, address.env, address.level_text, address.data_source, kind)
+def build_document_key(server_url: str, address: DocumentAddress, kind: str) -> DocumentKey:
+    """Return the key under which a document's versions are stored locally."""
+    return DocumentKey(server_url, address.env, address.level_text, address.data_source, kind)
 
 
-def create_recorder(store: VersionStore, server: str, writer: ChangeAuthor) -> ChangeObserver:
+def create_version_recorder(store: VersionStore, server_url: str, writer: ChangeAuthor) -> ChangeObserver:
     """Return an observer that records each change to a server's documents in the local history."""
 
-    def record(change: DocumentEdit) -> None:
-        key = build_document_key(server, change.address, change.kind)
+    def record_version(change: DocumentEdit) -> None:
+        key = build_document_key(server_url, change.address, change.kind)
         comment = writer.comment or change.reason
         store.record(key, change.before, change.after, author=writer.author, run=writer.run, comment=comment)
 
-    return record
+    return record_version

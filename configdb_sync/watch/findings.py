@@ -35,10 +35,10 @@ _PENDING_MOVES_TEXT = "overrides in a directory document need to be moved to thi
 
 def collect_plan_findings(plan: Plan) -> list[Finding]:
     """Return a plan's drift and failures. ``override_findings`` handles its warnings."""
-    return [*_find_drift(plan), *_find_problems(plan)]
+    return [*_find_drift(plan), *_find_withheld_and_failed(plan)]
 
 
-def collect_missing_findings(plan: Plan, *, can_forget: bool) -> list[Finding]:
+def collect_missing_node_findings(plan: Plan, *, can_forget: bool) -> list[Finding]:
     """Return a finding for each node that was synced before but was not found now."""
     remedy = "run `configdb-sync node forget`" if can_forget else "configure Nailgun so that it can be forgotten"
     text = f"was synced before but was not found; check that it is running, or if it was removed, {remedy}"
@@ -73,14 +73,14 @@ def collect_run_findings(
     return findings
 
 
-def build_error_finding(environment: int, error: ConfigDBSyncError) -> Finding:
+def build_error_finding(environment_id: int, error: ConfigDBSyncError) -> Finding:
     """Return the finding for an error that prevented planning."""
     kind = FindingKind.NOT_WATCHED
     if isinstance(error, ConfigDBError) and not isinstance(error, DamagedRulesError):
         kind = FindingKind.CONFIGDB_UNAVAILABLE
     elif isinstance(error, (BusError, NailgunError)):
         kind = FindingKind.NODES_UNAVAILABLE
-    return Finding(environment, kind, sanitize_line(str(error), _MAX_TEXT_LENGTH))
+    return Finding(environment_id, kind, sanitize_line(str(error), _MAX_TEXT_LENGTH))
 
 
 def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
@@ -117,6 +117,7 @@ def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncErr
 
 
 def _find_drift(plan: Plan) -> Iterator[Finding]:
+    """Yield a finding for missing data sources, and for each document with pending changes or moves."""
     environment = plan.environment
     if plan.environment_change:
         missing_sources = plan.environment_change.data_sources
@@ -126,67 +127,70 @@ def _find_drift(plan: Plan) -> Iterator[Finding]:
             else "ConfigDB does not have the environment"
         )
         yield Finding(environment, FindingKind.DRIFT, text, count=max(1, len(missing_sources)))
-    for node in plan.nodes:
-        moves: dict[str, list[str]] = defaultdict(list)
-        for move in node.moves:
-            moves[move.data_source].append(move.source_path)
-        for change in node.changes:
-            text, count = _describe_change(change)
-            has_moves = bool(moves.pop(change.data_source, None))
+    for node_plan in plan.nodes:
+        move_levels_by_source: dict[str, list[str]] = defaultdict(list)
+        for move in node_plan.moves:
+            move_levels_by_source[move.data_source].append(move.source_path)
+        for change in node_plan.changes:
+            text, key_count = _summarize_drift(change)
+            has_moves = bool(move_levels_by_source.pop(change.data_source, None))
             if has_moves:
                 text += f"; {_PENDING_MOVES_TEXT}"
             lines = tuple(_format_change_lines(change))
             yield Finding(
-                environment, FindingKind.DRIFT, text, node.node, change.data_source, count=count, changes=lines
+                environment, FindingKind.DRIFT, text, node_plan.node, change.data_source, count=key_count, changes=lines
             )
-        for source, level_paths in moves.items():
+        for source, level_paths in move_levels_by_source.items():
             yield Finding(
-                environment, FindingKind.DRIFT, _PENDING_MOVES_TEXT, node.node, source, count=len(level_paths)
+                environment, FindingKind.DRIFT, _PENDING_MOVES_TEXT, node_plan.node, source, count=len(level_paths)
             )
 
 
-def _describe_change(change: DocumentChange) -> tuple[str, int]:
+def _summarize_drift(change: DocumentChange) -> tuple[str, int]:
     """Return how a document differs, and in how many keys."""
     changed_paths = {leaf.path for leaf in change.value_changes}
     written_paths = {leaf.path for leaf in change.file_changes}
-    count = max(1, len(changed_paths | written_paths))
+    key_count = max(1, len(changed_paths | written_paths))
     if change.is_first_upload:
-        return "not uploaded to ConfigDB yet", count
+        return "not uploaded to ConfigDB yet", key_count
     texts = []
     if changed_paths:
         texts.append(f"changed on the node: {abbreviate_names(map(format_key, sorted(changed_paths)))}")
     if pending_paths := written_paths - changed_paths:
         texts.append(f"to be written to the node: {abbreviate_names(map(format_key, sorted(pending_paths)))}")
-    return "; ".join(texts) or "the file needs to be rewritten", count
+    return "; ".join(texts) or "the file needs to be rewritten", key_count
 
 
 def _format_change_lines(change: DocumentChange) -> Iterator[str]:
     if change.is_first_upload:
         return
-    leaves = [("on the node", leaf) for leaf in change.value_changes]
-    leaves += [("to be written", leaf) for leaf in change.file_changes]
-    for label, leaf in leaves[:_MAX_CHANGE_LINES]:
+    labeled_changes = [("on the node", leaf) for leaf in change.value_changes]
+    labeled_changes += [("to be written", leaf) for leaf in change.file_changes]
+    for label, leaf in labeled_changes[:_MAX_CHANGE_LINES]:
         yield f"{label}: {sanitize_line(format_leaf_change(leaf), _MAX_LINE_LENGTH)}"
-    if len(leaves) > _MAX_CHANGE_LINES:
-        yield f"and {len(leaves) - _MAX_CHANGE_LINES} more"
+    if len(labeled_changes) > _MAX_CHANGE_LINES:
+        yield f"and {len(labeled_changes) - _MAX_CHANGE_LINES} more"
 
 
-def _find_problems(plan: Plan) -> Iterator[Finding]:
-    for node in plan.nodes:
-        for change in node.unsafe_changes:
+def _find_withheld_and_failed(plan: Plan) -> Iterator[Finding]:
+    """Yield a finding for each withheld change, and one for each node with other errors."""
+    for node_plan in plan.nodes:
+        for change in node_plan.unsafe_changes:
             text = f"{change.reason}: waiting for approval"
             key_count = max(1, len(change.removed_keys))
-            yield Finding(plan.environment, FindingKind.WITHHELD, text, node.node, change.data_source, count=key_count)
-        problems = [error for error in node.problems if not isinstance(error, UnsafeError)]
+            yield Finding(
+                plan.environment, FindingKind.WITHHELD, text, node_plan.node, change.data_source, count=key_count
+            )
+        problems = [error for error in node_plan.problems if not isinstance(error, UnsafeError)]
         if problems:
             suffix = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
             text = sanitize_line(str(replace(problems[0], node=None)), _MAX_TEXT_LENGTH) + suffix
-            yield Finding(plan.environment, FindingKind.NODE_FAILED, text, node.node, count=len(problems))
+            yield Finding(plan.environment, FindingKind.NODE_FAILED, text, node_plan.node, count=len(problems))
 
 
-def is_unreadable(node: NodePlan) -> bool:
+def is_unreadable(plan: NodePlan) -> bool:
     """Return whether a node failed as a whole, rather than in single data sources."""
-    return any(error.data_source is None for error in node.problems)
+    return any(error.data_source is None for error in plan.problems)
 
 
 def abbreviate_names(names: Iterable[str]) -> str:

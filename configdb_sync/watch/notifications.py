@@ -31,7 +31,7 @@ _HEADLINES = {
 }
 
 
-def notify(store: FindingStore, client: NailgunClient, environment_id: int) -> None:
+def update_notifications(store: FindingStore, client: NailgunClient, environment_id: int) -> None:
     """Post new findings, and mark resolved ones as read. Raises ``NailgunError`` and ``StateError``."""
     new_findings = sorted(
         (record.finding for record in store.list_open(environment_id) if record.notification is None),
@@ -51,6 +51,7 @@ def format_notification(kind: FindingKind, findings: Sequence[Finding]) -> str:
 
 
 def _format_subjects(findings: Sequence[Finding]) -> str:
+    """Return the nodes or keys that the findings concern or, if they name neither, the first finding's text."""
     node_ids = list(dict.fromkeys(finding.node for finding in findings if finding.node))
     description = sanitize_line(findings[0].text, _MAX_TEXT_LENGTH)
     if len(node_ids) > 1:

@@ -28,7 +28,7 @@ _PER_NODE_KINDS = {
 }
 
 
-class _Subject(NamedTuple):
+class _OverrideId(NamedTuple):
     """The override that a finding is about: a rule has a scope, a raw override has levels."""
 
     data_source: str | None
@@ -36,7 +36,7 @@ class _Subject(NamedTuple):
     key: KeyPath
 
     @property
-    def labels(self) -> tuple[str, str, str]:
+    def finding_fields(self) -> tuple[str, str, str]:
         """The finding's ``data_source``, ``level`` and ``key``. A document belongs to its innermost level."""
         level = str(self.scope) if isinstance(self.scope, Scope) else format_level_path(self.scope[-1:])
         return self.data_source or "", level, format_key(self.key)
@@ -59,43 +59,51 @@ class OverrideFindings:
 
     def collect(self) -> list[Finding]:
         """Return one finding per override that does not work, and one per outdated value on a node."""
-        return [*self._find_per_override(), *self._find_orphans(), *self._find_per_node()]
+        return [*self._find_ineffective_overrides(), *self._find_orphans(), *self._find_stale_values()]
 
-    def may_still_hold(self, finding: Finding) -> bool:
+    def must_stay_open(self, finding: Finding) -> bool:
         """Return whether a finding must stay open, because it concerns a node that the plan could not examine."""
         if finding.kind in _PER_NODE_KINDS.values():
             return finding.node in self._unexamined_nodes
-        labels = (finding.data_source, finding.level, finding.key)
-        return finding.kind in _PER_OVERRIDE_KINDS.values() and labels in self._unverified_overrides
+        finding_fields = (finding.data_source, finding.level, finding.key)
+        return finding.kind in _PER_OVERRIDE_KINDS.values() and finding_fields in self._unverified_overrides
 
     @cached_property
     def _unexamined_nodes(self) -> dict[str, Node | None]:
+        """The nodes that the plan skipped or failed on, by ID. None for a node that the inventory lacks."""
         nodes_by_id = {node.id: node for node in self.nodes}
         return {node.node: nodes_by_id.get(node.node) for node in self.plan.nodes if node.is_skipped or node.problems}
 
     @cached_property
     def _unverified_overrides(self) -> set[tuple[str, str, str]]:
-        subjects = [_Subject(rule.data_source, rule.scope, rule.key) for rule in self.rules]
-        subjects += [_Subject(source, levels, (key,)) for source, levels, key in self.raw]
-        return {subject.labels for subject in subjects if any(map(subject.may_reach, self._unexamined_nodes.values()))}
+        """The data source, level and key of each override that may apply to an unexamined node."""
+        overrides = [_OverrideId(rule.data_source, rule.scope, rule.key) for rule in self.rules]
+        overrides += [_OverrideId(source, levels, (key,)) for source, levels, key in self.raw]
+        return {
+            override.finding_fields
+            for override in overrides
+            if any(map(override.may_reach, self._unexamined_nodes.values()))
+        }
 
-    def _find_per_override(self) -> Iterator[Finding]:
+    def _find_ineffective_overrides(self) -> Iterator[Finding]:
         """Yield one finding for each override that is blocked, shadowed or expired, listing the affected nodes."""
-        groups: dict[tuple[FindingKind, _Subject], dict[str, str]] = defaultdict(dict)
+        messages_by_override: dict[tuple[FindingKind, _OverrideId], dict[str, str]] = defaultdict(dict)
         for node in self.plan.nodes:
             for warning in node.warnings:
                 if warning.kind in _PER_OVERRIDE_KINDS:
-                    subject = _Subject(warning.data_source, warning.scope, warning.key)
-                    groups[_PER_OVERRIDE_KINDS[warning.kind], subject][node.node] = warning.message
-        for (kind, subject), messages in groups.items():
+                    override = _OverrideId(warning.data_source, warning.scope, warning.key)
+                    messages_by_override[_PER_OVERRIDE_KINDS[warning.kind], override][node.node] = warning.message
+        for (kind, override), messages_by_node in messages_by_override.items():
             # A rule must work on every node in its scope. A raw override at an outer level is only a default, so it is
             # reported only if it works on no node.
-            other_nodes = (node for node in self.plan.nodes if node.node not in messages)
-            if isinstance(subject.scope, Scope) or not any(_is_reached_by(node, subject) for node in other_nodes):
-                text = (
-                    f"node{'' if len(messages) == 1 else 's'} {format_names(messages)}: {next(iter(messages.values()))}"
-                )
-                yield self._build_finding(kind, text, subject, count=len(messages))
+            other_nodes = (node for node in self.plan.nodes if node.node not in messages_by_node)
+            if isinstance(override.scope, Scope) or not any(
+                _was_examined_for_override(node, override) for node in other_nodes
+            ):
+                noun = "node" if len(messages_by_node) == 1 else "nodes"
+                first_message = next(iter(messages_by_node.values()))
+                text = f"{noun} {format_names(messages_by_node)}: {first_message}"
+                yield self._build_finding(kind, text, override, count=len(messages_by_node))
 
     def _find_orphans(self) -> Iterator[Finding]:
         """Yield a finding for each override whose node is no longer in the environment."""
@@ -103,22 +111,22 @@ class OverrideFindings:
             if warning.kind is not WarningKind.ORPHANED:
                 continue
             if isinstance(warning.scope, Scope):
-                texts = {_Subject(warning.data_source, warning.scope, warning.key): warning.message}
+                texts = {_OverrideId(warning.data_source, warning.scope, warning.key): warning.message}
             else:
                 # The warning names the keys of all data sources, which may belong to different tenants (T12).
                 texts = {
-                    _Subject(source, levels, (key,)): "the raw override belongs to a node that is gone"
+                    _OverrideId(source, levels, (key,)): "the raw override belongs to a node that is gone"
                     for source, levels, key in self.raw
                     if levels[-1:] == warning.scope[-1:]
                 }
-            for subject, text in texts.items():
-                yield self._build_finding(FindingKind.OVERRIDE_WITHOUT_EFFECT, text, subject)
+            for override, text in texts.items():
+                yield self._build_finding(FindingKind.OVERRIDE_WITHOUT_EFFECT, text, override)
 
-    def _build_finding(self, kind: FindingKind, text: str, subject: _Subject, count: int = 1) -> Finding:
-        data_source, level, key = subject.labels
+    def _build_finding(self, kind: FindingKind, text: str, override: _OverrideId, count: int = 1) -> Finding:
+        data_source, level, key = override.finding_fields
         return Finding(self.plan.environment, kind, text, data_source=data_source, level=level, key=key, count=count)
 
-    def _find_per_node(self) -> Iterator[Finding]:
+    def _find_stale_values(self) -> Iterator[Finding]:
         """Yield a finding for each value on a node that an override holds back or has made stale."""
         for node in self.plan.nodes:
             for warning in node.warnings:
@@ -127,7 +135,7 @@ class OverrideFindings:
                     yield Finding(self.plan.environment, kind, warning.message, node.node, source, key=key)
 
 
-def _is_reached_by(node: NodePlan, subject: _Subject) -> bool:
+def _was_examined_for_override(plan: NodePlan, override: _OverrideId) -> bool:
     """Return whether the node is in a raw override's scope, and the plan examined the override's data source on it."""
-    sources = (*node.unchanged_sources, *(change.data_source for change in node.changes))
-    return subject.data_source in sources and subject.may_reach(node.inventory_node)
+    examined_sources = (*plan.unchanged_sources, *(change.data_source for change in plan.changes))
+    return override.data_source in examined_sources and override.may_reach(plan.inventory_node)

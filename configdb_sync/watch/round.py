@@ -29,7 +29,7 @@ from configdb_sync.watch.findings import (
     FIXED_BY_SYNC_KINDS,
     build_error_finding,
     build_recheck_filter,
-    collect_missing_findings,
+    collect_missing_node_findings,
     collect_plan_findings,
     collect_run_findings,
     get_findings_exit_code,
@@ -70,14 +70,14 @@ class WatchResult:
 
 
 @dataclass(frozen=True)
-class _Inspection:
+class _PlanFindings:
     """The findings of a plan with the counts for ``WatchRound``, or the error that prevented planning."""
 
     findings: list[Finding]
     plan: Plan | None = None
     counts: Mapping[str, Any] = field(default_factory=dict)
     failure: ConfigDBSyncError | None = None
-    may_still_hold: Callable[[Finding], bool] = lambda _: False
+    must_stay_open: Callable[[Finding], bool] = lambda _: False
 
 
 @dataclass(frozen=True)
@@ -97,69 +97,71 @@ class Watch:
         with lease.keep_alive():
             yield
 
-    def check(self, environment: int) -> WatchResult:
+    def check(self, environment_id: int) -> WatchResult:
         """Check an environment and store its findings. Failures of ConfigDB, Nailgun or nodes are findings too.
 
         Raises ``StateError`` if the database is unavailable.
         """
         started_at = self.clock.now()
         run_store = RunStore(self.database, self.clock)
-        run_before = _get_latest_run(run_store, environment)
+        run_before = _get_latest_run(run_store, environment_id)
         if run_before is not None and run_before.outcome == RUNNING:
-            return self._skip(environment, started_at, run_before)
-        inspection = self._inspect(environment)
-        last_run = _get_latest_run(run_store, environment)
+            return self._save_skipped_round(environment_id, started_at, run_before)
+        plan_findings = self._plan_and_collect_findings(environment_id)
+        last_run = _get_latest_run(run_store, environment_id)
         if last_run and (last_run.outcome == RUNNING or run_before is None or last_run.number != run_before.number):
-            return self._skip(environment, started_at, last_run)
+            return self._save_skipped_round(environment_id, started_at, last_run)
 
         now = self.clock.now()
-        sync_times = run_store.get_last_sync_times(environment)
-        nodes = () if inspection.plan is None else inspection.plan.nodes
+        sync_times = run_store.get_last_sync_times(environment_id)
+        nodes = () if plan_findings.plan is None else plan_findings.plan.nodes
         node_sync_times = {
             node.node: sync_times.get(node.node) for node in nodes if not node.is_skipped and not is_unreadable(node)
         }
-        run_findings = collect_run_findings(environment, last_run, node_sync_times, now, self.limits.max_run_age)
-        findings = [*inspection.findings, *run_findings]
-        was_rechecked = build_recheck_filter(inspection.plan)
+        run_findings = collect_run_findings(environment_id, last_run, node_sync_times, now, self.limits.max_run_age)
+        findings = [*plan_findings.findings, *run_findings]
+        was_rechecked = build_recheck_filter(plan_findings.plan)
         self._store.save(
-            environment, findings, lambda finding: was_rechecked(finding) and not inspection.may_still_hold(finding)
+            environment_id,
+            findings,
+            lambda finding: was_rechecked(finding) and not plan_findings.must_stay_open(finding),
         )
 
-        exit_code = get_findings_exit_code(findings, inspection.failure)
-        failure_text = "" if inspection.failure is None else findings[0].text
-        watch_round = WatchRound(environment, started_at, now, exit_code.name, failure_text)
-        if inspection.plan is not None:
-            watch_round = replace(watch_round, last_completed=now, **inspection.counts)
+        exit_code = get_findings_exit_code(findings, plan_findings.failure)
+        failure_text = "" if plan_findings.failure is None else findings[0].text
+        watch_round = WatchRound(environment_id, started_at, now, exit_code.name, failure_text)
+        if plan_findings.plan is not None:
+            watch_round = replace(watch_round, last_completed=now, **plan_findings.counts)
         return self._save_round(watch_round, exit_code)
 
     @property
     def _store(self) -> FindingStore:
         return FindingStore(self.database, self.clock)
 
-    def _inspect(self, environment: int) -> _Inspection:
+    def _plan_and_collect_findings(self, environment_id: int) -> _PlanFindings:
         """Plan an environment. A failure to do so becomes a finding."""
         try:
-            with self.open_run(environment) as run:
+            with self.open_run(environment_id) as run:
                 plan = run.plan()
-                overrides = _read_overrides(run, plan)
+                overrides = _load_override_findings(run, plan)
                 findings = [*collect_plan_findings(plan), *overrides.collect()]
                 if run.roster is None:  # A node that Nailgun no longer lists was removed on purpose.
-                    findings += collect_missing_findings(plan, can_forget=run.can_forget_nodes)
-                return _Inspection(
-                    findings, plan, self._count_overrides(overrides), may_still_hold=overrides.may_still_hold
+                    findings += collect_missing_node_findings(plan, can_forget=run.can_forget_nodes)
+                return _PlanFindings(
+                    findings, plan, self._count_nodes_and_overrides(overrides), must_stay_open=overrides.must_stay_open
                 )
         except ConfigDBSyncError as error:
             failure = error
         except Exception as error:
             # Continue with the other environments. The error's message is left out because it may contain a secret.
-            _LOG.debug("environment %s", environment, exc_info=True)
-            hint = f"run `configdb-sync plan --env {environment}` for details"
+            _LOG.debug("environment %s", environment_id, exc_info=True)
+            hint = f"run `configdb-sync plan --env {environment_id}` for details"
             failure = ConfigDBSyncError(f"internal error: {type(error).__name__}", hint=hint)
-        return _Inspection([build_error_finding(environment, failure)], failure=failure)
+        return _PlanFindings([build_error_finding(environment_id, failure)], failure=failure)
 
-    def _skip(self, environment: int, started_at: datetime, run: StoredRun) -> WatchResult:
+    def _save_skipped_round(self, environment_id: int, started_at: datetime, run: StoredRun) -> WatchResult:
         text = f"run {run.id} is in progress" if run.outcome == RUNNING else f"run {run.id} started during the check"
-        return self._save_round(WatchRound(environment, started_at, self.clock.now(), SKIPPED, text), ExitCode.OK)
+        return self._save_round(WatchRound(environment_id, started_at, self.clock.now(), SKIPPED, text), ExitCode.OK)
 
     def _save_round(self, watch_round: WatchRound, exit_code: ExitCode) -> WatchResult:
         self._store.save_round(watch_round)
@@ -168,7 +170,7 @@ class Watch:
         open_findings = tuple(self._store.list_open(watch_round.environment))
         return WatchResult(stored_round, open_findings, exit_code, has_plan=watch_round.last_completed is not None)
 
-    def _count_overrides(self, overrides: OverrideFindings) -> dict[str, int]:
+    def _count_nodes_and_overrides(self, overrides: OverrideFindings) -> dict[str, int]:
         now = self.clock.now()
         active_rules = [rule for rule in overrides.rules if not rule.is_expired(now)]
         return {
@@ -178,11 +180,11 @@ class Watch:
         }
 
 
-def _get_latest_run(runs: RunStore, environment: int) -> StoredRun | None:
-    return next(iter(runs.list_recent(environment, 1)), None)
+def _get_latest_run(run_store: RunStore, environment_id: int) -> StoredRun | None:
+    return next(iter(run_store.list_recent(environment_id, 1)), None)
 
 
-def _read_overrides(run: Run, plan: Plan) -> OverrideFindings:
+def _load_override_findings(run: Run, plan: Plan) -> OverrideFindings:
     if plan.environment_change.creates_environment:
         return OverrideFindings(plan)
     options, fqdns = run.options, load_fqdns(run.database, plan.environment)

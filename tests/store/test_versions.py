@@ -19,7 +19,7 @@ from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
 from configdb_sync.store.schema import BLOBS
 from configdb_sync.store.versions import EXTERNAL_CHANGE_COMMENT, DocumentKey, VersionStore
-from configdb_sync.sync.version_history import build_document_key, create_recorder
+from configdb_sync.sync.version_history import build_document_key, create_version_recorder
 
 SERVER_URL = "http://configdb.example"
 ADDRESS = DocumentAddress(7, (("nodes", "46"),), "globals", 3, innermost=True)
@@ -43,7 +43,7 @@ def record_change(
     kind: str = OVERRIDES,
     server: str = SERVER_URL,
 ) -> None:
-    create_recorder(store, server, change_author)(DocumentEdit(address, kind, before, after))
+    create_version_recorder(store, server, change_author)(DocumentEdit(address, kind, before, after))
 
 
 def summarize_versions(store: VersionStore, key: DocumentKey = KEY) -> list[tuple[int, str | None, object]]:

@@ -11,8 +11,8 @@ EMPTY_FILE = "--- {}\n"
 
 def reverse_blocks(text: str) -> str:
     """Sort a file's blocks in reverse order. Each comment moves with the block above it."""
-    head, *blocks = re.split(r"(?m)^(?=[a-z]+:)", text)
-    return head + "".join(sorted(blocks, reverse=True))
+    header, *blocks = re.split(r"(?m)^(?=[a-z]+:)", text)
+    return header + "".join(sorted(blocks, reverse=True))
 
 
 def add_comments(text: str) -> str:
@@ -26,7 +26,7 @@ def create_restyler(number: int, indent: int, *, first: bool) -> Callable[[str],
     def edit(text: str) -> str:
         block = f"other:\n{' ' * indent}s: {number}\n"
         other_blocks = re.sub(r"(?m)^other:.*\n( +.*\n)*", "", text)
-        head = "---\n" if other_blocks.startswith("---\n") else ""
-        return head + block + other_blocks.removeprefix(head) if first else other_blocks + block
+        header = "---\n" if other_blocks.startswith("---\n") else ""
+        return header + block + other_blocks.removeprefix(header) if first else other_blocks + block
 
     return edit

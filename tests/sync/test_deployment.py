@@ -13,8 +13,8 @@ from configdb_sync.sync.deployment import (
     DEFAULT_POLICY,
     DeploymentResult,
     FailureKind,
-    evaluate_error,
-    evaluate_report,
+    apply_policy_to_error,
+    apply_policy_to_report,
     format_stage_error,
     format_stage_log,
 )
@@ -41,66 +41,73 @@ def build_report(
     return Report("req-1", 5, started_at, 2.0, no_change, tuple(reports), fatal_error, unattempted, "main")
 
 
-def test_deploying_nodes_fail_the_task_and_ready_nodes_warn() -> None:
-    def evaluate_failure(status: str, policy: frozenset[FailureKind]) -> DeploymentResult:
+def test_failure_is_fatal_on_a_deploying_node_and_a_warning_on_a_ready_node() -> None:
+    def decide_for_failed_node(status: str, policy: frozenset[FailureKind]) -> DeploymentResult:
         report = build_report(("1", DOCUMENT_ERROR), ("4", None))
-        return evaluate_report(report, Stage.MAIN, policy, {"1": status})
+        return apply_policy_to_report(report, Stage.MAIN, policy, {"1": status})
 
     failed_result = DeploymentResult(ExitCode.PARTIAL)
-    assert evaluate_failure("ready", DEFAULT_POLICY) == WARNING_RESULT
-    assert evaluate_failure("deploying", DEFAULT_POLICY) == failed_result
-    assert evaluate_failure("error", DEFAULT_POLICY) == WARNING_RESULT  # Not part of this deployment (F6).
-    assert evaluate_failure("ready", frozenset({FailureKind.READY})) == failed_result
-    assert evaluate_failure("deploying", frozenset({FailureKind.READY})) == WARNING_RESULT
+    assert decide_for_failed_node("ready", DEFAULT_POLICY) == WARNING_RESULT
+    assert decide_for_failed_node("deploying", DEFAULT_POLICY) == failed_result
+    assert decide_for_failed_node("error", DEFAULT_POLICY) == WARNING_RESULT  # Not part of this deployment (F6).
+    assert decide_for_failed_node("ready", frozenset({FailureKind.READY})) == failed_result
+    assert decide_for_failed_node("deploying", frozenset({FailureKind.READY})) == WARNING_RESULT
 
 
 def test_node_without_a_status_counts_as_deploying() -> None:
     report = build_report(("1", DOCUMENT_ERROR), ("4", None))
-    assert evaluate_report(report, Stage.PRE, DEFAULT_POLICY, None) == DeploymentResult(ExitCode.PARTIAL)
-    assert evaluate_report(
+    assert apply_policy_to_report(report, Stage.PRE, DEFAULT_POLICY, None) == DeploymentResult(ExitCode.PARTIAL)
+    assert apply_policy_to_report(
         build_report(("9", DOCUMENT_ERROR)), Stage.PRE, DEFAULT_POLICY, STATUSES
     ) == DeploymentResult(ExitCode.PARTIAL)
 
 
 @pytest.mark.parametrize(("error", "code"), [(OUTAGE_ERROR, ExitCode.CONFIGDB), (ACCESS_ERROR, ExitCode.ACCESS)])
-def test_configdb_outage_has_its_own_policy_setting(error: errors.ConfigDBSyncError, code: ExitCode) -> None:
+def test_configdb_outage_is_fatal_only_if_the_policy_includes_configdb(
+    error: errors.ConfigDBSyncError, code: ExitCode
+) -> None:
     report = build_report(("1", error), fatal_error=error, unattempted=("2",))
-    assert evaluate_report(report, Stage.PRE, DEFAULT_POLICY, STATUSES) == DeploymentResult(code)
+    assert apply_policy_to_report(report, Stage.PRE, DEFAULT_POLICY, STATUSES) == DeploymentResult(code)
     assert (
-        evaluate_report(report, Stage.PRE, frozenset({FailureKind.DEPLOYING, FailureKind.READY}), STATUSES)
+        apply_policy_to_report(report, Stage.PRE, frozenset({FailureKind.DEPLOYING, FailureKind.READY}), STATUSES)
         == WARNING_RESULT
     )
-    assert evaluate_error(error, code, Stage.PRE, DEFAULT_POLICY) == DeploymentResult(code)
-    assert evaluate_error(error, code, Stage.PRE, frozenset({FailureKind.DEPLOYING})) == WARNING_RESULT
+    assert apply_policy_to_error(error, code, Stage.PRE, DEFAULT_POLICY) == DeploymentResult(code)
+    assert apply_policy_to_error(error, code, Stage.PRE, frozenset({FailureKind.DEPLOYING})) == WARNING_RESULT
 
 
 def test_unattempted_nodes_count_as_failed() -> None:
     deploying_report = build_report(("1", None), fatal_error=errors.OutOfTimeError("late"), unattempted=("2",))
-    assert evaluate_report(deploying_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(
+    assert apply_policy_to_report(deploying_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(
         ExitCode.OUT_OF_TIME
     )
     ready_report = build_report(("2", None), fatal_error=errors.OutOfTimeError("late"), unattempted=("1",))
-    assert evaluate_report(ready_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNING_RESULT
+    assert apply_policy_to_report(ready_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNING_RESULT
     empty_report = build_report(fatal_error=errors.OutOfTimeError("late"))
-    assert evaluate_report(empty_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(ExitCode.OUT_OF_TIME)
+    assert apply_policy_to_report(empty_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(
+        ExitCode.OUT_OF_TIME
+    )
 
 
-def test_post_stage_fails_only_if_the_policy_says_so() -> None:
+def test_post_stage_fails_only_if_the_policy_includes_post() -> None:
     for report in (build_report(("2", DOCUMENT_ERROR)), build_report(fatal_error=OUTAGE_ERROR)):
-        assert evaluate_report(report, Stage.POST, DEFAULT_POLICY, None) == WARNING_RESULT
+        assert apply_policy_to_report(report, Stage.POST, DEFAULT_POLICY, None) == WARNING_RESULT
         assert (
-            evaluate_report(report, Stage.POST, DEFAULT_POLICY | {FailureKind.POST}, None).exit_code is report.exit_code
+            apply_policy_to_report(report, Stage.POST, DEFAULT_POLICY | {FailureKind.POST}, None).exit_code
+            is report.exit_code
         )
     settings_error = errors.SettingsError("wrong", "hint")
-    assert evaluate_error(settings_error, ExitCode.USAGE, Stage.POST, DEFAULT_POLICY) == WARNING_RESULT
-    assert evaluate_error(settings_error, ExitCode.USAGE, Stage.MAIN, DEFAULT_POLICY) == DeploymentResult(
+    assert apply_policy_to_error(settings_error, ExitCode.USAGE, Stage.POST, DEFAULT_POLICY) == WARNING_RESULT
+    assert apply_policy_to_error(settings_error, ExitCode.USAGE, Stage.MAIN, DEFAULT_POLICY) == DeploymentResult(
         ExitCode.USAGE
     )
-    assert evaluate_error(settings_error, ExitCode.USAGE, Stage.MAIN, frozenset()) == WARNING_RESULT
+    assert apply_policy_to_error(settings_error, ExitCode.USAGE, Stage.MAIN, frozenset()) == WARNING_RESULT
 
 
 def test_run_without_failures_is_ok() -> None:
-    assert evaluate_report(build_report(("1", None)), Stage.POST, DEFAULT_POLICY, None) == DeploymentResult(ExitCode.OK)
+    assert apply_policy_to_report(build_report(("1", None)), Stage.POST, DEFAULT_POLICY, None) == DeploymentResult(
+        ExitCode.OK
+    )
 
 
 def test_log_is_short_printable_and_ends_with_advice() -> None:
@@ -123,6 +130,6 @@ def test_log_names_the_approve_command_for_withheld_changes() -> None:
     change = UnsafeChange("1", "astute", "astute.yaml", removed_keys=("a",), total_keys=1, before="x", after="y")
     node_report = NodeReport(NodePlan("1", unsafe_changes=(change,)), problems=(errors.UnsafeError("would remove"),))
     report = Report("req-1", 5, datetime(2026, 1, 1, tzinfo=UTC), 2.0, EnvironmentChange(False, "", ()), (node_report,))
-    last_line = list(format_stage_log(report, evaluate_report(report, Stage.MAIN, DEFAULT_POLICY, None)))[-1]
+    last_line = list(format_stage_log(report, apply_policy_to_report(report, Stage.MAIN, DEFAULT_POLICY, None)))[-1]
     assert last_line.startswith("failed: ")
     assert f"configdb-sync approve {report.unsafe_digest}" in last_line

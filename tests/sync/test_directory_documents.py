@@ -31,7 +31,7 @@ def test_environment_created_by_this_package_has_no_directory_documents(layout: 
     assert detect_directory_documents(node_map, sources, paths, [*node_map.sources, "records"]) is None
 
 
-def test_detection_needs_a_directory_name_that_cannot_be_a_file() -> None:
+def test_detection_requires_a_data_source_that_names_a_directory_and_no_file() -> None:
     assert detect_for_node(names=("astute", "override/node", "override/configuration")) is None
     documents = detect_for_node(names=("astute", "override/node", "override/configuration", "class"))
     assert documents is not None
@@ -84,7 +84,7 @@ OVERRIDES: list[tuple[str, str, Any, str]] = [
 
 
 @pytest.mark.parametrize(("directory", "stem", "content", "expected"), OVERRIDES)
-def test_node_override_is_moved_stranded_or_left_to_the_single_file(
+def test_override_is_classified_as_movable_stranded_or_belonging_to_a_file(
     directory: str, stem: str, content: Any, expected: str
 ) -> None:
     """``expected`` is the data source that the override moves to, "stranded", or "single file" if it stays in use."""
@@ -135,7 +135,7 @@ def test_outer_override_of_a_per_node_file_moves_to_the_node() -> None:
     assert [override.stem for override in stranded] == [fqdn]
 
 
-def test_move_lists_the_omitted_keys() -> None:
+def test_move_lists_the_file_keys_that_the_override_lacks() -> None:
     documents = detect_for_node()
     assert documents is not None
     directory_values = {"ldap": {"a": 1, "b": 2}}

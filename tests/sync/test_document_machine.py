@@ -22,7 +22,14 @@ from configdb_sync.configdb.level_merge import merge_levels
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.nodes.node_files import NodeFile
 from configdb_sync.store.records import Record, decode_record, encode_record
-from configdb_sync.sync.decision import Accept, Decision, FileAction, decide, derive_node_values, needs_stored_values
+from configdb_sync.sync.decision import (
+    Accept,
+    Decision,
+    FileAction,
+    decide_document,
+    derive_node_values,
+    needs_stored_values,
+)
 from configdb_sync.sync.digest_records import EMPTY_RECORD, DigestRecord, parse_digest_record, serialize_record
 from configdb_sync.sync.node_work import DocumentWork, PreparedWrite, SourceDocument, prepare_write
 from configdb_sync.sync.record_recovery import RecordResolver
@@ -49,7 +56,7 @@ class Environment:
     def get_values(self, _name: str) -> dict[str, Any]:
         return self.values
 
-    def is_consistent_with(self, records: dict[str, Any], _hierarchy: object = None) -> bool:
+    def has_same_or_no_records(self, records: dict[str, Any], _hierarchy: object = None) -> bool:
         return not self.digest_records or is_json_equal(self.digest_records, records)
 
 
@@ -78,10 +85,10 @@ class DocumentMachine(RuleBasedStateMachine):
         self.has_lost_records = False
         self.forgotten_environments: set[int] = set()  # No run has visited them since their records were lost.
         self.has_adopted_override = False  # An override may have become the node's own value.
-        self.is_precise = True  # Every written value can still be recognized as an override.
+        self.are_overrides_recognizable = True  # Every written value can still be recognized as an override.
 
     @property
-    def current(self) -> Environment:
+    def current_environment(self) -> Environment:
         return self.environments[self.env]
 
     @property
@@ -143,10 +150,10 @@ class DocumentMachine(RuleBasedStateMachine):
         lambda self: not self.has_adopted_override and (self.are_writes_recorded or not self.has_lost_records)
     )
     @rule()
-    def node_moves(self) -> None:
+    def move_node_to_other_environment(self) -> None:
         self.env = self.other_env
         self.is_in_sync, self.has_moved = False, True
-        self.is_precise = self.is_precise and not self.has_lost_records
+        self.are_overrides_recognizable = self.are_overrides_recognizable and not self.has_lost_records
 
     def is_file_recorded(self) -> bool:
         """Return whether the file matches the newest record, which identifies it in any environment."""
@@ -158,31 +165,34 @@ class DocumentMachine(RuleBasedStateMachine):
 
     @rule(key=st.sampled_from(["flat", "block", "block.x", "block.y", "block.z", "added"]))
     def add_override(self, key: str) -> None:
-        top, _, leaf = key.partition(".")
+        top_key, _, leaf_key = key.partition(".")
         # Overrides are unique strings of letters, so they cannot be confused with the node's numbers.
         value: Any = "".join(chr(ord("a") + int(digit)) for digit in str(next(self.numbers)))
-        if leaf:
-            base = merge_levels([(self.current.values, self.current.overrides)]).get(top)
-            value = {**(base if isinstance(base, dict) else {}), leaf: value}
-        self.current.overrides = {**self.current.overrides, top: value}
+        if leaf_key:
+            base = merge_levels([(self.current_environment.values, self.current_environment.overrides)]).get(top_key)
+            value = {**(base if isinstance(base, dict) else {}), leaf_key: value}
+        self.current_environment.overrides = {**self.current_environment.overrides, top_key: value}
         self.mark_overrides_changed()
 
     @rule()
     def remove_overrides(self) -> None:
-        self.current.overrides = {}
+        self.current_environment.overrides = {}
         self.mark_overrides_changed()
 
     def mark_overrides_changed(self) -> None:
+        """Update the model: files are outdated, and unrecorded overrides in them can no longer be recognized."""
         self.is_in_sync = False
         if self.has_lost_records and not self.are_writes_recorded:
-            self.is_precise = False
+            self.are_overrides_recognizable = False
 
     @rule(keeps_digests=st.booleans())
     def lose_records(self, *, keeps_digests: bool) -> None:
         """Lose all local records and, unless ``keeps_digests`` is set or the node has moved, ConfigDB's digests."""
         keeps_digests = keeps_digests or self.has_moved
         self.are_writes_recorded = keeps_digests and (self.are_writes_recorded or not self.has_lost_records)
-        self.is_precise = self.is_precise and (keeps_digests or self.is_in_sync) and not self.has_moved
+        self.are_overrides_recognizable = (
+            self.are_overrides_recognizable and (keeps_digests or self.is_in_sync) and not self.has_moved
+        )
         self.has_lost_records = True
         self.records.clear()
         self.forgotten_environments = set(ENVIRONMENTS)
@@ -220,7 +230,7 @@ class DocumentMachine(RuleBasedStateMachine):
         document = None if content is None else READER.read(content)
         digest = "" if content is None else hashlib.sha256(content).hexdigest()
         file = None if content is None else NodeFile("globals.yaml", "/x", content, digest, 0o640, 0, 0)
-        remote = self.current
+        remote = self.current_environment
         records = RecordResolver(
             *self.load_records(), cast(RemoteNode, remote), find_foreign_digests=self.find_foreign_digests
         )
@@ -231,7 +241,7 @@ class DocumentMachine(RuleBasedStateMachine):
         effective = merge_levels([(remote.values, remote.overrides)])
         stored_documents: tuple[Any, Any] = (remote.values, effective) if needs_stored else (None, {})
         node_values = derive_node_values(document, record, *stored_documents, accept)
-        decision = decide(document, node_values, (), remote.overrides, record)
+        decision = decide_document(document, node_values, (), remote.overrides, record)
         work = DocumentWork(DATA_SOURCE, "globals.yaml", file, document, decision, record, None)
         is_new = records.is_unknown_node and not has_lost_record
         baseline_record = (
@@ -242,81 +252,82 @@ class DocumentMachine(RuleBasedStateMachine):
         return is_new, decision, prepare_write(work), baseline_record
 
     def save_record(self, record: Record) -> None:
+        """Store a record locally and its digests in ConfigDB, as a run does. An empty record is deleted."""
         self.records[self.env] = SavedRecord(next(self.order), encode_record(record))
         self.known_environments.add(self.env)
-        self.current.digest_records = {"astute": {}, DATA_SOURCE: serialize_record(record)}
+        self.current_environment.digest_records = {"astute": {}, DATA_SOURCE: serialize_record(record)}
         if record == EMPTY_RECORD:
-            del self.records[self.env], self.current.digest_records[DATA_SOURCE]
+            del self.records[self.env], self.current_environment.digest_records[DATA_SOURCE]
 
-    def run_once(self, accept: Accept, stop: str = "") -> Decision:
-        """Carry out a run's steps. If ``stop`` names a step, end there as if the run had been killed."""
+    def run_once(self, accept: Accept, kill_point: str = "") -> Decision:
+        """Carry out a run's steps. If ``kill_point`` names a step, end there as if the run had been killed."""
         if self.has_moved and (self.env in self.forgotten_environments or not self.is_file_recorded()):
-            self.has_lost_records, self.is_precise = True, False
+            self.has_lost_records, self.are_overrides_recognizable = True, False
         is_new, decision, prepared, baseline_record = self.plan_document(accept)
         if is_new:
             self.known_environments.add(self.env)
-            self.current.digest_records = {**self.current.digest_records, "astute": {}}
+            self.current_environment.digest_records = {**self.current_environment.digest_records, "astute": {}}
         if baseline_record is not None:
             self.save_record(baseline_record)
-        if stop == "before the upload":
+        if kill_point == "before the upload":
             return decision
-        self.current.values = dict(decision.node_values.values)
-        self.current.has_values = True  # At least the node's base file has been uploaded.
-        if stop == "before the record":
+        self.current_environment.values = dict(decision.node_values.values)
+        self.current_environment.has_values = True  # At least the node's base file has been uploaded.
+        if kill_point == "before the record":
             return decision
         self.save_record(prepared.pending_record)
-        if stop == "before the write":
+        if kill_point == "before the write":
             return decision
         if decision.file_action is FileAction.REMOVE:
             self.file_text = None
         elif decision.file_action is not FileAction.NONE and prepared.content is not None:
             self.file_text = prepared.content.decode()
-        if stop != "before the confirmation":
+        if kill_point != "before the confirmation":
             self.save_record(prepared.confirmed_record)
         return decision
 
     @rule(
-        stop=st.sampled_from(["before the upload", "before the record", "before the write", "before the confirmation"])
+        kill_point=st.sampled_from(
+            ["before the upload", "before the record", "before the write", "before the confirmation"]
+        )
     )
-    def kill_run(self, stop: str) -> None:
-        self.run_once(Accept.NEITHER, stop)
+    def kill_run(self, kill_point: str) -> None:
+        self.run_once(Accept.NEITHER, kill_point)
         self.is_in_sync = False
 
     @rule(accept=st.sampled_from([Accept.NODE, Accept.CONFIGDB]))
     def run_to_completion(self, accept: Accept = Accept.NODE) -> None:
         """Finish a run, accepting a side for ambiguous keys, and check that the file and ConfigDB match the model."""
-        previous_text, previous_values = self.file_text, dict(self.current.values)
+        previous_text, previous_values = self.file_text, dict(self.current_environment.values)
         decision = self.run_once(Accept.NEITHER)
         if decision.node_values.unresolved:
             assert self.has_lost_records
             file_values = {} if self.file_text is None else READER.read(self.file_text.encode()).values
             previous_file_values = {} if previous_text is None else READER.read(previous_text.encode()).values
             for key in decision.node_values.unresolved:
+                assert is_json_equal(get_value_as_list(file_values, key), get_value_as_list(previous_file_values, key))
                 assert is_json_equal(
-                    get_optional_value(file_values, key), get_optional_value(previous_file_values, key)
-                )
-                assert is_json_equal(
-                    get_optional_value(self.current.values, key), get_optional_value(previous_values, key)
+                    get_value_as_list(self.current_environment.values, key), get_value_as_list(previous_values, key)
                 )
             self.run_once(accept)
-            self.check_accepted_side(accept, previous_values)
-        assert is_json_equal(self.current.values, self.own_values)
+            self.check_values_after_accept(accept, previous_values)
+        assert is_json_equal(self.current_environment.values, self.own_values)
         file = {} if self.file_text is None else dict(READER.read(self.file_text.encode()).values)
-        assert is_json_equal(file, merge_levels([(self.own_values, self.current.overrides)]))
+        assert is_json_equal(file, merge_levels([(self.own_values, self.current_environment.overrides)]))
         self.has_lost_records = self.has_moved = False
-        self.is_in_sync = self.is_precise = self.are_writes_recorded = True
+        self.is_in_sync = self.are_overrides_recognizable = self.are_writes_recorded = True
         self.forgotten_environments.discard(self.env)
 
-    def check_accepted_side(self, accept: Accept, previous_values: dict[str, Any]) -> None:
+    def check_values_after_accept(self, accept: Accept, previous_values: dict[str, Any]) -> None:
         """Check that each key now has the node's value or, if ConfigDB was accepted, the previously stored one."""
-        current_values, expected_values = self.current.values, self.own_values
-        if self.is_precise and accept is Accept.NODE:
+        current_values, expected_values = self.current_environment.values, self.own_values
+        if self.are_overrides_recognizable and accept is Accept.NODE:
             assert is_json_equal(current_values, expected_values)
-        elif self.is_precise:
+        elif self.are_overrides_recognizable:
             for key in {**current_values, **expected_values, **previous_values}:
                 assert any(
-                    is_json_equal(get_optional_value(current_values, key), get_optional_value(side, key))
-                    for side in (expected_values, previous_values)
+                    is_json_equal(get_value_as_list(current_values, key), get_value_as_list(values, key))
+                    for values in (expected_values, previous_values)
                 ), key
         if not is_json_equal(current_values, expected_values):
             self.own_text = (
@@ -332,7 +343,9 @@ class DocumentMachine(RuleBasedStateMachine):
         accept=st.sampled_from([Accept.NODE, Accept.CONFIGDB]),
         index=st.integers(0, 3),
     )
-    def accept_side_with_override_in_file(self, key: str, accept: Accept, index: int, *, keeps_digests: bool) -> None:
+    def resolve_ambiguity_with_override_in_file(
+        self, key: str, accept: Accept, index: int, *, keeps_digests: bool
+    ) -> None:
         self.add_override(key)
         self.run_to_completion()
         if not self.has_moved:
@@ -353,11 +366,11 @@ class DocumentMachine(RuleBasedStateMachine):
         self, key: str, accept: Accept, index: int | None, *, moves_back: bool
     ) -> None:
         if moves_back:
-            self.node_moves()
+            self.move_node_to_other_environment()
             self.run_to_completion()
         self.add_override(key)
         self.run_to_completion()
-        self.node_moves()
+        self.move_node_to_other_environment()
         self.lose_records(keeps_digests=True)
         if index is not None:
             self.node_changes_a_leaf(index)
@@ -371,7 +384,7 @@ class DocumentMachine(RuleBasedStateMachine):
         assert self.file_text is not None or self.own_text is None
 
 
-def get_optional_value(document: Mapping[str, Any], key: str) -> list[Any]:
+def get_value_as_list(document: Mapping[str, Any], key: str) -> list[Any]:
     """Return a key's value in a list, or an empty list if it is missing, so that missing keys compare too."""
     return [document[key]] if key in document else []
 

@@ -28,7 +28,7 @@ def build_leaves(*level_documents: tuple[dict[str, Json], dict[str, Json]]) -> l
     return list_leaves(levels, level_merge.merge_levels(level_documents))
 
 
-def map_overridden(leaves: list[Leaf]) -> dict[tuple[str, ...], bool]:
+def get_overridden_flags_by_path(leaves: list[Leaf]) -> dict[tuple[str, ...], bool]:
     return {leaf.path: leaf.is_overridden for leaf in leaves}
 
 
@@ -36,7 +36,7 @@ def test_only_the_leaves_that_differ_are_overridden() -> None:
     leaves = build_leaves(
         ({}, {}), ({"nova": {"debug": False, "cpu": 4}, "x": 1}, {"nova": {"debug": True, "cpu": 4, "new": 1}})
     )
-    assert map_overridden(leaves) == {
+    assert get_overridden_flags_by_path(leaves) == {
         ("nova", "debug"): True,
         ("nova", "cpu"): False,
         ("nova", "new"): True,
@@ -51,7 +51,7 @@ def test_only_the_leaves_that_differ_are_overridden() -> None:
 
 def test_override_above_the_nodes_level_is_shadowed() -> None:
     leaves = build_leaves(({}, {"a": 1, "b": 2}), ({"a": 3}, {}))
-    assert map_overridden(leaves) == {("a",): False, ("b",): True}
+    assert get_overridden_flags_by_path(leaves) == {("a",): False, ("b",): True}
     shadowed_leaf = next(leaf for leaf in leaves if leaf.path == ("a",))
     assert (shadowed_leaf.effective, shadowed_leaf.level) == (3, "/nodes/1/")
     assert shadowed_leaf.override_level == "/"
@@ -74,7 +74,9 @@ def test_secrets_are_masked_and_absent_values_omitted() -> None:
 
 
 @given(st.lists(st.tuples(documents, documents), min_size=1, max_size=2))
-def test_leaves_add_up_to_the_effective_data(level_documents: list[tuple[dict[str, Json], dict[str, Json]]]) -> None:
+def test_effective_data_can_be_rebuilt_from_the_leaves(
+    level_documents: list[tuple[dict[str, Json], dict[str, Json]]],
+) -> None:
     leaves = build_leaves(*level_documents)
     assert len({leaf.path for leaf in leaves}) == len(leaves)
     document: dict[str, Any] = {}

@@ -39,7 +39,7 @@ def sync(cli: CommandLine, nodes_dir: Path, *options: object) -> SyncResult:
     return SyncResult(result.code, result.out + result.err)
 
 
-def test_missing_directory_is_named(cli: CommandLine, tmp_path: Path) -> None:
+def test_error_names_the_missing_directory(cli: CommandLine, tmp_path: Path) -> None:
     code, text = sync(cli, tmp_path / "nowhere")
     assert code == ExitCode.USAGE
     assert "nowhere" in text
@@ -64,7 +64,7 @@ def test_invalid_setting_is_reported_once(
     assert cli.requests == []
 
 
-def test_data_source_entry_is_checked_per_layout(cli: CommandLine, nodes_dir: Path) -> None:
+def test_data_source_entry_that_conflicts_only_in_another_layout_is_accepted(cli: CommandLine, nodes_dir: Path) -> None:
     """``cluster.yaml`` is a default data source in Fuel 10 but not in Fuel 9, and one setting serves both."""
     assert cli("plan", "--env", 5, "--from", nodes_dir, "--data-sources", "mine=cluster").code == ExitCode.OK
 
@@ -138,7 +138,7 @@ def test_out_of_range_environment_id_is_rejected(cli: CommandLine, nodes_dir: Pa
         assert "--env" in result.err
 
 
-def test_one_node_of_another_environment_fails_alone(cli: CommandLine, nodes_dir: Path) -> None:
+def test_node_of_another_environment_fails_without_stopping_the_others(cli: CommandLine, nodes_dir: Path) -> None:
     create_node_tree(nodes_dir, "4", env=6)
     code, text = sync(cli, nodes_dir)
     assert code == ExitCode.PARTIAL
@@ -147,7 +147,7 @@ def test_one_node_of_another_environment_fails_alone(cli: CommandLine, nodes_dir
     assert get_effective(cli, "astute", "3")["debug"] is False
 
 
-def test_node_with_another_nodes_uid_fails_alone(cli: CommandLine, nodes_dir: Path) -> None:
+def test_node_with_another_nodes_uid_fails_and_is_not_uploaded(cli: CommandLine, nodes_dir: Path) -> None:
     (nodes_dir / "node-3").rename(nodes_dir / "node-30")
     code, text = sync(cli, nodes_dir)
     assert code == ExitCode.PARTIAL
@@ -166,7 +166,9 @@ def test_node_with_another_nodes_uid_fails_alone(cli: CommandLine, nodes_dir: Pa
         (b"a: .nan\n", "nan"),
     ],
 )
-def test_broken_file_fails_alone(cli: CommandLine, nodes_dir: Path, content: bytes, reason: str) -> None:
+def test_broken_file_does_not_stop_the_other_files(
+    cli: CommandLine, nodes_dir: Path, content: bytes, reason: str
+) -> None:
     path = nodes_dir / "node-2/etc/hiera/globals.yaml"
     path.write_bytes(content)
     code, text = sync(cli, nodes_dir)
@@ -185,7 +187,7 @@ def test_broken_base_file_fails_only_its_node(cli: CommandLine, nodes_dir: Path)
     assert not any("/nodes/2/" in request.path for request in cli.pop_writes())
 
 
-def test_selection_with_unknown_node_or_missing_base_file(cli: CommandLine, nodes_dir: Path) -> None:
+def test_unknown_selected_node_aborts_the_run_but_missing_base_file_does_not(cli: CommandLine, nodes_dir: Path) -> None:
     """U22: nodes can be selected by ID or FQDN."""
     (nodes_dir / "node-2/etc/hiera/astute.yaml").unlink()
     code, text = sync(cli, nodes_dir, "--node", "2,node-1.example.com,9")
@@ -226,7 +228,7 @@ def test_unreachable_configdb_changes_nothing(cli: CommandLine, nodes_dir: Path)
     assert snapshot_contents(nodes_dir) == before
 
 
-def fail_uploads(path_part: str, status: int, body: bytes, content_type: str = "text/html") -> Interceptor:
+def build_upload_interceptor(path_part: str, status: int, body: bytes, content_type: str = "text/html") -> Interceptor:
     """Return an interceptor that gives this response to every PUT whose path contains ``path_part``."""
 
     def intercept(request: HttpRequest) -> HttpResponse | None:
@@ -238,7 +240,7 @@ def fail_uploads(path_part: str, status: int, body: bytes, content_type: str = "
 
 
 def test_rejected_credentials_stop_the_run(cli: CommandLine, nodes_dir: Path) -> None:
-    cli.interceptor = fail_uploads("/nodes/", 401, b"{}")
+    cli.interceptor = build_upload_interceptor("/nodes/", 401, b"{}")
     before = snapshot_contents(nodes_dir)
     code, text = sync(cli, nodes_dir, "--parallel", 1)
     assert code == ExitCode.ACCESS
@@ -260,7 +262,7 @@ def test_rejected_credentials_stop_the_run(cli: CommandLine, nodes_dir: Path) ->
 def test_invalid_response_fails_only_its_document(
     cli: CommandLine, nodes_dir: Path, status: int, body: bytes, content_type: str
 ) -> None:
-    cli.interceptor = fail_uploads("/environments/5/nodes/2/resources/", status, body, content_type)
+    cli.interceptor = build_upload_interceptor("/environments/5/nodes/2/resources/", status, body, content_type)
     before = snapshot_contents(nodes_dir)
     code, text = sync(cli, nodes_dir)
     assert code == ExitCode.CONFIGDB
@@ -349,7 +351,9 @@ def test_undeclared_file_is_reported(cli: CommandLine, tmp_path: Path) -> None:
     assert get_effective(cli, "extra", "1") == {"a": 1}
 
 
-def test_missing_data_source_is_created_and_removed_key_leaves_the_file(cli: CommandLine, nodes_dir: Path) -> None:
+def test_missing_data_source_is_created_and_removed_override_is_deleted_from_the_file(
+    cli: CommandLine, nodes_dir: Path
+) -> None:
     """W06."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "globals", "2", "added", 1)
@@ -362,7 +366,7 @@ def test_missing_data_source_is_created_and_removed_key_leaves_the_file(cli: Com
     assert (nodes_dir / "node-2/etc/hiera/globals.yaml").read_text() == GLOBALS
 
 
-def test_data_source_that_cannot_be_added_fails_alone(cli: CommandLine, nodes_dir: Path) -> None:
+def test_data_source_that_cannot_be_added_does_not_stop_the_others(cli: CommandLine, nodes_dir: Path) -> None:
     """U6: tuning-box 0.1.0 cannot add definitions."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     plugins = nodes_dir / "node-2/etc/hiera/plugins"
@@ -418,10 +422,10 @@ def test_two_nodes_cannot_share_a_level_value(cli: CommandLine, nodes_dir: Path)
     assert "nodes=%{uid}" in text
 
 
-def delete_digest_records(cli: CommandLine, *nodes: str) -> None:
+def delete_digest_records(cli: CommandLine, *node_ids: str) -> None:
     """Empty the nodes' records in ConfigDB, as on a server that cannot store them."""
-    for node in nodes:
-        run_config(cli, "del", "records", node, "--all-keys", env=5)
+    for node_id in node_ids:
+        run_config(cli, "del", "records", node_id, "--all-keys", env=5)
 
 
 @pytest.mark.parametrize("keeps_digests", [True, False])
@@ -561,8 +565,8 @@ def test_override_cannot_change_a_nodes_identity(cli: CommandLine, nodes_dir: Pa
     assert "debug: true" in (nodes_dir / "node-2/etc/astute.yaml").read_text()
 
 
-def test_removing_an_override_takes_one_run(cli: CommandLine, tmp_path: Path) -> None:
-    """U13: the following run sends nothing, not even records."""
+def test_run_after_an_override_was_removed_from_the_file_sends_nothing(cli: CommandLine, tmp_path: Path) -> None:
+    """U13: not even records are sent."""
     nodes_dir = tmp_path / "trees"
     path = create_node_tree(nodes_dir, "1", globals="since: 2016-03-01\nkeep: 1\n") / "globals.yaml"
     assert sync(cli, nodes_dir).code == ExitCode.OK
@@ -599,7 +603,7 @@ def test_override_stays_removable_with_two_copies_of_the_files(
 
 
 @pytest.mark.parametrize("keeps_digests", [True, False])
-def test_ambiguous_key_is_unchanged_until_a_side_is_accepted(
+def test_ambiguous_key_is_unchanged_until_the_user_accepts_a_value(
     cli: CommandLine, nodes_dir: Path, keeps_digests: bool
 ) -> None:
     assert sync(cli, nodes_dir).code == ExitCode.OK
@@ -624,7 +628,7 @@ def test_ambiguous_key_is_unchanged_until_a_side_is_accepted(
     assert "use_syslog: 7" in path.read_text()
 
 
-def test_level_accepts_an_fqdn(cli: CommandLine, nodes_dir: Path) -> None:
+def test_level_option_accepts_an_fqdn(cli: CommandLine, nodes_dir: Path) -> None:
     assert sync(cli, nodes_dir).code == ExitCode.OK
     options = ("--env", 5, "-r", "globals", "--key", "use_syslog", "--level")
     assert cli("config", "get", *options, "nodes=node-2.example.com").out == "true\n"

@@ -43,8 +43,8 @@ def nodes_dir(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def parsed_files(monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """Gets one entry, the file's size, whenever a file is parsed."""
+def parsed_file_sizes(monkeypatch: pytest.MonkeyPatch) -> list[int]:
+    """A list that receives a file's size whenever the file is parsed."""
     sizes: list[int] = []
     read = HieraReader.read
 
@@ -63,18 +63,18 @@ def sync(cli: CommandLine, nodes_dir: Path, *options: object) -> Any:
 
 
 def test_second_run_parses_nothing_and_has_the_same_notes(
-    cli: CommandLine, nodes_dir: Path, parsed_files: list[int]
+    cli: CommandLine, nodes_dir: Path, parsed_file_sizes: list[int]
 ) -> None:
     create_node_tree(nodes_dir, "3", extra="a: 1\n", globals="a: 1\na: 2\n")
     sync(cli, nodes_dir)
-    parsed_files.clear()
+    parsed_file_sizes.clear()
     report = sync(cli, nodes_dir)
-    assert parsed_files == []
+    assert parsed_file_sizes == []
     assert [node["undeclared_files"] for node in report["nodes"]] == [[], [], ["extra.yaml"]]
     assert "duplicate key" in str(report["nodes"][2]["notes"])
     assert [node["fqdn"] for node in report["nodes"]] == [f"node-{node}.example.com" for node in "123"]
     plan = cli("plan", "--env", 5, "--from", nodes_dir, "--format", "json")
-    assert parsed_files == []
+    assert parsed_file_sizes == []
     assert plan.json["uploads"] == plan.json["writes"] == 0
 
 
@@ -82,7 +82,7 @@ def test_second_run_parses_nothing_and_has_the_same_notes(
     "change", ["file", "new file", "deleted file", "override", "values", "root", "setting", "rule"]
 )
 def test_any_change_invalidates_the_fingerprint(
-    cli: CommandLine, nodes_dir: Path, parsed_files: list[int], change: str
+    cli: CommandLine, nodes_dir: Path, parsed_file_sizes: list[int], change: str
 ) -> None:
     sync(cli, nodes_dir)
     hiera = nodes_dir / "node-2/etc/hiera"
@@ -103,20 +103,20 @@ def test_any_change_invalidates_the_fingerprint(
         options = ("--data-sources", "-nodes")
     else:
         assert cli("override", "set", "use_syslog=false", "--env", 5, "--all").code == 0
-    parsed_files.clear()
+    parsed_file_sizes.clear()
     report = sync(cli, nodes_dir, *options)
-    assert parsed_files != []
+    assert parsed_file_sizes != []
     changed_ids = {node["node"] for node in report["nodes"] if node["documents"]}
     expected = {"root": {"1", "2"}, "rule": {"1", "2"}, "setting": set()}.get(change, {"2"})
     assert changed_ids == expected
     sync(cli, nodes_dir, *options)
-    parsed_files.clear()
+    parsed_file_sizes.clear()
     assert sync(cli, nodes_dir, *options)["uploads"] == 0
-    assert parsed_files == []
+    assert parsed_file_sizes == []
 
 
 def test_changing_a_rules_reason_keeps_the_fingerprint(
-    cli: CommandLine, nodes_dir: Path, parsed_files: list[int]
+    cli: CommandLine, nodes_dir: Path, parsed_file_sizes: list[int]
 ) -> None:
     sync(cli, nodes_dir)
     override = ("override", "set", "use_syslog=false", "--env", 5, "--node", 2)
@@ -124,36 +124,38 @@ def test_changing_a_rules_reason_keeps_the_fingerprint(
         assert cli(*override, "--reason", reason).code == 0
         sync(cli, nodes_dir)
         sync(cli, nodes_dir)
-    parsed_files.clear()
+    parsed_file_sizes.clear()
     assert cli(*override, "--reason", "third").code == 0
     sync(cli, nodes_dir)
-    assert parsed_files == []
+    assert parsed_file_sizes == []
 
 
-def test_hiera_yaml_is_part_of_the_fingerprint(cli: CommandLine, nodes_dir: Path, parsed_files: list[int]) -> None:
+def test_hiera_yaml_is_part_of_the_fingerprint(cli: CommandLine, nodes_dir: Path, parsed_file_sizes: list[int]) -> None:
     text = ":hierarchy: [astute, globals]\n"
     for node in (1, 2):
         (nodes_dir / f"node-{node}/etc/hiera.yaml").write_text(text)
     sync(cli, nodes_dir)
-    parsed_files.clear()
+    parsed_file_sizes.clear()
     sync(cli, nodes_dir)
-    assert parsed_files == []
+    assert parsed_file_sizes == []
     (nodes_dir / "node-2/etc/hiera.yaml").write_text(":hierarchy: [globals, astute]\n")
     sync(cli, nodes_dir)
-    assert parsed_files != []
+    assert parsed_file_sizes != []
     sync(cli, nodes_dir)
-    parsed_files.clear()
+    parsed_file_sizes.clear()
     sync(cli, nodes_dir)
-    assert parsed_files == []
+    assert parsed_file_sizes == []
 
 
-def test_node_with_problems_gets_no_fingerprint(cli: CommandLine, nodes_dir: Path, parsed_files: list[int]) -> None:
+def test_node_with_problems_gets_no_fingerprint(
+    cli: CommandLine, nodes_dir: Path, parsed_file_sizes: list[int]
+) -> None:
     sync(cli, nodes_dir)
     (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("a: [\n")
     for _ in range(2):
-        parsed_files.clear()
+        parsed_file_sizes.clear()
         assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.PARTIAL
-        assert parsed_files != []
+        assert parsed_file_sizes != []
 
 
 def test_unchanged_node_can_be_selected_by_fqdn(cli: CommandLine, nodes_dir: Path) -> None:

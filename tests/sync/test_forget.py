@@ -13,7 +13,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import dumps
 from configdb_sync.errors import SettingsError
 from configdb_sync.overrides.storage import OverrideStorage
-from configdb_sync.sync.forget import NodeCollector
+from configdb_sync.sync.forget import RemovedNodeCleaner
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun
 from tests.support.trees import create_node_tree, create_node_trees
@@ -24,6 +24,7 @@ from tests.sync.helpers import (
 
 
 def forget(cli: CommandLine, *options: object, code: ExitCode = ExitCode.OK) -> Any:
+    """Run ``node forget``, check its exit code, and return its JSON output."""
     result = cli("node", "forget", "--env", 5, *options, "--format", "json")
     assert result.code == code, result.out + result.err
     assert "CANARY" not in result.out
@@ -35,14 +36,14 @@ def sync(cli: CommandLine, nodes_dir: Path) -> None:
     assert result.code == ExitCode.OK, result.out + result.err
 
 
-def override(cli: CommandLine, node: str) -> None:
-    set_override(cli, "globals", node, "use_syslog", False, "--reason", "because")
+def override_use_syslog(cli: CommandLine, node_id: str) -> None:
+    set_override(cli, "globals", node_id, "use_syslog", False, "--reason", "because")
 
 
-def get_stored_json(cli: CommandLine, node: str, data_source: str, kind: str = "values") -> str:
+def get_stored_json(cli: CommandLine, node_id: str, data_source: str, kind: str = "values") -> str:
     with Workspace(cli.state) as workspace, workspace.session.open_client() as client:
-        definition = OverrideStorage.open(client, 5).definitions[data_source]
-        document, _etag = client.get_with_etag(5, (("nodes", node),), definition, kind)
+        definition_id = OverrideStorage.open(client, 5).definitions[data_source]
+        document, _etag = client.get_with_etag(5, (("nodes", node_id),), definition_id, kind)
         return dumps(document)
 
 
@@ -55,7 +56,7 @@ def test_nothing_to_forget_while_all_nodes_exist(cli: CommandLine, nodes_dir: Pa
 
 def test_preview_changes_nothing(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
-    override(cli, "3")
+    override_use_syslog(cli, "3")
     shutil.rmtree(nodes_dir / "node-3")
     cli.pop_writes()
     preview = cli("node", "forget", "--env", 5, "--from", nodes_dir)
@@ -86,9 +87,9 @@ def test_only_the_removed_nodes_data_is_deleted(cli: CommandLine, nodes_dir: Pat
     assert cli.pop_writes() == []
 
 
-def test_node_with_overrides_is_kept_unless_requested(cli: CommandLine, nodes_dir: Path) -> None:
+def test_node_with_overrides_is_forgotten_only_with_remove_overrides(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
-    override(cli, "3")
+    override_use_syslog(cli, "3")
     shutil.rmtree(nodes_dir / "node-3")
     result = cli("node", "forget", "--env", 5, "--from", nodes_dir, "--remove")
     assert result.code == ExitCode.OK
@@ -108,7 +109,7 @@ def test_returning_node_gets_its_own_values_back(cli: CommandLine, nodes_dir: Pa
     """U18: an override that was in the file when the node left does not become the node's own value."""
     sync(cli, nodes_dir)
     original_content = (nodes_dir / "node-3/etc/hiera/globals.yaml").read_bytes()
-    override(cli, "3")
+    override_use_syslog(cli, "3")
     sync(cli, nodes_dir)
     assert (nodes_dir / "node-3/etc/hiera/globals.yaml").read_bytes() != original_content
     (nodes_dir / "node-3").rename(tmp_path / "elsewhere")
@@ -170,9 +171,9 @@ def test_concurrently_changed_document_is_kept(
 ) -> None:
     sync(cli, nodes_dir)
     shutil.rmtree(nodes_dir / "node-3")
-    find = NodeCollector.find
+    find = RemovedNodeCleaner.find
 
-    def find_then_modify(self: NodeCollector, *arguments: Any) -> Any:
+    def find_then_modify(self: RemovedNodeCleaner, *arguments: Any) -> Any:
         candidates = find(self, *arguments)
         with Workspace(cli.state) as workspace, workspace.session.open_client() as client:
             client.put_values(
@@ -180,7 +181,7 @@ def test_concurrently_changed_document_is_kept(
             )
         return candidates
 
-    monkeypatch.setattr(NodeCollector, "find", find_then_modify)
+    monkeypatch.setattr(RemovedNodeCleaner, "find", find_then_modify)
     result = cli("node", "forget", "--env", 5, "--from", nodes_dir, "--remove")
     assert result.code == ExitCode.PARTIAL
     assert "node 3, data source astute: the values were changed" in result.out
@@ -197,13 +198,13 @@ def test_invalid_request_changes_nothing(cli: CommandLine, nodes_dir: Path, flag
     assert cli.pop_writes() == []
 
 
-def test_bus_cannot_prove_that_a_node_is_gone(cli: CommandLine, nodes_dir: Path) -> None:
+def test_forget_rejects_mcollective_as_the_list_of_existing_nodes(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
     with Workspace(cli.state) as workspace, pytest.raises(SettingsError, match="Nailgun"):
         workspace.environment(5, "mcollective").nodes.forget(remove=True)
 
 
-def test_default_directory_only_proves_the_removal_of_nodes_synced_from_it(
+def test_forget_with_default_directory_removes_only_nodes_synced_from_it(
     cli: CommandLine, nodes_dir: Path, tmp_path: Path
 ) -> None:
     sync(cli, nodes_dir)
@@ -221,7 +222,7 @@ def test_forget_works_without_etags_or_history(cli: CommandLine, nodes_dir: Path
     """tuning-box lists the level values that it has seen, but records no authors."""
     cli.mimics_tuning_box = True
     sync(cli, nodes_dir)
-    override(cli, "3")
+    override_use_syslog(cli, "3")
     shutil.rmtree(nodes_dir / "node-3")
     result = cli("node", "forget", "--env", 5, "--from", nodes_dir)
     assert "raw overrides: use_syslog\n" in result.out

@@ -40,6 +40,7 @@ def newton() -> Iterator[Nailgun]:
 
 
 def run_from_nailgun(cli: CommandLine, nailgun: Nailgun, *options: object, command: str = "sync") -> Any:
+    """Run ``sync`` or ``plan`` with Nailgun as the source, check that it succeeds, and return its JSON output."""
     result = cli(
         command, "--env", nailgun.env, "--from", "nailgun", "--nailgun", nailgun.url, "--format", "json", *options
     )
@@ -47,8 +48,8 @@ def run_from_nailgun(cli: CommandLine, nailgun: Nailgun, *options: object, comma
     return result.json
 
 
-def get_notes(report: Any, node: str) -> list[str]:
-    return next(list(entry["notes"]) for entry in report["nodes"] if entry["node"] == node)
+def get_notes(report: Any, node_id: str) -> list[str]:
+    return next(list(node["notes"]) for node in report["nodes"] if node["node"] == node_id)
 
 
 class TestFuel9:
@@ -68,7 +69,7 @@ class TestFuel9:
         assert run_from_nailgun(cli, mitaka)["uploads"] == 0
         assert cli.pop_writes() == []
 
-    def test_status_explains_why_it_is_unknown(self, cli: CommandLine, mitaka: Nailgun) -> None:
+    def test_status_explains_that_no_node_files_were_synced(self, cli: CommandLine, mitaka: Nailgun) -> None:
         run_from_nailgun(cli, mitaka, "--node", "47")
         result = cli("status")
         assert "no node files synced" in result.out
@@ -79,7 +80,9 @@ class TestFuel9:
         assert [node["node"] for node in report["nodes"]] == ["47"]
         assert report["uploads"] == 1
 
-    def test_nodes_with_missing_or_contradictory_data_fail_alone(self, cli: CommandLine, mitaka: Nailgun) -> None:
+    def test_nodes_with_missing_or_contradictory_data_do_not_stop_the_others(
+        self, cli: CommandLine, mitaka: Nailgun
+    ) -> None:
         """U4."""
         mitaka.deployment = [item for item in mitaka.deployment if item["uid"] != "46"]
         mitaka.get_deployment_data("47")["fqdn"] = "another.example.com"
@@ -110,7 +113,7 @@ class TestFuel9:
         ]
         assert changed_paths == ["node-46/etc/fuel/cluster/16/astute.yaml"]
 
-    def test_rule_follows_nailguns_data_and_reaches_the_first_deployment(
+    def test_rule_applies_to_nailguns_data_and_later_to_the_node_files(
         self, cli: CommandLine, mitaka: Nailgun, environment: Callable[[int], Path]
     ) -> None:
         """U21, U32."""
@@ -199,7 +202,7 @@ class TestFuel9:
         assert cli(*arguments, "--accept-node").code == ExitCode.OK
         assert get_values(cli, "astute", "46", env=16) == mitaka.get_deployment_data("46")
 
-    def test_losing_most_keys_is_withheld(self, cli: CommandLine, mitaka: Nailgun) -> None:
+    def test_upload_that_removes_most_keys_is_withheld(self, cli: CommandLine, mitaka: Nailgun) -> None:
         run_from_nailgun(cli, mitaka)
         required_keys = ("uid", "fqdn", "deployment_id", "openstack_version")
         data = mitaka.get_deployment_data("46")

@@ -30,16 +30,19 @@ def pop_put_paths(cli: CommandLine) -> list[str]:
     return [request.path for request in cli.pop_writes() if request.method == "PUT"]
 
 
-def run_until_killed(cli: CommandLine, nodes_dir: Path, point: str, *options: object) -> None:
-    assert wait_for_child(fork(lambda: cli("sync", "--env", 5, "--from", nodes_dir, *options), point))
+def run_until_killed(cli: CommandLine, nodes_dir: Path, failpoint: str, *options: object) -> None:
+    """Run a sync in a child process, and check that it is killed at the failpoint."""
+    assert wait_for_child(fork(lambda: cli("sync", "--env", 5, "--from", nodes_dir, *options), failpoint))
 
 
 @contextmanager
-def freeze_run(state: Path, nodes_dir: Path, point: str, *options: object) -> Iterator[subprocess.Popen[str]]:
+def start_paused_run(
+    state_dir: Path, nodes_dir: Path, failpoint: str, *options: object
+) -> Iterator[subprocess.Popen[str]]:
     """Start a run that stops itself at a failpoint. SIGCONT resumes it."""
     # One thread: another might be stopped while it holds the database's write lock.
     arguments = ("sync", "--env", 5, "--from", nodes_dir, "--parallel", 1, *options)
-    process = processes.start(state, *arguments, **{VARIABLE: f"{point}:1:STOP"})
+    process = processes.start(state_dir, *arguments, **{VARIABLE: f"{failpoint}:1:STOP"})
     try:
         _, status = os.waitpid(process.pid, os.WUNTRACED)
         assert os.WIFSTOPPED(status), process.communicate()
@@ -111,7 +114,7 @@ def test_run_killed_during_write_leaves_valid_files_and_removable_overrides(
 def test_active_run_blocks_others_and_appears_in_history(cli: CommandLine, tmp_path: Path) -> None:
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     arguments = ("sync", "--env", 5, "--from", nodes_dir)
-    with freeze_run(cli.state, nodes_dir, "after-upload") as process:
+    with start_paused_run(cli.state, nodes_dir, "after-upload") as process:
         start_time = time.monotonic()
         result = cli(*arguments, "--wait", 1)
         assert result.code == ExitCode.BUSY
@@ -137,7 +140,7 @@ def test_masters_that_share_the_database_wait_for_each_other(
         *("--configdb-database", f"sqlite:///{cli.state}/configdb.sqlite"),
     )
     arguments = ("sync", "--env", 5, "--from", nodes_dir)
-    with freeze_run(tmp_path / "other", nodes_dir, "after-upload", *database_options) as process:
+    with start_paused_run(tmp_path / "other", nodes_dir, "after-upload", *database_options) as process:
         result = cli(*arguments, "--wait", 0)
         assert result.code == ExitCode.BUSY
         assert f"on {socket.gethostname()}" in result.err
@@ -178,7 +181,7 @@ def test_hung_run_ends_in_time_with_a_report(cli: CommandLine, tmp_path: Path, s
 
 def test_interrupted_run_is_recorded(cli: CommandLine, tmp_path: Path) -> None:
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
-    with freeze_run(cli.state, nodes_dir, "after-upload") as process:
+    with start_paused_run(cli.state, nodes_dir, "after-upload") as process:
         process.send_signal(signal.SIGINT)
         process.send_signal(signal.SIGCONT)
         _, err = process.communicate(timeout=processes.TIMEOUT_SECONDS)

@@ -24,8 +24,8 @@ THREE_LEVELS = "region=one,cluster=%{deployment_id},hosts=%{uid}"
 HIERARCHIES = ("nodes=%{uid}", *FLAT_HIERARCHIES, TWO_LEVELS, THREE_LEVELS)
 
 
-def format_fqdn(node: str) -> str:
-    return f"node-{node}.example.com"
+def format_fqdn(node_id: str) -> str:
+    return f"node-{node_id}.example.com"
 
 
 class Scenario:
@@ -55,13 +55,13 @@ class Scenario:
         """The name of the nodes' level."""
         return self.levels.split(",")[-1].partition("=")[0]
 
-    def get_level_option(self, node: str) -> tuple[str, str]:
-        return ("--level", f"{self.node_level}={node}")
+    def get_level_option(self, node_name: str) -> tuple[str, str]:
+        return ("--level", f"{self.node_level}={node_name}")
 
-    def get_path(self, node: str) -> str:
+    def get_level_path(self, node_id: str) -> str:
         """Return a node's level path as ConfigDB shows it."""
-        templates = [part.split("=") for part in self.levels.replace("%{::", "%{").split(",")]
-        facts = {"%{uid}": node, "%{fqdn}": format_fqdn(node), "%{deployment_id}": "5"}
+        templates = [level.split("=") for level in self.levels.replace("%{::", "%{").split(",")]
+        facts = {"%{uid}": node_id, "%{fqdn}": format_fqdn(node_id), "%{deployment_id}": "5"}
         path = ""
         for name, template in templates:
             value = template
@@ -70,16 +70,16 @@ class Scenario:
             path += f"/{name}/{value}"
         return f"{path}/"
 
-    def get_level_value(self, node: str) -> str:
-        return self.get_path(node).rstrip("/").rpartition("/")[2]
+    def get_level_value(self, node_id: str) -> str:
+        return self.get_level_path(node_id).rstrip("/").rpartition("/")[2]
 
-    def override(self, node: str, *options: object, code: ExitCode = ExitCode.OK) -> Result:
+    def override_use_syslog(self, node_name: str, *options: object, code: ExitCode = ExitCode.OK) -> Result:
         """Set a raw override of ``use_syslog`` to false."""
-        level = self.get_level_option(node)
+        level = self.get_level_option(node_name)
         return self("config", "override", *KEY_OPTIONS, *options, *level, *FALSE_OPTIONS, code=code)
 
-    def read_globals(self, node: str) -> str:
-        return (self.nodes_dir / f"node-{node}/etc/hiera/globals.yaml").read_text()
+    def read_globals(self, node_id: str) -> str:
+        return (self.nodes_dir / f"node-{node_id}/etc/hiera/globals.yaml").read_text()
 
 
 @pytest.fixture(params=[TWO_LEVELS, pytest.param(THREE_LEVELS, marks=pytest.mark.long)])
@@ -107,8 +107,8 @@ def test_override_reaches_only_its_node_and_is_reversible(
     """The node is named differently from its level: by FQDN if levels hold IDs, and by ID if they hold FQDNs."""
     before = snapshot_contents(scenario.nodes_dir)
     level = scenario.get_level_option(format_name("2"))
-    path = scenario.get_path("2")
-    assert path in scenario.override(format_name("2")).out
+    path = scenario.get_level_path("2")
+    assert path in scenario.override_use_syslog(format_name("2")).out
     assert scenario("config", "get", *KEY_OPTIONS, *level, "--show-lookup").out == f"{path}\tuse_syslog\tfalse\n"
     assert scenario.plan("--node", format_name("2"))["writes"] == 1
     assert scenario.plan("--node", format_name("3"))["writes"] == 0
@@ -127,13 +127,13 @@ def test_override_reaches_only_its_node_and_is_reversible(
 
 @pytest.mark.parametrize("scenario", FLAT_HIERARCHIES, indirect=True)
 def test_raw_level_value_is_accepted(scenario: Scenario) -> None:
-    assert scenario.get_path("2") in scenario.override(scenario.get_level_value("2")).out
+    assert scenario.get_level_path("2") in scenario.override_use_syslog(scenario.get_level_value("2")).out
 
 
 def test_override_for_an_unknown_node_is_rejected(scenario: Scenario) -> None:
     """U16: an override there would silently have no effect."""
     name = "node-99.example.com" if "uid" in scenario.levels else "99"
-    assert repr(name) in scenario.override(name, code=ExitCode.USAGE).err
+    assert repr(name) in scenario.override_use_syslog(name, code=ExitCode.USAGE).err
 
 
 def test_rule_for_all_nodes_includes_future_nodes(scenario: Scenario) -> None:
@@ -150,7 +150,7 @@ def test_rule_for_all_nodes_includes_future_nodes(scenario: Scenario) -> None:
     assert snapshot_contents(scenario.nodes_dir) == before
 
 
-def test_overrides_of_removed_nodes_are_orphans(scenario: Scenario) -> None:
+def test_overrides_of_removed_nodes_are_reported_as_orphaned(scenario: Scenario) -> None:
     scenario("override", "set", "use_syslog=false", "--node", "1,2")
     assert scenario.plan()["warnings"] == scenario.plan("--node", "3")["warnings"] == []
     shutil.rmtree(scenario.nodes_dir / "node-2")
@@ -182,7 +182,7 @@ def test_override_without_effect_is_listed_as_shadowed(scenario: Scenario) -> No
 
 
 def test_forget_deletes_only_the_removed_node(scenario: Scenario) -> None:
-    scenario.override("1")
+    scenario.override_use_syslog("1")
     assert scenario.forget("--from", scenario.nodes_dir)["nodes"] == []
     shutil.rmtree(scenario.nodes_dir / "node-3")
     (removed_node,) = scenario.forget("--from", scenario.nodes_dir)["nodes"]
@@ -217,10 +217,12 @@ def test_forget_is_rejected_while_a_node_is_unsynced(fqdn_scenario: Scenario) ->
 
 def test_replacement_with_the_same_fqdn_keeps_the_level(fqdn_scenario: Scenario) -> None:
     """Node 8 replaces node 3."""
-    base = (fqdn_scenario.nodes_dir / "node-3/etc/fuel/cluster/5/astute.yaml").read_text()
+    astute_text = (fqdn_scenario.nodes_dir / "node-3/etc/fuel/cluster/5/astute.yaml").read_text()
     shutil.rmtree(fqdn_scenario.nodes_dir / "node-3")
     create_node_tree(fqdn_scenario.nodes_dir, "8")
-    (fqdn_scenario.nodes_dir / "node-8/etc/fuel/cluster/5/astute.yaml").write_text(base.replace("uid: '3'", "uid: '8'"))
+    (fqdn_scenario.nodes_dir / "node-8/etc/fuel/cluster/5/astute.yaml").write_text(
+        astute_text.replace("uid: '3'", "uid: '8'")
+    )
     fqdn_scenario.sync()
     fqdn_scenario.forget("--from", fqdn_scenario.nodes_dir, "--remove", "--remove-overrides")
     assert fqdn_scenario("config", "get", *KEY_OPTIONS, *fqdn_scenario.get_level_option("8")).out == "true\n"
@@ -230,7 +232,7 @@ def test_replacement_with_the_same_fqdn_keeps_the_level(fqdn_scenario: Scenario)
 @pytest.mark.parametrize("command", ["sync", "plan"])
 def test_changed_level_template_is_rejected(fqdn_scenario: Scenario, command: str) -> None:
     """The level names are the same, but no node that is stored by FQDN would be found by its ID."""
-    fqdn_scenario.override("2")
+    fqdn_scenario.override_use_syslog("2")
     fqdn_scenario.command_line.pop_writes()
     result = fqdn_scenario(command, "--env", 5, "--from", fqdn_scenario.nodes_dir, code=ExitCode.ENVIRONMENT)
     assert "nodes=%{fqdn}" in result.out + result.err
@@ -239,29 +241,29 @@ def test_changed_level_template_is_rejected(fqdn_scenario: Scenario, command: st
 
 def test_level_template_can_be_changed_explicitly(fqdn_scenario: Scenario) -> None:
     """After the recorded templates are deleted, the overrides at the old levels are reported as orphaned."""
-    fqdn_scenario.override("2")
+    fqdn_scenario.override_use_syslog("2")
     fqdn_scenario("config", "del", "--env", 5, "-r", "records", "--key", "levels")
     fqdn_scenario.levels = "nodes=%{uid}"
     fqdn_scenario.sync()
     (warning,) = fqdn_scenario.plan()["warnings"]
     assert warning["kind"] == "orphaned"
     assert format_fqdn("2") in warning["message"]
-    assert "at /nodes/2/" in fqdn_scenario.override(format_fqdn("2")).out
+    assert "at /nodes/2/" in fqdn_scenario.override_use_syslog(format_fqdn("2")).out
 
 
-def test_outer_level_derived_from_facts(cli: CommandLine, nodes_dir: Path) -> None:
+def test_outer_level_is_derived_from_each_nodes_facts(cli: CommandLine, nodes_dir: Path) -> None:
     """The inventory knows each node's outer levels, and rejects options that contradict them."""
     scenario = Scenario(cli, nodes_dir, "role=%{role},nodes=%{fqdn}")
-    base = nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml"
-    base.write_text(base.read_text().replace("role: compute", "role: controller"))
+    astute_path = nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml"
+    astute_path.write_text(astute_path.read_text().replace("role: compute", "role: controller"))
     scenario.sync()
-    result = scenario.override("2", "--level", "role=compute", code=ExitCode.USAGE)
+    result = scenario.override_use_syslog("2", "--level", "role=compute", code=ExitCode.USAGE)
     assert "role=controller" in result.err
-    scenario.override("2")
+    scenario.override_use_syslog("2")
     scenario("override", "set", "nova.workers=9", "--all")
     scenario.sync()
     for node in "123":
         assert "workers: 9" in (nodes_dir / f"node-{node}/etc/astute.yaml").read_text()
     assert "use_syslog: false" in scenario.read_globals("2")
     shutil.rmtree(nodes_dir / "node-3")
-    assert [entry["node"] for entry in scenario.forget("--from", nodes_dir)["nodes"]] == ["3"]
+    assert [removed_node["node"] for removed_node in scenario.forget("--from", nodes_dir)["nodes"]] == ["3"]

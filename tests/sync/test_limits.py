@@ -9,7 +9,7 @@ from configdb_sync.sync.limits import STAGE_LIMIT_SECONDS, Deadline
 from tests.support.clocks import ManualClock
 
 
-def test_no_limit_allows_every_step(clock: ManualClock) -> None:
+def test_deadline_without_a_limit_allows_every_step(clock: ManualClock) -> None:
     deadline = Deadline(clock)
     for _ in range(3):
         with deadline.time_step("node"):
@@ -34,16 +34,16 @@ def test_step_is_rejected_if_it_may_exceed_the_limit(clock: ManualClock) -> None
         deadline.check("upload")
 
 
-def test_duration_of_a_failed_step_counts(clock: ManualClock) -> None:
+def test_duration_of_a_failed_step_is_used_to_estimate_the_next(clock: ManualClock) -> None:
     deadline = Deadline(clock, 100)
 
-    def fail() -> None:
+    def run_failing_step() -> None:
         with deadline.time_step("node"):
             clock.sleep(60)
             raise KeyError
 
     with pytest.raises(KeyError):
-        fail()
+        run_failing_step()
     with pytest.raises(OutOfTimeError):
         deadline.check("node")
 

@@ -28,15 +28,16 @@ def nodes_dir(cli: CommandLine, tmp_path: Path) -> Path:
 
 
 def apply_override(cli: CommandLine, nodes_dir: Path, data_source: str, key: str) -> None:
+    """Override a key of node 1 with true, and sync it to the node's file."""
     set_override(cli, data_source, "1", key, True)
     assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
 
 
-def move(nodes_dir: Path, old_env: int, new_env: int, node: str = "1") -> Path:
+def move_node(nodes_dir: Path, old_env: int, new_env: int, node_id: str = "1") -> Path:
     """Move a node to another environment and return its base file."""
-    cluster = nodes_dir / f"node-{node}/etc/fuel/cluster"
-    (cluster / str(old_env)).rename(cluster / str(new_env))
-    link, file = nodes_dir / f"node-{node}/etc/astute.yaml", cluster / f"{new_env}/astute.yaml"
+    cluster_dir = nodes_dir / f"node-{node_id}/etc/fuel/cluster"
+    (cluster_dir / str(old_env)).rename(cluster_dir / str(new_env))
+    link, file = nodes_dir / f"node-{node_id}/etc/astute.yaml", cluster_dir / f"{new_env}/astute.yaml"
     link.unlink()
     link.symlink_to(f"fuel/cluster/{new_env}/astute.yaml")
     file.write_text(file.read_text().replace(f"deployment_id: {old_env}", f"deployment_id: {new_env}"))
@@ -54,11 +55,11 @@ def test_unchanged_file_is_restored_in_the_new_environment(cli: CommandLine, nod
     apply_override(cli, nodes_dir, "globals", "use_syslog")
     apply_override(cli, nodes_dir, "globals", "added")
     assert path.read_bytes() != before
-    move(nodes_dir, 5, 6)
+    move_node(nodes_dir, 5, 6)
     for _ in range(2):
         assert cli("sync", "--env", 6, "--from", nodes_dir).code == ExitCode.OK
         assert path.read_bytes() == before
-    move(nodes_dir, 6, 5)
+    move_node(nodes_dir, 6, 5)
     assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
     assert yaml.safe_load(path.read_text())["added"] is True
     run_config(cli, "rm-override", "globals", "1", "--all-keys", env=5)
@@ -68,7 +69,7 @@ def test_unchanged_file_is_restored_in_the_new_environment(cli: CommandLine, nod
 
 def test_override_in_a_changed_file_is_ambiguous(cli: CommandLine, nodes_dir: Path) -> None:
     apply_override(cli, nodes_dir, "astute", "nova.debug")
-    file = move(nodes_dir, 5, 6)
+    file = move_node(nodes_dir, 5, 6)
     before = file.read_bytes()
     for _ in range(2):
         result = cli("sync", "--env", 6, "--from", nodes_dir)
@@ -79,9 +80,9 @@ def test_override_in_a_changed_file_is_ambiguous(cli: CommandLine, nodes_dir: Pa
 
 
 @pytest.mark.parametrize(("side", "value"), [("node", True), ("configdb", False)])
-def test_accepting_a_side_resolves_the_ambiguity(cli: CommandLine, nodes_dir: Path, side: str, *, value: bool) -> None:
+def test_accept_option_resolves_the_ambiguity(cli: CommandLine, nodes_dir: Path, side: str, *, value: bool) -> None:
     apply_override(cli, nodes_dir, "astute", "nova.debug")
-    file = move(nodes_dir, 5, 6)
+    file = move_node(nodes_dir, 5, 6)
     cli("sync", "--env", 6, "--from", nodes_dir)
     result = cli("sync", "--env", 6, "--from", nodes_dir, f"--accept-{side}")
     assert result.code == ExitCode.OK, result.out
@@ -92,7 +93,7 @@ def test_accepting_a_side_resolves_the_ambiguity(cli: CommandLine, nodes_dir: Pa
 def test_new_master_uses_the_other_environments_digests(cli: CommandLine, nodes_dir: Path) -> None:
     apply_override(cli, nodes_dir, "astute", "nova.debug")
     apply_override(cli, nodes_dir, "override/common", "added")
-    file = move(nodes_dir, 5, 6)
+    file = move_node(nodes_dir, 5, 6)
     before = snapshot_contents(nodes_dir)
     delete_local_records(cli)
     for _ in range(2):
@@ -102,7 +103,7 @@ def test_new_master_uses_the_other_environments_digests(cli: CommandLine, nodes_
         assert "'nova'" in result.out
         # A file that a run created and nobody changed is recognized by its digest, and removed.
         assert snapshot_contents(nodes_dir) == {
-            name: entry for name, entry in before.items() if "/override" not in name
+            name: attributes for name, attributes in before.items() if "/override" not in name
         }
     assert cli("sync", "--env", 6, "--from", nodes_dir, "--accept-configdb").code == ExitCode.OK
     assert get_nova_values(cli, 6)["debug"] is False
@@ -119,7 +120,7 @@ def test_new_master_uses_the_other_environments_digests(cli: CommandLine, nodes_
         ("nodes=%{uid}", "cluster=%{deployment_id},nodes=%{uid}"),
     ],
 )
-def test_other_environment_may_have_different_levels(
+def test_override_is_recognized_if_the_old_environment_has_other_levels(
     cli: CommandLine, tmp_path: Path, old_levels: str, new_levels: str
 ) -> None:
     nodes_dir = create_node_trees(tmp_path / "trees", "1")
@@ -131,7 +132,7 @@ def test_other_environment_may_have_different_levels(
         cli("config", "override", *SKIP_TYPO_CHECKS, *address, "--type", "bool", "--value", "false").code == ExitCode.OK
     )
     assert cli(*arguments).code == ExitCode.OK
-    move(nodes_dir, 5, 6)
+    move_node(nodes_dir, 5, 6)
     before = snapshot_contents(nodes_dir)
     delete_local_records(cli)
     result = cli("sync", "--env", 6, "--from", nodes_dir, "--levels", new_levels)
@@ -142,7 +143,7 @@ def test_other_environment_may_have_different_levels(
 
 def test_other_environments_are_queried_once_and_only_for_new_nodes(cli: CommandLine, tmp_path: Path) -> None:
     nodes_dir = create_node_trees(tmp_path / "others", "7")
-    move(nodes_dir, 5, 6, "7")
+    move_node(nodes_dir, 5, 6, "7")
     assert cli("sync", "--env", 6, "--from", nodes_dir).code == ExitCode.OK
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2", "3")
 

@@ -21,7 +21,7 @@ def sync(cli: CommandLine, nailgun: Nailgun, nodes_dir: Path, *options: object) 
     return result.code, {node["node"]: node for node in result.json["nodes"]}
 
 
-def join_problems(node: Any) -> str:
+def join_problem_messages(node: Any) -> str:
     return " ".join(problem["message"] for problem in node["problems"])
 
 
@@ -32,21 +32,23 @@ def test_known_nodes_are_synced(cli: CommandLine, nailgun: Nailgun, nodes_dir: P
     assert sorted(nodes) == ["1", "2", "3"]
 
 
-def test_unknown_node_fails_alone(cli: CommandLine, nailgun: Nailgun, nodes_dir: Path) -> None:
+def test_unknown_node_fails_without_stopping_the_others(cli: CommandLine, nailgun: Nailgun, nodes_dir: Path) -> None:
     create_node_tree(nodes_dir, "9")
     code, nodes = sync(cli, nailgun, nodes_dir)
     assert code == ExitCode.PARTIAL
-    assert "has no node node-9.example.com" in join_problems(nodes["9"])
+    assert "has no node node-9.example.com" in join_problem_messages(nodes["9"])
     assert [node for node in nodes if nodes[node]["problems"]] == ["9"]
     assert not any("/nodes/9/" in request.path for request in cli.pop_writes())
 
 
-def test_node_with_a_different_id_in_nailgun_fails_alone(cli: CommandLine, nailgun: Nailgun, nodes_dir: Path) -> None:
+def test_node_with_a_different_id_in_nailgun_is_reported_as_a_problem(
+    cli: CommandLine, nailgun: Nailgun, nodes_dir: Path
+) -> None:
     """The node was replaced, and the directory of the old one still has the old ID."""
     nailgun.get_node("2")["id"] = 12
     code, nodes = sync(cli, nailgun, nodes_dir)
     assert code == ExitCode.PARTIAL
-    assert "as 12" in join_problems(nodes["2"])
+    assert "as 12" in join_problem_messages(nodes["2"])
     (note,) = nodes["12"]["notes"]
     assert note.startswith("skipped:")
     assert str(nodes_dir) in note

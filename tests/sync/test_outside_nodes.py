@@ -39,14 +39,14 @@ def bus(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, Tree]:
     data = serialize_environment(ENV) | {PLUGIN_NAME: serialize_plugin({"configdb": "embedded"})}
     write_yaml(tmp_path / f"etc/fuel/cluster/{ENV}/astute.yaml", data)
     monkeypatch.setattr(session, "MASTER", Master(tmp_path))
-    trees = {node_id: load_node(tmp_path, node_id, ENV) for node_id in "123"}
+    trees = {node_id: create_simulated_tree(tmp_path, node_id, ENV) for node_id in "123"}
     monkeypatch.setattr(
         sources, "open_bus", lambda _: contextlib.nullcontext(DirectRpc(SimulatedNodes(trees, SIGNER, {})))
     )
     return trees
 
 
-def load_node(directory: Path, node_id: str, env: int) -> Tree:
+def create_simulated_tree(directory: Path, node_id: str, env: int) -> Tree:
     return Tree(load_tree(create_node_trees(directory, node_id, env=env) / f"node-{node_id}"))
 
 
@@ -55,11 +55,11 @@ def run_stage(cli: CommandLine, *options: object, stage: str = "main") -> Result
 
 
 @pytest.mark.parametrize("stage", ["pre", "main", "post"])
-def test_outside_nodes_are_skipped_without_nailgun(
+def test_nodes_outside_the_deployment_are_skipped_without_nailgun(
     cli: CommandLine, bus: dict[str, Tree], tmp_path: Path, stage: str
 ) -> None:
     del bus["2"]
-    bus.update({"3": Tree(PROVISIONED_FILES), "8": Tree({}), "9": load_node(tmp_path, "9", ENV + 1)})
+    bus.update({"3": Tree(PROVISIONED_FILES), "8": Tree({}), "9": create_simulated_tree(tmp_path, "9", ENV + 1)})
     result = run_stage(cli, stage=stage)
     assert result.code == ExitCode.OK, result.out
     assert [line for line in result.out.splitlines() if line.startswith("note:")] == [
@@ -71,7 +71,7 @@ def test_outside_nodes_are_skipped_without_nailgun(
     assert result.out.splitlines()[-1].startswith("ok:")
 
 
-def test_spare_node_is_skipped_without_the_masters_files(
+def test_undeployed_node_is_skipped_if_the_master_has_no_astute_yaml(
     cli: CommandLine, bus: dict[str, Tree], tmp_path: Path
 ) -> None:
     (tmp_path / f"etc/fuel/cluster/{ENV}/astute.yaml").unlink()
@@ -94,7 +94,7 @@ def test_partly_deployed_node_without_files_fails(cli: CommandLine, bus: dict[st
     ("status", "log_status"),
     [("provisioned", "ok"), ("stopped", "ok"), ("error", "ok"), ("ready", "warning"), ("deploying", "failed")],
 )
-def test_nailguns_status_decides_about_a_node_without_files(
+def test_nailgun_status_decides_whether_a_node_without_files_is_skipped_or_fails(
     cli: CommandLine, bus: dict[str, Tree], nailgun: Nailgun, files: dict[str, File], status: str, log_status: str
 ) -> None:
     nailgun.set_all_statuses("deploying").get_node("3")["status"] = status
@@ -122,13 +122,13 @@ def test_node_that_the_user_names_is_not_skipped(cli: CommandLine, bus: dict[str
     assert cli("sync", "--env", ENV, "--from", "mcollective", "--node", node_id).code != ExitCode.OK
 
 
-def test_skipping_every_node_is_not_a_success(cli: CommandLine, bus: dict[str, Tree]) -> None:
+def test_log_warns_if_every_node_is_skipped(cli: CommandLine, bus: dict[str, Tree]) -> None:
     bus.update({node_id: Tree(PROVISIONED_FILES) for node_id in bus})
     assert run_stage(cli).out.splitlines()[-1].startswith("warning: no node was synced")
 
 
 @pytest.mark.usefixtures("bus")
-def test_slow_node_is_discovered_again(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_node_missed_by_the_first_discovery_is_still_synced(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
     def discover(_rpc: DirectRpc, *, timeout: float, expected: Collection[str]) -> list[str]:
         # The first, open-ended discovery misses node 3. Only the one that expects it finds it.
         return list(expected or ("1", "2"))
@@ -152,7 +152,7 @@ def test_watch_does_not_report_an_undeployed_node(cli: CommandLine, bus: dict[st
     assert result.code == ExitCode.OK, result.out + result.err
 
 
-def test_watch_keeps_the_drift_of_a_skipped_node(cli: CommandLine, bus: dict[str, Tree]) -> None:
+def test_drift_finding_stays_open_while_its_node_is_skipped(cli: CommandLine, bus: dict[str, Tree]) -> None:
     run_stage(cli)
     assert cli("config", "override", "--env", ENV, "--level", "nodes=3", "--set", "debug=true").code == ExitCode.OK
     watch = ("watch", "--env", ENV, "--from", "mcollective")

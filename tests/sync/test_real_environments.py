@@ -26,15 +26,15 @@ def read_documents(root: Path) -> dict[tuple[str, str], dict[str, Any]]:
     """Parse every file under each node's etc/hiera. The keys are (node ID, path)."""
     reader = HieraReader()
     values_by_file = {}
-    for node in sorted(root.iterdir()):
-        hiera = node / "etc/hiera"
+    for node_dir in sorted(root.iterdir()):
+        hiera = node_dir / "etc/hiera"
         for path in sorted(hiera.rglob("*.yaml")):
-            key = (node.name.removeprefix("node-"), str(path.relative_to(hiera)))
+            key = (node_dir.name.removeprefix("node-"), str(path.relative_to(hiera)))
             values_by_file[key] = dict(reader.read(path.read_bytes()).values)
     return values_by_file
 
 
-def map_data_sources(report: Any) -> dict[tuple[str, str], str]:
+def get_data_sources_by_file(report: Any) -> dict[tuple[str, str], str]:
     """Return the data source of each (node ID, path) in the report of a first sync."""
     return {
         (node["node"], document["file"]): document["data_source"]
@@ -48,13 +48,13 @@ def snapshot_permissions(root: Path) -> dict[str, tuple[object, ...]]:
     return {path: (mode, owner, group) for path, (mode, owner, group, _) in snapshot_contents(root).items()}
 
 
-@pytest.mark.parametrize("number", ENVIRONMENTS)
+@pytest.mark.parametrize("environment_id", ENVIRONMENTS)
 def test_first_sync_uploads_everything_and_the_second_is_idle(
-    number: int, environment: Callable[[int], Path], cli: CommandLine
+    environment_id: int, environment: Callable[[int], Path], cli: CommandLine
 ) -> None:
-    root = environment(number)
+    root = environment(environment_id)
     before = snapshot(root)
-    source = ("--env", number, "--from", root)
+    source = ("--env", environment_id, "--from", root)
     first_plan = cli("plan", *source, "--format", "json")
     assert first_plan.code == 0
     assert cli.pop_writes() == []
@@ -62,11 +62,11 @@ def test_first_sync_uploads_everything_and_the_second_is_idle(
     first_sync = cli("sync", *source, "--digest", first_plan.json["digest"], "--format", "json")
     assert (first_sync.code, first_sync.err) == (0, "")
     assert cli.pop_writes()
-    data_sources, files = map_data_sources(first_sync.json), read_documents(root)
+    data_sources, files = get_data_sources_by_file(first_sync.json), read_documents(root)
     assert set(data_sources) == set(files)
     for (node, path), values in files.items():
-        assert is_json_equal(get_values(cli, data_sources[node, path], node, env=number), values)
-        assert is_json_equal(get_effective(cli, data_sources[node, path], node, env=number), values)
+        assert is_json_equal(get_values(cli, data_sources[node, path], node, env=environment_id), values)
+        assert is_json_equal(get_effective(cli, data_sources[node, path], node, env=environment_id), values)
 
     idle_sync = cli("sync", *source)
     assert idle_sync.code == 0
@@ -77,14 +77,16 @@ def test_first_sync_uploads_everything_and_the_second_is_idle(
     assert snapshot(root) == before
 
 
-@pytest.mark.parametrize("number", [16, 7, *(pytest.param(number, marks=pytest.mark.long) for number in (37, 13))])
+@pytest.mark.parametrize(
+    "environment_id", [16, 7, *(pytest.param(environment_id, marks=pytest.mark.long) for environment_id in (37, 13))]
+)
 def test_override_changes_only_its_key_and_is_reversible(
-    number: int, environment: Callable[[int], Path], cli: CommandLine
+    environment_id: int, environment: Callable[[int], Path], cli: CommandLine
 ) -> None:
     """U13: no values are uploaded again. S08: nothing outside the overridden key changes."""
-    root = environment(number)
-    first_sync = cli("sync", "--env", number, "--from", root, "--format", "json")
-    data_sources = map_data_sources(first_sync.json)
+    root = environment(environment_id)
+    first_sync = cli("sync", "--env", environment_id, "--from", root, "--format", "json")
+    data_sources = get_data_sources_by_file(first_sync.json)
     original_tree, permissions, files = snapshot_contents(root), snapshot_permissions(root), read_documents(root)
     tested_paths = set()
     for (node, path), values in files.items():
@@ -92,8 +94,8 @@ def test_override_changes_only_its_key_and_is_reversible(
             continue
         tested_paths.add(path)
         key = next(key for key in values if key not in {"uid", "deployment_id", "fqdn"})
-        set_override(cli, data_sources[node, path], node, format_key([key]), {"over": [1, "x"]}, env=number)
-        override_sync = cli("sync", "--env", number, "--from", root, "--format", "json")
+        set_override(cli, data_sources[node, path], node, format_key([key]), {"over": [1, "x"]}, env=environment_id)
+        override_sync = cli("sync", "--env", environment_id, "--from", root, "--format", "json")
         assert override_sync.code == 0
         assert (override_sync.json["uploads"], override_sync.json["writes"]) == (0, 1)
         new_files = read_documents(root)
@@ -101,9 +103,9 @@ def test_override_changes_only_its_key_and_is_reversible(
         assert is_json_equal(new_files[node, path], {**values, key: {"over": [1, "x"]}})
         assert list(new_files[node, path]) == list(values)
         assert snapshot_permissions(root) == permissions
-        idle_report = cli("sync", "--env", number, "--from", root, "--format", "json").json
+        idle_report = cli("sync", "--env", environment_id, "--from", root, "--format", "json").json
         assert (idle_report["uploads"], idle_report["writes"]) == (0, 0)
-        assert is_json_equal(get_values(cli, data_sources[node, path], node, env=number), values)
-        remove_override(cli, data_sources[node, path], node, format_key([key]), env=number)
-        assert cli("sync", "--env", number, "--from", root).code == 0
+        assert is_json_equal(get_values(cli, data_sources[node, path], node, env=environment_id), values)
+        remove_override(cli, data_sources[node, path], node, format_key([key]), env=environment_id)
+        assert cli("sync", "--env", environment_id, "--from", root).code == 0
         assert snapshot_contents(root) == original_tree

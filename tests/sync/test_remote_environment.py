@@ -28,11 +28,11 @@ def client(tmp_path: Path) -> Iterator[ConfigDBClient]:
 def load_environment(client: ConfigDBClient, **options: Any) -> RemoteEnvironment:
     remote = RemoteEnvironment(client, RunOptions(environment=ENV, **options))
     remote.load()
-    remote.require(DATA_SOURCES)
+    remote.require_data_sources(DATA_SOURCES)
     return remote
 
 
-def map_components(client: ConfigDBClient) -> dict[str, set[str]]:
+def get_data_sources_by_component(client: ConfigDBClient) -> dict[str, set[str]]:
     environment = client.get_environment(ENV)
     assert environment is not None
     component_ids = set(environment.components)
@@ -48,7 +48,7 @@ def test_environment_is_created_once(client: ConfigDBClient, monkeypatch: pytest
     assert not remote.exists
     assert (remote.planned_change.creates_environment, remote.planned_change.data_sources) == (True, DATA_SOURCES)
     remote.create_missing(DATA_SOURCES)
-    assert map_components(client) == {
+    assert get_data_sources_by_component(client) == {
         format_component_name("t", ENV): set(DATA_SOURCES),
         format_records_component_name(ENV): {RECORDS_DATA_SOURCE},
     }
@@ -75,7 +75,7 @@ def test_existing_definitions_are_kept_and_used(client: ConfigDBClient) -> None:
     remote = load_environment(client)
     remote.create_missing(DATA_SOURCES)
     assert remote.get_definition_id("globals") == definition_ids["globals"]
-    assert map_components(client) == {
+    assert get_data_sources_by_component(client) == {
         "theirs": {"globals", "more"},
         format_component_name("admin", ENV): {"astute"},
         format_records_component_name(ENV): {RECORDS_DATA_SOURCE},

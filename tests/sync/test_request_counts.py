@@ -58,11 +58,11 @@ def count_requests(cli: CommandLine) -> dict[str, int]:
     return counts
 
 
-def get_astute_path(nodes_dir: Path, node: str) -> Path:
-    return nodes_dir / f"node-{node}/etc/fuel/cluster/5/astute.yaml"
+def get_astute_path(nodes_dir: Path, node_id: str) -> Path:
+    return nodes_dir / f"node-{node_id}/etc/fuel/cluster/5/astute.yaml"
 
 
-def get_astute_id(client: ConfigDBClient) -> int:
+def get_astute_definition_id(client: ConfigDBClient) -> int:
     return next(
         definition.id
         for component in client.list_components()
@@ -71,7 +71,9 @@ def get_astute_id(client: ConfigDBClient) -> int:
     )
 
 
-def call_before_first(cli: CommandLine, predicate: Callable[[HttpRequest], bool], action: Callable[[], None]) -> None:
+def call_before_first_request(
+    cli: CommandLine, predicate: Callable[[HttpRequest], bool], action: Callable[[], None]
+) -> None:
     """Call ``action`` just before the server handles the first request that matches."""
     matching_requests: list[HttpRequest] = []
 
@@ -108,7 +110,7 @@ def test_idle_run_without_etags_reads_only_effective_data(cli: CommandLine, node
     assert snapshot_contents(nodes_dir) == before
 
 
-def test_etags_need_one_request_per_node(cli: CommandLine, nodes_dir: Path) -> None:
+def test_run_with_etags_reads_each_node_with_one_request(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
     assert count_requests(cli) == {
         "PUT values": DOCUMENTS_PER_NODE * len(NODES),
@@ -153,7 +155,7 @@ def test_override_equal_to_the_value_applies_after_the_node_changes_it(
 ) -> None:
     cli.mimics_tuning_box = True
     sync(cli, nodes_dir)
-    address = (5, (("nodes", "3"),), get_astute_id(other_client))
+    address = (5, (("nodes", "3"),), get_astute_definition_id(other_client))
     other_client.put_overrides(*address, {"debug": False})
     assert sync(cli, nodes_dir).code == ExitCode.OK
     get_astute_path(nodes_dir, "3").write_text(
@@ -169,7 +171,7 @@ def test_externally_replaced_values_are_restored(
 ) -> None:
     cli.mimics_tuning_box = True
     sync(cli, nodes_dir)
-    address = (5, (("nodes", "3"),), get_astute_id(other_client))
+    address = (5, (("nodes", "3"),), get_astute_definition_id(other_client))
     before = other_client.get_values(*address)
     other_client.put_values(*address, {**before, "debug": "theirs"})
     result = sync(cli, nodes_dir)
@@ -182,11 +184,13 @@ def test_override_added_during_the_first_run_is_not_lost(
 ) -> None:
     cli.mimics_tuning_box = True
 
-    def override() -> None:
+    def add_overrides() -> None:
         for node in ("2", "3"):
-            other_client.put_overrides(5, (("nodes", node),), get_astute_id(other_client), {"debug": True})
+            other_client.put_overrides(5, (("nodes", node),), get_astute_definition_id(other_client), {"debug": True})
 
-    call_before_first(cli, lambda request: request.method == "PUT" and "/nodes/1/" in request.path, override)
+    call_before_first_request(
+        cli, lambda request: request.method == "PUT" and "/nodes/1/" in request.path, add_overrides
+    )
     result = sync(cli, nodes_dir, "--parallel", 1, "--format", "json")
     assert result.code == ExitCode.CONFIGDB
     (problem,) = [error for node in json.loads(result.out)["nodes"] for error in node["problems"]]
@@ -197,7 +201,7 @@ def test_override_added_during_the_first_run_is_not_lost(
     assert "debug: true" in get_astute_path(nodes_dir, "3").read_text()
     assert sync(cli, nodes_dir).code == ExitCode.OK
     assert "debug: true" in get_astute_path(nodes_dir, "2").read_text()
-    assert other_client.get_overrides(5, (("nodes", "2"),), get_astute_id(other_client)) == {"debug": True}
+    assert other_client.get_overrides(5, (("nodes", "2"),), get_astute_definition_id(other_client)) == {"debug": True}
 
 
 def test_concurrently_created_environment_is_not_assumed_empty(
@@ -207,9 +211,9 @@ def test_concurrently_created_environment_is_not_assumed_empty(
 
     def create_environment() -> None:
         other_client.create_environment(5, [component.id for component in other_client.list_components()], ["nodes"])
-        other_client.put_overrides(5, (("nodes", "3"),), get_astute_id(other_client), {"debug": True})
+        other_client.put_overrides(5, (("nodes", "3"),), get_astute_definition_id(other_client), {"debug": True})
 
-    call_before_first(
+    call_before_first_request(
         cli, lambda request: (request.method, request.path) == ("POST", "/environments"), create_environment
     )
     assert sync(cli, nodes_dir, "--parallel", 1).code == ExitCode.OK

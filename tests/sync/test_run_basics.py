@@ -25,12 +25,12 @@ from configdb_sync.sync.safety_checks import find_excessive_loss
 
 
 @given(st.text(st.characters(exclude_characters="/"), min_size=1, max_size=255), st.integers(1, 10**9))
-def test_component_names_are_bounded_and_stable(tenant: str, number: int) -> None:
-    name = format_component_name(tenant, number)
+def test_component_names_are_limited_in_length_and_stable(tenant: str, environment_id: int) -> None:
+    name = format_component_name(tenant, environment_id)
     assert len(name) <= MAX_NAME_LENGTH
-    assert name == format_component_name(tenant, number)
-    if len(f"{tenant}/{number}") <= MAX_NAME_LENGTH:
-        assert name == f"{tenant}/{number}"
+    assert name == format_component_name(tenant, environment_id)
+    if len(f"{tenant}/{environment_id}") <= MAX_NAME_LENGTH:
+        assert name == f"{tenant}/{environment_id}"
 
 
 def test_long_tenants_with_a_common_prefix_get_distinct_names() -> None:
@@ -41,7 +41,7 @@ def test_long_tenants_with_a_common_prefix_get_distinct_names() -> None:
     )
 
 
-def test_document_may_lose_some_keys_but_never_all() -> None:
+def test_losing_more_than_the_allowed_share_or_all_keys_is_excessive() -> None:
     before = {str(number): number for number in range(10)}
     half = {str(number): number for number in range(5)}
     assert find_excessive_loss(before, half, 0.5) == ()
@@ -124,11 +124,11 @@ def test_breaker_is_thread_safe() -> None:
     """Nine threads record 900 failures. If none is lost, the hundredth after them trips the breaker."""
     breaker = CircuitBreaker(limit=1000)
 
-    def fail() -> None:
+    def record_failures() -> None:
         for _ in range(100):
             breaker.record_failure(errors.UnavailableError("x"))
 
-    threads = [threading.Thread(target=fail) for _ in range(9)]
+    threads = [threading.Thread(target=record_failures) for _ in range(9)]
     for thread in threads:
         thread.start()
     for thread in threads:

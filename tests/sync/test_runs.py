@@ -36,6 +36,8 @@ def list_addressed_nodes(requests: list[HttpRequest]) -> list[str]:
 
 @pytest.fixture
 def sync(cli: CommandLine, nodes_dir: Path) -> Sync:
+    """A function that runs ``sync``, or another ``command``, and checks that the output contains no secret."""
+
     def run(*options: object, command: str = "sync") -> Result:
         result = cli(command, "--env", 5, "--from", nodes_dir, *options)
         assert "CANARY" not in result.out + result.err
@@ -55,7 +57,9 @@ class TestPlan:
         (nodes_dir / "node-3/etc/hiera/globals.yaml").write_text("- no mapping\n")
         assert sync("--exit-code", command="plan").code == ExitCode.PARTIAL
 
-    def test_digest_applies_exactly_that_plan_or_nothing(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
+    def test_sync_with_a_digest_applies_only_the_matching_plan(
+        self, cli: CommandLine, sync: Sync, nodes_dir: Path
+    ) -> None:
         """S07: a change between plan and sync stops the sync before anything is written."""
         old_plan = sync("--format", "json", command="plan").json
         path = nodes_dir / "node-2/etc/hiera/globals.yaml"
@@ -74,7 +78,7 @@ class TestPlan:
         assert result.json["digest"] == new_plan["digest"]
         assert result.json["uploads"] == new_plan["uploads"] == 6
 
-    def test_concurrent_change_stops_a_pinned_sync(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
+    def test_concurrent_change_stops_a_sync_with_a_digest(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
         """S07: the override changes after the digest is compared, but before its node is processed."""
         assert sync().code == ExitCode.OK
         set_override(cli, "globals", "2", "use_syslog", False)
@@ -112,7 +116,7 @@ class TestPlan:
         assert (warning["kind"], warning["key"]) == ("shadowed", ["use_syslog"])
         assert "the node's own level" in warning["message"]
 
-    def test_warns_about_override_shadowed_by_a_data_source(self, cli: CommandLine, sync: Sync) -> None:
+    def test_plan_and_sync_warn_about_an_override_shadowed_by_a_data_source(self, cli: CommandLine, sync: Sync) -> None:
         assert sync().code == ExitCode.OK
         set_override(cli, "astute", "2", "use_syslog", False)
         plan = sync(command="plan")
@@ -150,7 +154,9 @@ class TestPlan:
 
 
 class TestApprovals:
-    def test_only_the_withheld_changes_are_applied_once(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
+    def test_approval_covers_only_the_withheld_changes_and_only_once(
+        self, cli: CommandLine, sync: Sync, nodes_dir: Path
+    ) -> None:
         assert sync().code == ExitCode.OK
         for node in "12":
             (nodes_dir / f"node-{node}/etc/hiera/globals.yaml").write_text("# nothing\n")
@@ -178,7 +184,9 @@ class TestApprovals:
         assert "No sync has withheld" in cli("approve", digest).out
         assert sync("--stage", "pre").code == ExitCode.OK
 
-    def test_pipeline_approves_and_applies_one_plan(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
+    def test_plan_with_unsafe_changes_can_be_approved_and_applied_by_digest(
+        self, cli: CommandLine, sync: Sync, nodes_dir: Path
+    ) -> None:
         assert sync().code == ExitCode.OK
         (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("# nothing\n")
         set_override(cli, "globals", "3", "use_syslog", False)
@@ -202,7 +210,9 @@ class TestApprovals:
 
 
 class TestIdleSync:
-    def test_many_nodes_with_notes_take_three_lines(self, cli: CommandLine, sync: Sync, nodes_dir: Path) -> None:
+    def test_output_has_three_lines_even_with_many_nodes_and_notes(
+        self, cli: CommandLine, sync: Sync, nodes_dir: Path
+    ) -> None:
         for node in range(4, 25):
             create_node_tree(nodes_dir, str(node), 5, **{f"extra{node % 5}": "a: 1\n"})
         assert "24 of 24" in sync().err
@@ -228,7 +238,7 @@ class TestIdleSync:
         assert "1 more warning" in warning_line
         assert sync("--verbose").out.count("is shadowed") == 2
 
-    def test_skipped_node_is_a_warning(self, sync: Sync, nailgun: Nailgun) -> None:
+    def test_skipped_node_is_reported_as_a_warning(self, sync: Sync, nailgun: Nailgun) -> None:
         nailgun.get_node("2")["online"] = False
         assert sync("--nailgun", nailgun.url).code == ExitCode.OK
         _, warning_line, _ = sync("--nailgun", nailgun.url).out.splitlines()
@@ -281,11 +291,11 @@ class TestTimeLimit:
     def test_lost_lock_stops_further_steps(self, cli: CommandLine, sync: Sync, monkeypatch: pytest.MonkeyPatch) -> None:
         check_counter = iter(range(100))
 
-        def check(_: Lease) -> None:
+        def fail_after_four_checks(_: Lease) -> None:
             if next(check_counter) > 3:
                 raise BusyError("this run lost its lock")
 
-        monkeypatch.setattr(Lease, "check", check)
+        monkeypatch.setattr(Lease, "check", fail_after_four_checks)
         result = sync("--parallel", 1, "--format", "json")
         assert result.code == ExitCode.BUSY
         assert result.json["unattempted_nodes"]
@@ -340,7 +350,7 @@ class TestStages:
             .startswith("warning: ")
         )
 
-    def test_internal_error_hides_its_message(self, cli: CommandLine, sync: Sync) -> None:
+    def test_message_of_an_internal_error_is_not_logged(self, cli: CommandLine, sync: Sync) -> None:
         def crash(_: HttpRequest) -> HttpResponse | None:
             raise ZeroDivisionError("CANARY")
 

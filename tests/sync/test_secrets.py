@@ -37,10 +37,10 @@ def iter_cells(database: Path) -> Iterator[tuple[str, bytes]]:
 @pytest.mark.parametrize("is_tuning_box", [False, True], ids=["embedded", "tuning-box"])
 def test_secrets_are_never_revealed(cli: CommandLine, tmp_path: Path, nodes_dir: Path, *, is_tuning_box: bool) -> None:
     cli.mimics_tuning_box = is_tuning_box
-    state, outputs = cli.state, []
-    source = ("--env", 5, "--from", nodes_dir)
+    state_dir, outputs = cli.state, []
+    source_options = ("--env", 5, "--from", nodes_dir)
 
-    def run(*arguments: object) -> int:
+    def run_and_collect_output(*arguments: object) -> int:
         result = cli(*arguments)
         outputs.append(result.out + result.err)
         return result.code
@@ -48,38 +48,38 @@ def test_secrets_are_never_revealed(cli: CommandLine, tmp_path: Path, nodes_dir:
     def run_in_all_formats(command: str) -> None:
         for output_format, extension in (("text", "txt"), ("json", "json"), ("markdown", "md")):
             path = tmp_path / f"{command}.{extension}"
-            run(command, *source, "--format", output_format, "--report", path)
+            run_and_collect_output(command, *source_options, "--format", output_format, "--report", path)
             outputs.append(path.read_text())
 
-    assert run("sync", *source) == 0
+    assert run_and_collect_output("sync", *source_options) == 0
     astute = nodes_dir / "node-1/etc/fuel/cluster/5/astute.yaml"
     astute.write_text(astute.read_text().replace("CANARY-old", "CANARY-8a1"))
     (nodes_dir / "node-2/etc/hiera/globals.yaml").write_text("password: CANARY-x\nbroken: [CANARY-y\n")
     (nodes_dir / "node-3/etc/hiera/globals.yaml").write_text("# CANARY-z\n")
-    secret = tmp_path / "secret"
-    secret.write_text("CANARY-override")
+    secret_file = tmp_path / "secret"
+    secret_file.write_text("CANARY-override")
     assignment = ("--env", 5, "-r", "astute", "--level", "nodes=1", "--key", "nova.db_password", "--type", "str")
-    assert run("config", "override", *assignment, "--value-file", secret) == 0
+    assert run_and_collect_output("config", "override", *assignment, "--value-file", secret_file) == 0
     run_in_all_formats("plan")
-    assert run("sync", *source, "--stage", "main") == ExitCode.PARTIAL
+    assert run_and_collect_output("sync", *source_options, "--stage", "main") == ExitCode.PARTIAL
     run_in_all_formats("sync")
-    run("sync", *source, "--digest", "0" * 16)
+    run_and_collect_output("sync", *source_options, "--digest", "0" * 16)
     astute.write_text(astute.read_text().replace("workers: 4", "workers: 5"))
-    killed_run = processes.run(state, "sync", *source, **{VARIABLE: "after-upload"})
+    killed_run = processes.run(state_dir, "sync", *source_options, **{VARIABLE: "after-upload"})
     assert killed_run.returncode < 0
     outputs.append(killed_run.stdout + killed_run.stderr)
     for options in (("list",), ("show", "1"), ("show", "last"), ("show", "last", "--format", "json")):
-        assert run("history", *options) == 0
+        assert run_and_collect_output("history", *options) == 0
     all_output = "\n".join(outputs)
     assert CANARY not in all_output
     assert "db_password" in all_output
     assert "<masked" in all_output
-    cells = list(iter_cells(state / "configdb-sync.sqlite"))
+    cells = list(iter_cells(state_dir / "configdb-sync.sqlite"))
     assert len({name for name, _ in cells}) > 20
     # Records of overridden keys and document versions must hold the real values.
     versions = {"document_blobs.body"} if is_tuning_box else set()
     assert {name for name, raw in cells if CANARY.encode() in raw} == {"records.body"} | versions
-    for path in state.iterdir():
+    for path in state_dir.iterdir():
         assert path.stat().st_mode & 0o077 == 0
         if "sqlite" not in path.name:
             assert CANARY.encode() not in path.read_bytes()

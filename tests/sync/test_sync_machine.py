@@ -76,7 +76,7 @@ class SyncMachine(RuleBasedStateMachine):
         self.has_lost_records, self.keeps_digests = False, True
         self.env = dict.fromkeys(NODES, ENV)
         self.is_in_sync = True  # The last run wrote all current overrides.
-        self.is_precise = True  # Every written value can still be recognized as an override.
+        self.are_overrides_recognizable = True  # Every written value can still be recognized as an override.
 
     def teardown(self) -> None:
         try:
@@ -107,7 +107,7 @@ class SyncMachine(RuleBasedStateMachine):
             )
         return "".join(lines)
 
-    def node_writes(self, node: str, source: str, keys: list[str]) -> None:
+    def write_node_file(self, node: str, source: str, keys: list[str]) -> None:
         text = self.generate_text(keys)
         self.get_path(node, source).parent.mkdir(parents=True, exist_ok=True)
         self.get_path(node, source).write_text(text)
@@ -119,15 +119,15 @@ class SyncMachine(RuleBasedStateMachine):
             self.add_node(node)
 
     def add_node(self, node: str) -> None:
-        base = self.nodes_dir / f"node-{node}/etc/hiera/astute.yaml"
-        base.parent.mkdir(parents=True)
+        base_file = self.nodes_dir / f"node-{node}/etc/hiera/astute.yaml"
+        base_file.parent.mkdir(parents=True)
         self.write_base_file(node)
-        self.node_writes(node, "globals", ["flat", "block"])
+        self.write_node_file(node, "globals", ["flat", "block"])
         self.node_texts[node, "override/common"] = NodeText(None)
 
     def write_base_file(self, node: str) -> None:
-        base = self.nodes_dir / f"node-{node}/etc/hiera/astute.yaml"
-        base.write_text(f"uid: '{node}'\ndeployment_id: {self.env[node]}\nfqdn: node-{node}.example.com\n")
+        base_file = self.nodes_dir / f"node-{node}/etc/hiera/astute.yaml"
+        base_file.write_text(f"uid: '{node}'\ndeployment_id: {self.env[node]}\nfqdn: node-{node}.example.com\n")
 
     @precondition(lambda self: not self.has_lost_records)
     @rule(node=st.sampled_from(NODES), edits_file=st.booleans(), moves_back=st.booleans())
@@ -137,7 +137,7 @@ class SyncMachine(RuleBasedStateMachine):
         self.write_base_file(node)
         if edits_file:
             self.apply_edit(node, "globals", self.create_restyle_edit(3, first=False))
-            self.has_lost_records, self.is_precise = True, False
+            self.has_lost_records, self.are_overrides_recognizable = True, False
             self.forget_original_texts()
         if moves_back:
             self.run_to_completion()
@@ -159,6 +159,7 @@ class SyncMachine(RuleBasedStateMachine):
         self.apply_edit(node, source, edit)
 
     def apply_edit(self, node: str, source: str, edit: Callable[[str], str]) -> None:
+        """Apply an edit to a node's file and to the model's text of it, unless the file is missing or empty."""
         path, node_text = self.get_path(node, source), self.node_texts[node, source]
         text = path.read_text() if path.exists() else EMPTY_FILE
         if text != EMPTY_FILE and edit(text) != text:
@@ -175,7 +176,7 @@ class SyncMachine(RuleBasedStateMachine):
 
     @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES), keys=st.sampled_from(["flat", "block", "both"]))
     def node_rewrites_file(self, node: str, source: str, keys: str) -> None:
-        self.node_writes(node, source, ["flat", "block"] if keys == "both" else [keys])
+        self.write_node_file(node, source, ["flat", "block"] if keys == "both" else [keys])
 
     @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
     def node_changes_leaf(self, node: str, source: str) -> None:
@@ -246,9 +247,10 @@ class SyncMachine(RuleBasedStateMachine):
         self.mark_overrides_changed()
 
     def mark_overrides_changed(self) -> None:
+        """Update the model: files are outdated, and unrecorded overrides in them can no longer be recognized."""
         self.is_in_sync = False
         if self.has_lost_records and not self.keeps_digests:
-            self.is_precise = False
+            self.are_overrides_recognizable = False
 
     def remove_all_overrides(self) -> None:
         for node, source in self.node_texts:
@@ -256,11 +258,11 @@ class SyncMachine(RuleBasedStateMachine):
 
     # Runs
 
-    def list_nodes(self, env: int) -> list[str]:
+    def list_node_ids(self, env: int) -> list[str]:
         return [node for node in NODES if self.env[node] == env]
 
     def sync(self, *options: object, env: int = ENV) -> Any:
-        selection = () if self.list_nodes(env) == list(NODES) else ("--node", ",".join(self.list_nodes(env)))
+        selection = () if self.list_node_ids(env) == list(NODES) else ("--node", ",".join(self.list_node_ids(env)))
         return self.command_line("sync", "--env", env, "--from", self.nodes_dir, "--parallel", 1, *selection, *options)
 
     def sync_all_environments(self, *options: object) -> None:
@@ -269,6 +271,7 @@ class SyncMachine(RuleBasedStateMachine):
 
     @rule(side=st.sampled_from(["node", "configdb"]))
     def run_to_completion(self, side: str = "node") -> None:
+        """Sync each environment, accepting ``side`` and approving unsafe changes as needed. Then check all files."""
         for env in sorted(set(self.env.values())):
             result = self.sync(env=env)
             if result.code == ExitCode.PARTIAL and self.has_lost_records and "--accept-node" in result.out:
@@ -280,12 +283,12 @@ class SyncMachine(RuleBasedStateMachine):
                 assert self.command_line("approve", digest).code == 0
                 result = self.sync(env=env)
                 assert result.code == 0, result.out
-        self.has_lost_records, self.is_in_sync, self.is_precise = False, True, True
+        self.has_lost_records, self.is_in_sync, self.are_overrides_recognizable = False, True, True
         self.check_files_and_values()
 
     def resolve_ambiguity(self, env: int, side: str) -> None:
         """Check that ambiguous keys are unchanged on both sides, then accept one side."""
-        node_ids = self.list_nodes(env)
+        node_ids = self.list_node_ids(env)
         files = {(node, source): self.get_path(node, source) for node, source in self.node_texts if node in node_ids}
         before = {document: path.read_bytes() for document, path in files.items() if path.exists()}
         stored = {document: self.get_values(*document) for document in files}
@@ -296,13 +299,13 @@ class SyncMachine(RuleBasedStateMachine):
         assert self.sync(f"--accept-{side}", env=env).code in {ExitCode.OK, ExitCode.UNSAFE}
         for document in files:
             values, node_text = self.get_values(*document), self.node_texts[document]
-            if self.is_precise:
-                self.check_accepted_side(values, node_text.values, None if side == "node" else stored[document])
+            if self.are_overrides_recognizable:
+                self.check_values_after_accept(values, node_text.values, None if side == "node" else stored[document])
             if not is_json_equal(values, node_text.values):
                 lines = [f"{name}: {value!r}\n".replace("None", "null") for name, value in values.items()]
                 self.node_texts[document] = NodeText("".join(lines) or None, is_exact=False)
 
-    def check_accepted_side(
+    def check_values_after_accept(
         self, values: dict[str, Any], node_values: dict[str, Any], stored: dict[str, Any] | None
     ) -> None:
         """Check that each key has the node's value or, if ``stored`` is given, possibly the stored one."""
@@ -310,9 +313,9 @@ class SyncMachine(RuleBasedStateMachine):
             assert is_json_equal(values, node_values)
             return
         for key in {**values, **node_values, **stored}:
-            sides = [{key: side[key]} if key in side else {} for side in (node_values, stored)]
-            value: dict[str, Any] = {key: values[key]} if key in values else {}
-            assert any(is_json_equal(value, side) for side in sides), key
+            allowed_items = [{key: document[key]} if key in document else {} for document in (node_values, stored)]
+            actual_item: dict[str, Any] = {key: values[key]} if key in values else {}
+            assert any(is_json_equal(actual_item, item) for item in allowed_items), key
 
     def check_files_and_values(self) -> None:
         """Check that each file has its effective data, ConfigDB has the node's own values, and no temporary file
@@ -327,18 +330,18 @@ class SyncMachine(RuleBasedStateMachine):
         hidden_files = [path.name for path in self.nodes_dir.rglob("*") if path.name.startswith(".") and path.is_file()]
         assert [name for name in hidden_files if not name.endswith(".directory")] == []
 
-    @rule(name=st.sampled_from(sorted(failpoints.RUN_NAMES)), count=st.integers(1, 4))
-    def kill_run(self, name: str, count: int) -> None:
+    @rule(failpoint=st.sampled_from(sorted(failpoints.RUN_NAMES)), count=st.integers(1, 4))
+    def kill_run(self, failpoint: str, count: int) -> None:
         self.is_in_sync = False
-        wait_for_child(fork(self.sync_all_environments, f"{name}:{count}"))
+        wait_for_child(fork(self.sync_all_environments, f"{failpoint}:{count}"))
 
     @precondition(lambda self: self.is_environment_synced)
     @rule(
         node=st.sampled_from(NODES),
         keys=st.lists(st.sampled_from(["flat", "block", "block.x", None]), min_size=2, max_size=2),
-        name=st.sampled_from(["after-upload", "before-record", "after-record", "before-write", "after-write"]),
+        failpoint=st.sampled_from(["after-upload", "before-record", "after-record", "before-write", "after-write"]),
     )
-    def kill_run_during_write(self, node: str, keys: list[str | None], name: str) -> None:
+    def kill_run_during_write(self, node: str, keys: list[str | None], failpoint: str) -> None:
         """Kill the run that writes a second override while the first is already in the file."""
         for key in keys:
             if key is None:
@@ -347,7 +350,7 @@ class SyncMachine(RuleBasedStateMachine):
                 self.add_override(node, "globals", key)
             if key is keys[0]:
                 self.run_to_completion()
-        wait_for_child(fork(lambda: self.sync("--node", node, env=self.env[node]), f"{name}:1"))
+        wait_for_child(fork(lambda: self.sync("--node", node, env=self.env[node]), f"{failpoint}:1"))
 
     @rule()
     def run_twice_concurrently(self) -> None:
@@ -360,7 +363,7 @@ class SyncMachine(RuleBasedStateMachine):
         delete_local_records(self.command_line)
         self.keeps_digests = keeps_digests and (self.keeps_digests or not self.has_lost_records)
         self.has_lost_records = True
-        self.is_precise = self.is_precise and (keeps_digests or self.is_in_sync)
+        self.are_overrides_recognizable = self.are_overrides_recognizable and (keeps_digests or self.is_in_sync)
         self.forget_original_texts()
         if not keeps_digests and self.is_environment_synced:
             for node in NODES:
@@ -395,14 +398,14 @@ class SyncMachine(RuleBasedStateMachine):
         self.remove_all_overrides()
         self.run_to_completion()
 
-    @rule(after=st.integers(0, 12))
-    def fail_configdb_requests(self, after: int) -> None:
-        """Run a sync during which every request for a node fails, except for the first ``after`` of them."""
+    @rule(success_count=st.integers(0, 12))
+    def fail_configdb_requests(self, success_count: int) -> None:
+        """Run a sync during which every request for a node fails, except for the first ``success_count`` of them."""
         request_counter = itertools.count()
 
         def intercept(request: HttpRequest) -> HttpResponse | None:
             error_response = HttpResponse(400, {"content-type": "text/html"}, b"<html>gateway</html>")
-            return error_response if "/nodes/" in request.path and next(request_counter) >= after else None
+            return error_response if "/nodes/" in request.path and next(request_counter) >= success_count else None
 
         self.command_line.interceptor = intercept
         self.is_in_sync = False

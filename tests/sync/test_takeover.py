@@ -152,7 +152,9 @@ def test_real_environment_is_taken_over(real_cloud: LcmCloud) -> None:
     assert snapshot_contents(cloud.nodes_dir)["node-47"] == before["node-47"]
 
 
-def test_takeover_on_tuning_box_0_1(cli: CommandLine, tmp_path: Path, legacy_url: str) -> None:
+def test_takeover_on_tuning_box_0_1_moves_overrides_of_existing_data_sources(
+    cli: CommandLine, tmp_path: Path, legacy_url: str
+) -> None:
     cloud = create_lcm_cloud(cli, tmp_path, 117, legacy_url).upload()
     entries = [entry for entry in DIRECTORY_ENTRIES if entry.data_source in lcm.DATA_SOURCES]
     assert len(entries) == 3
@@ -379,7 +381,7 @@ def test_file_that_failed_in_the_first_run_is_taken_over_later(cloud: LcmCloud) 
     cloud.assert_idle()
 
 
-def test_plan_digest_covers_moves(cloud: LcmCloud) -> None:
+def test_plan_digest_changes_with_the_overrides_to_move(cloud: LcmCloud) -> None:
     cloud.put_overrides("plugins", {"ldap": {"more": 7}})
     cloud.put_overrides("plugins", {"backup": {"backup": 7}}, node=None)
     digest = cloud.plan("--format", "json").json["digest"]

@@ -115,9 +115,11 @@ class TakeoverMachine(RuleBasedStateMachine):
         before = {target: self.read_overrides(*target) for target in self.targets}
         wait_for_child(fork(lambda: self.cloud.sync("--parallel", 1), f"{point}:{count}"))
         for target in self.targets:
-            self.check_move(before[target], self.read_overrides(*target))
+            self.check_override_not_lost(before[target], self.read_overrides(*target))
 
-    def check_move(self, before: tuple[Document | None, Document], after: tuple[Document | None, Document]) -> None:
+    def check_override_not_lost(
+        self, before: tuple[Document | None, Document], after: tuple[Document | None, Document]
+    ) -> None:
         """Check that an override is unchanged, or was copied or moved without replacing a conflicting value.
 
         ``before`` and ``after`` are results of ``read_overrides``.
@@ -150,7 +152,7 @@ class TakeoverMachine(RuleBasedStateMachine):
             if (entry, node) in conflicting_targets:
                 assert after == (directory_override, file_overrides)
             elif entry in conflicting_entries:
-                self.check_move((directory_override, file_overrides), after)
+                self.check_override_not_lost((directory_override, file_overrides), after)
             else:
                 assert after == (None, {**file_overrides, **(directory_override or {})})
         for entry in ENTRIES:

@@ -21,25 +21,25 @@ optional_values = st.one_of(st.just(ABSENT), values)
 documents = st.dictionaries(st.sampled_from("klm"), values, max_size=3)
 
 
-def build_state(node_value: Any, *written_values: Any) -> OverriddenKey:
+def build_overridden_key(node_value: Any, *written_values: Any) -> OverriddenKey:
     """Return the record of a key whose own value is ``node_value``, and to which runs wrote ``written_values``."""
     return OverriddenKey(node_value, written_values)
 
 
 @given(optional_values, optional_values)
 def test_unchanged_file_yields_the_recorded_value(node_value: Any, written_value: Any) -> None:
-    assert recover_node_value(build_state(node_value, written_value), written_value) is node_value
+    assert recover_node_value(build_overridden_key(node_value, written_value), written_value) is node_value
 
 
 @given(optional_values, optional_values, optional_values)
-def test_both_sides_of_an_unconfirmed_write_are_recognized(node_value: Any, before: Any, after: Any) -> None:
-    assert recover_node_value(build_state(node_value, before, after), before) is node_value
-    assert recover_node_value(build_state(node_value, before, after), after) is node_value
+def test_values_before_and_after_an_unconfirmed_write_are_recognized(node_value: Any, before: Any, after: Any) -> None:
+    assert recover_node_value(build_overridden_key(node_value, before, after), before) is node_value
+    assert recover_node_value(build_overridden_key(node_value, before, after), after) is node_value
 
 
 @given(optional_values, optional_values)
-def test_missing_key_was_removed_by_the_node(node_value: Any, written_value: Any) -> None:
-    result = recover_node_value(build_state(node_value, written_value), ABSENT)
+def test_key_missing_from_the_file_counts_as_removed_by_the_node(node_value: Any, written_value: Any) -> None:
+    result = recover_node_value(build_overridden_key(node_value, written_value), ABSENT)
     assert result is (node_value if written_value is ABSENT else ABSENT)
 
 
@@ -53,7 +53,7 @@ def test_node_change_next_to_an_override_is_separated_from_it() -> None:
     node_value = {"debug": False, "workers": 4, "old": 1}
     written_value = {"debug": True, "workers": 4, "old": 1}
     file_value = {"debug": True, "workers": 8, "new": 2}
-    assert recover_node_value(build_state(node_value, written_value), file_value) == {
+    assert recover_node_value(build_overridden_key(node_value, written_value), file_value) == {
         "debug": False,
         "workers": 8,
         "new": 2,
@@ -62,67 +62,71 @@ def test_node_change_next_to_an_override_is_separated_from_it() -> None:
 
 def test_leaves_removed_by_an_override_are_restored() -> None:
     node_value, written_value = {"x": 1, "y": 2}, {"q": 0}
-    assert recover_node_value(build_state(node_value, written_value), {"q": 0, "z": 5}) == {"x": 1, "y": 2, "z": 5}
+    assert recover_node_value(build_overridden_key(node_value, written_value), {"q": 0, "z": 5}) == {
+        "x": 1,
+        "y": 2,
+        "z": 5,
+    }
 
 
-def test_rewritten_block_is_taken_as_is() -> None:
+def test_block_rewritten_by_the_node_becomes_its_own_value() -> None:
     node_value, written_value = {"x": 1, "y": 2}, {"x": 1, "y": 9}
-    assert recover_node_value(build_state(node_value, written_value), {"x": 1, "y": 2, "z": 3}) == {
+    assert recover_node_value(build_overridden_key(node_value, written_value), {"x": 1, "y": 2, "z": 3}) == {
         "x": 1,
         "y": 2,
         "z": 3,
     }
-    assert recover_node_value(build_state(node_value, {"x": 7}), {"y": 3}) == {"y": 3}
+    assert recover_node_value(build_overridden_key(node_value, {"x": 7}), {"y": 3}) == {"y": 3}
 
 
-def test_only_the_overrides_own_leaves_identify_it() -> None:
+def test_override_is_recognized_only_by_leaves_that_differ_from_the_nodes() -> None:
     """U18: a leaf that the override shares with the node's value proves nothing."""
     # The file has lost the leaves that the override added or changed, so the node must have rewritten it.
-    added_q = build_state({"a": 1, "b": 2}, {"b": 2, "q": 0})
-    changed_a = build_state({"a": 1, "b": 2, "c": 3}, {"a": 9, "b": 2})
+    added_q = build_overridden_key({"a": 1, "b": 2}, {"b": 2, "q": 0})
+    changed_a = build_overridden_key({"a": 1, "b": 2, "c": 3}, {"a": 9, "b": 2})
     assert recover_node_value(added_q, {"b": 2}) == {"b": 2}
     assert recover_node_value(changed_a, {"b": 2}) == {"b": 2}
     # An override that only removes keys is recognized by the leaves that it kept.
-    removed_a = build_state({"a": 1, "b": 2}, {"b": 2})
+    removed_a = build_overridden_key({"a": 1, "b": 2}, {"b": 2})
     assert recover_node_value(removed_a, {"b": 2, "c": 3}) == {"a": 1, "b": 2, "c": 3}
 
 
-def test_remains_of_an_overrides_block_are_not_uploaded() -> None:
+def test_leaves_left_over_from_an_override_are_not_uploaded() -> None:
     """An override replaced the node's 5 with a mapping, which the node then edited. Only ``z`` is the node's."""
-    assert recover_node_value(build_state(5, {"x": 1, "y": 2}), {"x": 1}) == 5
-    assert recover_node_value(build_state(5, {"x": 1, "y": 2}), {"x": 1, "z": 3}) == {"z": 3}
+    assert recover_node_value(build_overridden_key(5, {"x": 1, "y": 2}), {"x": 1}) == 5
+    assert recover_node_value(build_overridden_key(5, {"x": 1, "y": 2}), {"x": 1, "z": 3}) == {"z": 3}
 
 
-def test_node_removal_during_an_unconfirmed_write_is_respected() -> None:
+def test_key_that_the_node_removes_during_an_unconfirmed_write_stays_removed() -> None:
     """The record has the file's value before and after a write that may not have happened."""
     node_value = {"x": 0, "y": 0}
-    assert recover_node_value(build_state(node_value, node_value, {"x": 10}), {"x": 0}) == {"x": 0}
-    assert recover_node_value(build_state(node_value, {"x": 5}, {"x": 10}), {"x": 10, "z": 1}) == {
+    assert recover_node_value(build_overridden_key(node_value, node_value, {"x": 10}), {"x": 0}) == {"x": 0}
+    assert recover_node_value(build_overridden_key(node_value, {"x": 5}, {"x": 10}), {"x": 10, "z": 1}) == {
         "x": 0,
         "y": 0,
         "z": 1,
     }
 
 
-def test_changed_list_belongs_to_the_node() -> None:
-    assert recover_node_value(build_state({"l": [1]}, {"l": [1, 2], "o": 1}), {"l": [3], "o": 1}) == {"l": [3]}
+def test_changed_list_becomes_the_nodes_own_value() -> None:
+    assert recover_node_value(build_overridden_key({"l": [1]}, {"l": [1, 2], "o": 1}), {"l": [3], "o": 1}) == {"l": [3]}
 
 
 def test_comparison_distinguishes_int_bool_and_float() -> None:
-    assert recover_node_value(build_state(1, True), 1) == 1
-    assert recover_node_value(build_state(1, 1.0), 1.0) is not None
-    assert type(recover_node_value(build_state(1, 1.0), 1.0)) is int
+    assert recover_node_value(build_overridden_key(1, True), 1) == 1
+    assert recover_node_value(build_overridden_key(1, 1.0), 1.0) is not None
+    assert type(recover_node_value(build_overridden_key(1, 1.0), 1.0)) is int
 
 
 def test_key_added_by_an_override_is_never_uploaded() -> None:
-    assert recover_node_values({"a": 1, "added": 2}, {"added": build_state(ABSENT, 2)}) == {"a": 1}
-    assert recover_node_values({"a": 1, "added": 3}, {"added": build_state(ABSENT, 2)}) == {"a": 1, "added": 3}
+    assert recover_node_values({"a": 1, "added": 2}, {"added": build_overridden_key(ABSENT, 2)}) == {"a": 1}
+    assert recover_node_values({"a": 1, "added": 3}, {"added": build_overridden_key(ABSENT, 2)}) == {"a": 1, "added": 3}
 
 
 def test_key_missing_after_an_unconfirmed_write_keeps_the_nodes_value() -> None:
     """A run that was removing the key may have been killed, so its absence from the file is not the node's doing."""
-    assert recover_node_values({}, {"k": build_state(5, 6, ABSENT)}) == {"k": 5}
-    assert recover_node_values({"k": 7}, {"k": build_state(5, 6, ABSENT)}) == {"k": 7}
+    assert recover_node_values({}, {"k": build_overridden_key(5, 6, ABSENT)}) == {"k": 5}
+    assert recover_node_values({"k": 7}, {"k": build_overridden_key(5, 6, ABSENT)}) == {"k": 7}
 
 
 @given(documents, documents)
@@ -149,16 +153,16 @@ def test_block_mixing_stored_and_effective_leaves_is_resolved() -> None:
     assert resolve_by_leaves({"b": {"x": 1, "y": 2}}, stored, effective).ambiguous_keys == ()
 
 
-def test_mapping_replaced_by_a_scalar_belongs_to_the_node() -> None:
+def test_scalar_that_replaces_a_mapping_becomes_the_nodes_own_value() -> None:
     node_value, written_value = {"x": {"p": 1}, "y": 1}, {"x": {"p": 2}, "y": 2}
     for scalar in (5, "text", ["p"], None):
-        assert recover_node_value(build_state(node_value, written_value), {"x": scalar, "y": 2}) == {
+        assert recover_node_value(build_overridden_key(node_value, written_value), {"x": scalar, "y": 2}) == {
             "x": scalar,
             "y": 1,
         }
 
 
-def test_type_mismatch_is_ambiguous_unless_the_file_matches_one_side() -> None:
+def test_type_mismatch_is_ambiguous_unless_the_file_matches_stored_or_effective_data() -> None:
     """The arguments are the file, the stored values and the effective data."""
     assert resolve_by_leaves({"k": {"a": 1}}, {"k": {"a": 2}}, {"k": 5}).ambiguous_keys == ("k",)
     assert resolve_by_leaves({"k": {"a": 2}}, {"k": {"a": 2}}, {"k": 5}).ambiguous_keys == ()
@@ -168,7 +172,7 @@ def test_type_mismatch_is_ambiguous_unless_the_file_matches_one_side() -> None:
 
 @given(optional_values, optional_values, optional_values, optional_values)
 def test_any_file_value_can_be_resolved(node_value: Any, before: Any, after: Any, file_value: Any) -> None:
-    value = recover_node_value(build_state(node_value, before, after), file_value)
+    value = recover_node_value(build_overridden_key(node_value, before, after), file_value)
     if file_value is ABSENT and before is not ABSENT and after is not ABSENT:
         assert value is ABSENT
-    resolve_by_leaves(*({} if side is ABSENT else {"k": side} for side in (file_value, node_value, after)))
+    resolve_by_leaves(*({} if item is ABSENT else {"k": item} for item in (file_value, node_value, after)))

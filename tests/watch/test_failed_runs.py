@@ -18,7 +18,7 @@ def list_outcomes(synced_cli: CommandLine) -> list[str]:
     ]
 
 
-def test_sync_of_no_node_does_not_change_the_default_source(
+def test_sync_in_which_every_node_fails_does_not_change_the_default_source(
     synced_cli: CommandLine, nodes_dir: Path, tmp_path: Path
 ) -> None:
     other_nodes_dir = create_node_trees(tmp_path / "other", "1", env=6)
@@ -39,7 +39,7 @@ def test_sync_of_no_node_does_not_change_the_default_source(
         (("--env", 55), ExitCode.ENVIRONMENT),
     ],
 )
-def test_typo_is_not_recorded_as_a_run(
+def test_sync_with_a_wrong_argument_is_not_recorded_as_a_run(
     synced_cli: CommandLine, nodes_dir: Path, options: tuple[object, ...], exit_code: ExitCode
 ) -> None:
     assert synced_cli("sync", "--from", nodes_dir, *options).code == exit_code

@@ -33,22 +33,26 @@ MAX_RUN_AGE = timedelta(days=30)
 NO_CHANGE = EnvironmentChange(False, "", ())
 
 
-def build_leaves(*paths: str) -> tuple[LeafChange, ...]:
+def build_leaf_changes(*paths: str) -> tuple[LeafChange, ...]:
     return tuple(LeafChange(tuple(path.split(".")), "1", "2") for path in paths)
 
 
 def build_change(
-    name: str, uploaded_keys: Sequence[str] = (), written_keys: Sequence[str] = (), *, is_first_upload: bool = False
+    data_source: str,
+    uploaded_keys: Sequence[str] = (),
+    written_keys: Sequence[str] = (),
+    *,
+    is_first_upload: bool = False,
 ) -> DocumentChange:
-    """Return a change of the data source ``name`` that uploads and writes these keys."""
+    """Return a change of the data source ``data_source`` that uploads and writes these keys."""
     digests = Digests(None, "a", "a", "b", "b")
     return DocumentChange(
-        name,
-        f"{name}.yaml",
+        data_source,
+        f"{data_source}.yaml",
         is_first_upload,
-        build_leaves(*uploaded_keys),
+        build_leaf_changes(*uploaded_keys),
         FileAction.NONE,
-        build_leaves(*written_keys),
+        build_leaf_changes(*written_keys),
         digests,
     )
 
@@ -122,8 +126,8 @@ def test_skipped_node_neither_hides_nor_resolves_override_findings() -> None:
         build_plan(NodePlan("1", warnings=warnings), NodePlan("2", is_skipped=True)), raw=raw
     ).collect()
     assert [finding.kind for finding in findings] == [FindingKind.OVERRIDE_WITHOUT_EFFECT, FindingKind.GLOBALS_STALE]
-    assert all(map(OverrideFindings(build_plan(NodePlan("1", is_skipped=True)), raw=raw).may_still_hold, findings))
-    assert not any(map(OverrideFindings(build_plan(NodePlan("1")), raw=raw).may_still_hold, findings))
+    assert all(map(OverrideFindings(build_plan(NodePlan("1", is_skipped=True)), raw=raw).must_stay_open, findings))
+    assert not any(map(OverrideFindings(build_plan(NodePlan("1")), raw=raw).must_stay_open, findings))
 
 
 def build_run(outcome: str, days_ago: float = 1) -> StoredRun:
@@ -146,7 +150,7 @@ def format_run_findings(last_run: StoredRun | None, sync_times: dict[str, dateti
     ]
 
 
-def test_failed_and_missing_runs() -> None:
+def test_failed_and_missing_runs_become_findings() -> None:
     recent_times = {"2": NOW, "10": NOW}
     assert format_run_findings(None) == ["run-missing  there has been no run yet"]
     assert format_run_findings(build_run("OK"), recent_times) == []

@@ -47,7 +47,7 @@ def test_removed_node_is_flagged_until_it_is_forgotten(
 
 
 @pytest.mark.parametrize("member_ids", [None, frozenset({"1", "2"})], ids=["off the master", "on the master"])
-def test_silent_node_is_reported_without_nailgun(
+def test_unresponsive_node_is_reported_without_nailgun(
     synced_cli: CommandLine,
     nodes_dir: Path,
     tmp_path: Path,

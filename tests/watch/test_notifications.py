@@ -29,7 +29,7 @@ def nailgun() -> Iterator[Nailgun]:
         yield nailgun
 
 
-def list_statuses(nailgun: Nailgun) -> list[str]:
+def list_notification_statuses(nailgun: Nailgun) -> list[str]:
     return [notification["status"] for notification in nailgun.notifications]
 
 
@@ -47,18 +47,18 @@ def test_finding_is_posted_once_and_marked_read_when_resolved(
     (notification,) = nailgun.notifications
     assert (notification["cluster_id"], notification["topic"]) == (5, "warning")
     assert "node 1 (globals)" in notification["message"]
-    assert list_statuses(nailgun) == ["unread"]
+    assert list_notification_statuses(nailgun) == ["unread"]
     nailgun.notifications[0]["status"] = "read"
     run_watch(synced_cli, nodes_dir, nailgun)
-    assert list_statuses(nailgun) == ["read"], "a notification that was read is not posted again"
+    assert list_notification_statuses(nailgun) == ["read"], "a notification that was read is not posted again"
     nailgun.notifications[0]["status"] = "unread"
     assert synced_cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
     assert run_watch(synced_cli, nodes_dir, nailgun) is ExitCode.OK
-    assert list_statuses(nailgun) == ["read"]
+    assert list_notification_statuses(nailgun) == ["read"]
     path = edit_node_file(nodes_dir)
     path.write_text(path.read_text().replace("use_syslog: false", "use_syslog: maybe"))
     run_watch(synced_cli, nodes_dir, nailgun)
-    assert list_statuses(nailgun) == ["read", "unread"], "a new change is a new finding"
+    assert list_notification_statuses(nailgun) == ["read", "unread"], "a new change is a new finding"
 
 
 def test_failed_notification_is_retried(synced_cli: CommandLine, nodes_dir: Path, nailgun: Nailgun) -> None:
@@ -69,7 +69,7 @@ def test_failed_notification_is_retried(synced_cli: CommandLine, nodes_dir: Path
     assert run_watch(synced_cli, nodes_dir, nailgun, "--no-notify") is ExitCode.DRIFT
     assert nailgun.notifications == []
     assert run_watch(synced_cli, nodes_dir, nailgun) is ExitCode.DRIFT
-    assert list_statuses(nailgun) == ["unread"]
+    assert list_notification_statuses(nailgun) == ["unread"]
     nailgun.notifications.clear()
     assert synced_cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
     assert run_watch(synced_cli, nodes_dir, nailgun) is ExitCode.OK, "a deleted notification is no error"
@@ -109,12 +109,12 @@ def test_dashboard_link_shows_the_number_of_findings(
         ),
     ],
 )
-def test_text_names_a_limited_number_of_subjects(findings: list[Finding], subjects: str) -> None:
+def test_notification_names_a_limited_number_of_nodes_or_keys(findings: list[Finding], subjects: str) -> None:
     assert f": {subjects}" in format_notification(findings[0].kind, findings)
 
 
 @pytest.mark.parametrize("kind", FindingKind)
-def test_every_kind_has_a_short_text(kind: FindingKind) -> None:
+def test_notification_is_short_for_every_kind_of_finding(kind: FindingKind) -> None:
     text = format_notification(kind, [Finding(5, kind, "x" * 5000)])
     assert "configdb-sync watch --last" in text
     assert len(text) < 300

@@ -34,13 +34,14 @@ def open_database(cli: CommandLine) -> Iterator[Database]:
 
 
 def run_watch(cli: CommandLine, nodes_dir: Path, *options: object, code: ExitCode) -> list[dict[str, Any]]:
+    """Run ``watch``, check its exit code, and return the environments from its JSON output."""
     result = cli("watch", "--from", nodes_dir, "-f", "json", *options)
     assert result.code == code, result.out + result.err
     environments: list[dict[str, Any]] = result.json["environments"]
     return environments
 
 
-def list_kinds(environment: dict[str, Any]) -> list[str]:
+def list_finding_labels(environment: dict[str, Any]) -> list[str]:
     """Return each finding of an environment as ``<kind> <node>``."""
     return [f"{finding['kind']} {finding['node']}".strip() for finding in environment["findings"]]
 
@@ -101,8 +102,8 @@ def test_failing_environment_does_not_affect_others(synced_cli: CommandLine, nod
     assert synced_cli("sync", "--env", 6, "--from", create_node_trees(tmp_path / "six", "7", env=6)).code == ExitCode.OK
     edit_node_file(nodes_dir)
     first_environment, second_environment = run_watch(synced_cli, nodes_dir, code=ExitCode.PARTIAL)
-    assert list_kinds(first_environment) == ["drift 1"]
-    assert list_kinds(second_environment) == ["node-failed 1", "node-failed 2", "node-failed 7"]
+    assert list_finding_labels(first_environment) == ["drift 1"]
+    assert list_finding_labels(second_environment) == ["node-failed 1", "node-failed 2", "node-failed 7"]
 
 
 def test_suggested_command_names_the_environment_of_its_finding(synced_cli: CommandLine) -> None:
@@ -110,7 +111,7 @@ def test_suggested_command_names_the_environment_of_its_finding(synced_cli: Comm
     assert "`configdb-sync node forget --env 5`" in synced_cli("watch").out
 
 
-def test_configdb_outage_is_a_finding_and_resolves_nothing(synced_cli: CommandLine, nodes_dir: Path) -> None:
+def test_configdb_outage_is_a_finding_and_keeps_other_findings_open(synced_cli: CommandLine, nodes_dir: Path) -> None:
     edit_node_file(nodes_dir)
     run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
 
@@ -119,12 +120,12 @@ def test_configdb_outage_is_a_finding_and_resolves_nothing(synced_cli: CommandLi
 
     synced_cli.interceptor = raise_unavailable
     (environment,) = run_watch(synced_cli, nodes_dir, code=ExitCode.CONFIGDB)
-    assert list_kinds(environment) == ["configdb-unavailable", "drift 1"]
+    assert list_finding_labels(environment) == ["configdb-unavailable", "drift 1"]
     assert environment["outcome"] == "CONFIGDB"
     assert environment["nodes"] == 2, "the count of the last successful round is kept"
     synced_cli.interceptor = None
     (environment,) = run_watch(synced_cli, nodes_dir, code=ExitCode.DRIFT)
-    assert list_kinds(environment) == ["drift 1"]
+    assert list_finding_labels(environment) == ["drift 1"]
 
 
 def test_bus_outage_is_a_finding(synced_cli: CommandLine, tmp_path: Path) -> None:
@@ -279,7 +280,9 @@ def test_apply_reports_what_it_changed(synced_cli: CommandLine) -> None:
     assert "use_syslog" in synced_cli(*suggested_arguments).out
 
 
-def test_env_and_source_have_defaults(synced_cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_environments_and_sources_default_to_those_of_earlier_syncs(
+    synced_cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def list_outcomes(*options: str) -> dict[int, str]:
         environments = synced_cli("watch", "-f", "json", *options).json["environments"]
         return {environment["environment"]: environment["outcome"] for environment in environments}

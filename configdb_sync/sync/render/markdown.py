@@ -53,7 +53,7 @@ def render_plan_markdown(plan: Plan, *, brief: bool = False) -> Iterator[str]:
         f" {format_count(plan.writes, 'file')} to write. Digest {format_code(plan.digest)}"
     )
     yield from _render_environment_change(plan.environment_change)
-    yield from _render_groups(plan.nodes) if brief else _render_nodes(plan.nodes)
+    yield from _render_change_groups(plan.nodes) if brief else _render_nodes(plan.nodes)
     yield from _render_section("Notes", append_node_ids(find_shared_notes(plan.nodes, min_nodes=1 if brief else 2)))
     yield from _render_section("Warnings", format_warnings(plan.nodes, plan.warnings))
     yield from _render_section("Nodes not found", plan.missing_ids)
@@ -72,7 +72,7 @@ def render_report_markdown(report: Report) -> Iterator[str]:
     )
     yield from _render_environment_change(report.environment_change)
     applied_plans = [
-        replace(node.plan, changes=tuple(filter(_has_effect, node.applied_changes)), moves=node.applied_moves)
+        replace(node.plan, changes=tuple(filter(_uploads_or_writes, node.applied_changes)), moves=node.applied_moves)
         for node in report.nodes
     ]
     yield from _render_nodes(applied_plans)
@@ -84,7 +84,7 @@ def render_report_markdown(report: Report) -> Iterator[str]:
     yield from _render_footer(applied_plans, report.problems, report.unsafe_digest)
 
 
-def _has_effect(change: DocumentChange) -> bool:
+def _uploads_or_writes(change: DocumentChange) -> bool:
     return change.uploads_values or change.file_action is not FileAction.NONE
 
 
@@ -96,25 +96,25 @@ def _render_environment_change(change: EnvironmentChange) -> Iterator[str]:
         yield f"{action} in ConfigDB: data sources {names} in component {format_code(change.component)}"
 
 
-def _render_nodes(nodes: Sequence[NodePlan]) -> Iterator[str]:
-    shared_notes = find_shared_notes(nodes)
-    notes = {node.node: [note for note in collect_notes(node) if note not in shared_notes] for node in nodes}
-    listed_nodes = [node for node in nodes if node.changes or notes[node.node]]
-    for node in listed_nodes[:MAX_NODES]:
+def _render_nodes(plans: Sequence[NodePlan]) -> Iterator[str]:
+    shared_notes = find_shared_notes(plans)
+    notes_by_node = {plan.node: [note for note in collect_notes(plan) if note not in shared_notes] for plan in plans}
+    listed_plans = [plan for plan in plans if plan.changes or notes_by_node[plan.node]]
+    for plan in listed_plans[:MAX_NODES]:
         yield ""
-        yield f"### Node {format_code(node.node)}{f' ({format_code(node.fqdn)})' if node.fqdn else ''}"
+        yield f"### Node {format_code(plan.node)}{f' ({format_code(plan.fqdn)})' if plan.fqdn else ''}"
         yield ""
-        for change in node.changes:
+        for change in plan.changes:
             yield from _render_document_change(change)
-        for note in notes[node.node]:
+        for note in notes_by_node[plan.node]:
             yield f"- note: {format_code(note)}"
-    if len(listed_nodes) > MAX_NODES:
+    if len(listed_plans) > MAX_NODES:
         yield ""
-        yield f"... and {format_count(len(listed_nodes) - MAX_NODES, 'more node')}."
+        yield f"... and {format_count(len(listed_plans) - MAX_NODES, 'more node')}."
 
 
-def _render_groups(nodes: Sequence[NodePlan]) -> Iterator[str]:
-    for group in group_changes(nodes):
+def _render_change_groups(plans: Sequence[NodePlan]) -> Iterator[str]:
+    for group in group_changes(plans):
         yield ""
         yield f"### {format_code(group.name)}: {group.action}"
         yield ""
@@ -145,9 +145,9 @@ def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
 
 
 def _render_footer(
-    nodes: Sequence[NodePlan], problems: Sequence[ConfigDBSyncError], unsafe_digest: str | None
+    plans: Sequence[NodePlan], problems: Sequence[ConfigDBSyncError], unsafe_digest: str | None
 ) -> Iterator[str]:
-    yield from _render_section("Overrides moved out of directory documents", format_override_moves(nodes))
+    yield from _render_section("Overrides moved out of directory documents", format_override_moves(plans))
     yield from _render_section("Problems", [str(problem) for problem in problems])
     if unsafe_digest:
         yield ""

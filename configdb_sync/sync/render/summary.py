@@ -39,13 +39,13 @@ class ChangeGroup:
         return [(text, [] if len(node_ids) == len(self.nodes) else node_ids) for text, node_ids in changes]
 
 
-def group_changes(nodes: Iterable[NodePlan]) -> list[ChangeGroup]:
+def group_changes(plans: Iterable[NodePlan]) -> list[ChangeGroup]:
     """Group the nodes' changes by document and action, in order of first appearance."""
     groups: dict[tuple[str, str], ChangeGroup] = {}
-    for node in nodes:
-        for document in node.changes:
+    for plan in plans:
+        for document in plan.changes:
             for name, action, changes in _list_actions(document):
-                groups.setdefault((name, action), ChangeGroup(name, action)).add(node.node, changes)
+                groups.setdefault((name, action), ChangeGroup(name, action)).add(plan.node, changes)
     return list(groups.values())
 
 

@@ -31,21 +31,21 @@ _COMPLETED_WRITE_ACTIONS = {FileAction.REPLACE: "wrote", FileAction.CREATE: "cre
 def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
     """Yield the lines of a plan. With ``brief``, identical changes are grouped instead of listed by node."""
     yield (
-        f"Plan for {_format_subject(plan)}: {format_count(len(plan.nodes), 'node')},"
+        f"Plan for {_format_environment_and_source(plan)}: {format_count(len(plan.nodes), 'node')},"
         f" {format_count(plan.uploads, 'document')} to upload, {format_count(plan.writes, 'file')} to write"
     )
     yield from _render_environment_change(plan.environment_change, "will create", "will add")
     shared_notes = find_shared_notes(plan.nodes, min_nodes=1 if brief else 2)
     if brief:
-        yield from _render_groups(group_changes(plan.nodes))
+        yield from _render_change_groups(group_changes(plan.nodes))
     else:
         for node in plan.nodes:
-            if _has_details(node, shared_notes):
+            if _has_changes_or_own_notes(node, shared_notes):
                 yield ""
                 yield _format_node_heading(node)
                 for change in node.changes:
                     yield from _render_document_change(change, "upload", WRITE_ACTIONS)
-                yield from _render_notes(node, shared_notes)
+                yield from _render_own_notes(node, shared_notes)
     yield from _render_unchanged_nodes([node for node in plan.nodes if _is_unchanged(node, shared_notes)])
     yield from _render_section("Notes:", append_node_ids(shared_notes))
     yield from _render_section("Overrides to move out of directory documents:", format_override_moves(plan.nodes))
@@ -62,7 +62,7 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
 def render_report_text(report: Report, *, brief: bool = False) -> Iterator[str]:
     """Yield the lines of a report, ending with the outcome. With ``brief``, an idle run has at most three lines."""
     yield (
-        f"Synced {_format_subject(report)}: {format_count(len(report.nodes), 'node')},"
+        f"Synced {_format_environment_and_source(report)}: {format_count(len(report.nodes), 'node')},"
         f" {format_count(report.uploads, 'document')} uploaded, {format_count(report.writes, 'file')} written"
         f" in {report.seconds:.1f} s"
     )
@@ -70,7 +70,7 @@ def render_report_text(report: Report, *, brief: bool = False) -> Iterator[str]:
     yield f"Run {report.run_id}: {summarize_outcome(report)}"
 
 
-def _format_subject(result: Plan | Report) -> str:
+def _format_environment_and_source(result: Plan | Report) -> str:
     source = f" from {sanitize_line(result.default_source)}" if result.default_source else ""
     return f"environment {result.environment}{source}"
 
@@ -97,12 +97,12 @@ def _render_report_details(report: Report) -> Iterator[str]:
     yield from _render_environment_change(report.environment_change, "created", "added")
     shared_notes = find_shared_notes(node.plan for node in report.nodes)
     for node in report.nodes:
-        if _has_details(node.plan, shared_notes):
+        if _has_changes_or_own_notes(node.plan, shared_notes):
             yield ""
             yield _format_node_heading(node.plan)
             for change in node.applied_changes:
                 yield from _render_document_change(change, "uploaded", _COMPLETED_WRITE_ACTIONS)
-            yield from _render_notes(node.plan, shared_notes)
+            yield from _render_own_notes(node.plan, shared_notes)
     yield from _render_unchanged_nodes(
         [node.plan for node in report.nodes if _is_unchanged(node.plan, shared_notes) and not node.problems]
     )
@@ -129,13 +129,13 @@ def summarize_outcome(report: Report) -> str:
         "not found": report.missing_ids,
         "skipped": [node_id for node_id in skipped_ids if node_id not in report.missing_ids],
     }
-    omissions = "".join(f"; {format_node_ids(ids)} {label}" for label, ids in omitted_ids.items() if ids)
+    omitted_text = "".join(f"; {format_node_ids(ids)} {label}" for label, ids in omitted_ids.items() if ids)
     if not failed_ids:
-        return f"{format_count(synced_count, 'node')} in sync{omissions}." if omissions else "all in sync."
-    others = "; the others are in sync" if synced_count else ""
+        return f"{format_count(synced_count, 'node')} in sync{omitted_text}." if omitted_text else "all in sync."
+    others_text = "; the others are in sync" if synced_count else ""
     return (
-        f"{format_count(len(failed_ids), 'node')} with problems ({format_names(failed_ids)}){omissions}{others}."
-        " It is safe to sync again."
+        f"{format_count(len(failed_ids), 'node')} with problems ({format_names(failed_ids)})"
+        f"{omitted_text}{others_text}. It is safe to sync again."
     )
 
 
@@ -151,16 +151,16 @@ def _render_environment_change(change: EnvironmentChange, create_verb: str, add_
         yield f"ConfigDB: {add_verb} data sources {names} (component {change.component})"
 
 
-def _has_details(node: NodePlan, shared_notes: Collection[str]) -> bool:
-    return bool(node.changes) or any(note not in shared_notes for note in collect_notes(node))
+def _has_changes_or_own_notes(plan: NodePlan, shared_notes: Collection[str]) -> bool:
+    return bool(plan.changes) or any(note not in shared_notes for note in collect_notes(plan))
 
 
-def _is_unchanged(node: NodePlan, shared_notes: Collection[str]) -> bool:
-    return not _has_details(node, shared_notes) and not node.problems and not node.moves
+def _is_unchanged(plan: NodePlan, shared_notes: Collection[str]) -> bool:
+    return not _has_changes_or_own_notes(plan, shared_notes) and not plan.problems and not plan.moves
 
 
-def _format_node_heading(node: NodePlan) -> str:
-    return sanitize_line(f"node {node.node} ({node.fqdn})" if node.fqdn else f"node {node.node}")
+def _format_node_heading(plan: NodePlan) -> str:
+    return sanitize_line(f"node {plan.node} ({plan.fqdn})" if plan.fqdn else f"node {plan.node}")
 
 
 def _render_document_change(
@@ -185,13 +185,13 @@ def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
         yield f"    ... and {len(changes) - MAX_CHANGES} more"
 
 
-def _render_notes(node: NodePlan, shared_notes: Collection[str]) -> Iterator[str]:
-    for note in collect_notes(node):
+def _render_own_notes(plan: NodePlan, shared_notes: Collection[str]) -> Iterator[str]:
+    for note in collect_notes(plan):
         if note not in shared_notes:
             yield f"  note: {sanitize_line(note)}"
 
 
-def _render_groups(groups: Iterable[ChangeGroup]) -> Iterator[str]:
+def _render_change_groups(groups: Iterable[ChangeGroup]) -> Iterator[str]:
     for group in groups:
         yield ""
         yield f"{sanitize_line(group.name)}: {group.action} ({format_node_ids(group.nodes)})"
@@ -202,10 +202,10 @@ def _render_groups(groups: Iterable[ChangeGroup]) -> Iterator[str]:
             yield f"    ... and {len(changes) - MAX_CHANGES} more"
 
 
-def _render_unchanged_nodes(nodes: Sequence[NodePlan]) -> Iterator[str]:
-    if nodes:
+def _render_unchanged_nodes(plans: Sequence[NodePlan]) -> Iterator[str]:
+    if plans:
         yield ""
-        yield f"Nothing to do on {format_count(len(nodes), 'node')}: {format_names([node.node for node in nodes])}"
+        yield f"Nothing to do on {format_count(len(plans), 'node')}: {format_names([node.node for node in plans])}"
 
 
 def _render_section(title: str, lines: Sequence[str]) -> Iterator[str]:

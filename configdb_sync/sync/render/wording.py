@@ -15,9 +15,9 @@ from configdb_sync.sync.plan import DocumentChange, NodePlan
 _MAX_PROVENANCE_LENGTH = 200
 
 
-def format_count(number: int, noun: str) -> str:
+def format_count(count: int, noun: str) -> str:
     """Return a number with a noun, such as ``1 node`` or ``2 nodes``."""
-    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
+    return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
 
 
 def format_printable_key(path: Sequence[str]) -> str:
@@ -27,8 +27,8 @@ def format_printable_key(path: Sequence[str]) -> str:
 
 def format_leaf_change(change: LeafChange) -> str:
     """Return a line such as ``~ debug: false -> true``, followed by the rule that causes the change, if any."""
-    values = " -> ".join(text for text in (change.before, change.after) if text is not None)
-    line = f"{change.sign} {format_printable_key(change.path)}: {values}"
+    values_text = " -> ".join(text for text in (change.before, change.after) if text is not None)
+    line = f"{change.sign} {format_printable_key(change.path)}: {values_text}"
     if change.provenance is not None:
         line += f" (override {sanitize_line(str(change.provenance), _MAX_PROVENANCE_LENGTH)})"
     return line
@@ -40,20 +40,20 @@ def format_upload_size(change: DocumentChange) -> str:
     return f"{format_count(count, 'key')} (first upload)" if change.is_first_upload else format_count(count, "change")
 
 
-def collect_notes(node: NodePlan) -> list[str]:
+def collect_notes(plan: NodePlan) -> list[str]:
     """Return a node's notes, including one about its undeclared files."""
-    notes = list(node.notes)
-    if node.undeclared_files:
-        notes.append(f"not a data source, ignored: {', '.join(node.undeclared_files)}")
+    notes = list(plan.notes)
+    if plan.undeclared_files:
+        notes.append(f"not a data source, ignored: {', '.join(plan.undeclared_files)}")
     return notes
 
 
-def find_shared_notes(nodes: Iterable[NodePlan], min_nodes: int = 2) -> dict[str, list[str]]:
+def find_shared_notes(plans: Iterable[NodePlan], min_nodes: int = 2) -> dict[str, list[str]]:
     """Return the notes that at least ``min_nodes`` nodes have, with the IDs of those nodes."""
     node_ids_by_note: dict[str, list[str]] = defaultdict(list)
-    for node in nodes:
-        for note in dict.fromkeys(collect_notes(node)):
-            node_ids_by_note[note].append(node.node)
+    for plan in plans:
+        for note in dict.fromkeys(collect_notes(plan)):
+            node_ids_by_note[note].append(plan.node)
     return {note: node_ids for note, node_ids in node_ids_by_note.items() if len(node_ids) >= min_nodes}
 
 
@@ -62,25 +62,25 @@ def format_node_ids(node_ids: Sequence[str]) -> str:
     return f"node{'' if len(node_ids) == 1 else 's'} {format_names(node_ids)}"
 
 
-def append_node_ids(lines: Mapping[str, Sequence[str]]) -> list[str]:
+def append_node_ids(node_ids_by_line: Mapping[str, Sequence[str]]) -> list[str]:
     """Append to each line the IDs of the nodes that it concerns."""
-    return [f"{text} ({format_node_ids(node_ids)})" for text, node_ids in lines.items()]
+    return [f"{text} ({format_node_ids(node_ids)})" for text, node_ids in node_ids_by_line.items()]
 
 
-def format_override_moves(nodes: Sequence[NodePlan]) -> list[str]:
+def format_override_moves(plans: Sequence[NodePlan]) -> list[str]:
     """Return a line for each override in a directory document, with its destination or the reason why it stays."""
-    node_ids: dict[str, list[str]] = defaultdict(list)
-    move_origins = {(move.directory, move.stem, move.source_path) for node in nodes for move in node.moves}
-    for node in nodes:
-        for move in node.moves:
-            node_ids[_format_move(move)].append(node.node)
-        for override in node.stranded_overrides:
+    node_ids_by_line: dict[str, list[str]] = defaultdict(list)
+    move_origins = {(move.directory, move.stem, move.source_path) for plan in plans for move in plan.moves}
+    for plan in plans:
+        for move in plan.moves:
+            node_ids_by_line[_format_move(move)].append(plan.node)
+        for override in plan.stranded_overrides:
             # An override that matches no file of one node may belong to another node.
             if (override.directory, override.stem, override.level_path) not in move_origins:
                 key = format_printable_key([override.directory, override.stem])
                 text = f"{key} at {override.level_path} cannot be moved and reaches no node: {override.reason}"
-                node_ids[text].append(node.node)
-    return append_node_ids(node_ids)
+                node_ids_by_line[text].append(plan.node)
+    return append_node_ids(node_ids_by_line)
 
 
 def _format_move(move: OverrideMove) -> str:
@@ -92,10 +92,10 @@ def _format_move(move: OverrideMove) -> str:
     return f"{text}: {', '.join(map(repr, move.content))}"
 
 
-def format_warnings(nodes: Iterable[NodePlan], environment_warnings: Iterable[OverrideWarning] = ()) -> list[str]:
+def format_warnings(plans: Iterable[NodePlan], environment_warnings: Iterable[OverrideWarning] = ()) -> list[str]:
     """Return a line for each of the nodes' override warnings, with the node IDs, and then the remaining warnings."""
-    node_ids: dict[str, list[str]] = defaultdict(list)
-    for node in nodes:
-        for warning in node.warnings:
-            node_ids[warning.message].append(node.node)
-    return [*append_node_ids(node_ids), *(warning.message for warning in environment_warnings)]
+    node_ids_by_message: dict[str, list[str]] = defaultdict(list)
+    for plan in plans:
+        for warning in plan.warnings:
+            node_ids_by_message[warning.message].append(plan.node)
+    return [*append_node_ids(node_ids_by_message), *(warning.message for warning in environment_warnings)]
