@@ -61,7 +61,7 @@ def snapshot_tree(root: Path) -> dict[str, tuple[object, ...]]:
 
 def get_permissions(entry: tuple[object, ...]) -> tuple[object, ...]:
     """Return the mode, owner and group from an entry of a ``snapshot_tree``."""
-    mode, owner, group, _content = entry
+    mode, owner, group, *_ = entry
     return mode, owner, group
 
 
