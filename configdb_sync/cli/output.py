@@ -184,21 +184,21 @@ class LineProgress:
     def __exit__(self, *_: object) -> None:
         pass
 
-    def on_start(self, nodes: int) -> None:
+    def on_start(self, node_count: int) -> None:
         """Reset the count for a run on this many nodes."""
-        self._total, self._done_count, self._last_step = nodes, 0, 0
+        self._total, self._done_count, self._last_step = node_count, 0, 0
 
-    def on_node_done(self, node: str, problems: int, *, has_changes: bool) -> None:
+    def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
         """Count a finished node. Print a line if it has problems, and another after each tenth of the nodes.
 
         Nothing is printed until some node has had changes or problems.
         """
         self._done_count += 1
-        self._is_idle = self._is_idle and not problems and not has_changes
+        self._is_idle = self._is_idle and not problem_count and not has_changes
         if self._quiet or self._is_idle:
             return
-        if problems and self._show_problems:
-            print(f"node {node}: {problems} problem{'s' if problems > 1 else ''}", file=sys.stderr)
+        if problem_count and self._show_problems:
+            print(f"node {node_id}: {problem_count} problem{'s' if problem_count > 1 else ''}", file=sys.stderr)
         step = self._done_count * _MAX_PROGRESS_LINES // self._total if self._total else 0
         if step > self._last_step and self._total > _MAX_PROGRESS_LINES:
             self._last_step = step
@@ -248,15 +248,15 @@ class BarProgress:
     def __exit__(self, *_: object) -> None:
         self._bar.stop()
 
-    def on_start(self, nodes: int) -> None:
+    def on_start(self, node_count: int) -> None:
         """Show an empty bar for this many nodes."""
         if self._task is not None:
             self._bar.remove_task(self._task)
-        self._task = self._bar.add_task("nodes", total=nodes)
+        self._task = self._bar.add_task("nodes", total=node_count)
 
-    def on_node_done(self, node: str, problems: int, *, has_changes: bool) -> None:
+    def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
         """Advance the bar."""
-        self._failed_count += bool(problems)
+        self._failed_count += bool(problem_count)
         if self._task is not None:
             suffix = f" ({self._failed_count} with problems)" if self._failed_count else ""
             self._bar.update(self._task, advance=1, description=f"nodes{suffix}")
