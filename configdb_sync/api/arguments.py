@@ -46,7 +46,7 @@ class Selection(NamedTuple):
     roles: tuple[str, ...] = ()
 
     @property
-    def is_all(self) -> bool:
+    def selects_all_nodes(self) -> bool:
         """Whether there are neither names nor roles, which selects all nodes."""
         return not self.names and not self.roles
 

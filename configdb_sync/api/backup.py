@@ -11,7 +11,7 @@ from configdb_sync.backup.archive import BackupManifest
 
 def create_backup(session: Session, path: Path) -> BackupManifest:
     """Write the databases, tokens and keys to a new file, and return its manifest. Raises ``StateError``."""
-    return state_copy.create_backup(path.absolute(), _locate_files(session), session.clock.now())
+    return state_copy.create_backup(path.absolute(), _locate_state_files(session), session.clock.now())
 
 
 def restore_backup(session: Session, path: Path, *, replace: bool = False) -> BackupManifest:
@@ -19,14 +19,14 @@ def restore_backup(session: Session, path: Path, *, replace: bool = False) -> Ba
     return state_copy.restore_backup(
         path,
         session.state.path,
-        _locate_files(session),
+        _locate_state_files(session),
         replace=replace,
         wait=session.settings.wait,
         clock=session.clock,
     )
 
 
-def _locate_files(session: Session) -> state_copy.StateFiles:
+def _locate_state_files(session: Session) -> state_copy.StateFiles:
     return state_copy.locate_state_files(
         session.state, session.database_url, session.configdb_database_url, session.settings.key_file
     )

@@ -60,9 +60,9 @@ class Suggestions:
         """Return the roles of the nodes."""
         return list(list_roles(self._inventory.nodes))
 
-    def iter_levels(self, parent: Level = None) -> Iterator[str]:
-        """Yield ``name=value`` for the hierarchy levels that ``parent`` does not specify yet."""
-        parent_names = {name for name, _ in parse_level(parent)}
+    def iter_levels(self, parent_level: Level = None) -> Iterator[str]:
+        """Yield ``name=value`` for the hierarchy levels that ``parent_level`` does not specify yet."""
+        parent_names = {name for name, _ in parse_level(parent_level)}
         with self._open_client() as client:
             for name in require_environment(client, self._environment_id).levels:
                 if name not in parent_names:
@@ -72,12 +72,12 @@ class Suggestions:
     def list_data_sources(self) -> list[str]:
         """Return the names of the data sources."""
         with self._open_client() as client:
-            return sorted(self._get_definition_ids(client))
+            return sorted(self._get_definition_ids_by_data_source(client))
 
     def iter_keys(
-        self, parent: str, *, data_source: str | None, level: Level, nodes: Sequence[str], roles: Sequence[str]
+        self, parent_key: str, *, data_source: str | None, level: Level, nodes: Sequence[str], roles: Sequence[str]
     ) -> Iterator[str]:
-        """Yield the keys directly below the key ``parent``, or the top-level keys if it is empty.
+        """Yield the keys directly below the key ``parent_key``, or the top-level keys if it is empty.
 
         They are read at ``level``, or else on the first selected node, from one data source or from all.
         """
@@ -86,14 +86,14 @@ class Suggestions:
         else:
             level_path = self._inventory.select(nodes, roles)[0].levels
         with self._open_client() as client:
-            definition_ids = self._get_definition_ids(client)
+            definition_ids = self._get_definition_ids_by_data_source(client)
             for definition_id in [definition_ids[data_source]] if data_source else definition_ids.values():
                 document = client.get_effective(self._environment_id, level_path, definition_id)
-                block = get_value(document, parse_key(parent) if parent else ())
+                block = get_value(document, parse_key(parent_key) if parent_key else ())
                 for key in block if isinstance(block, dict) else ():
                     # Skip segments that need quotes, because the shell would strip them.
                     if format_key([key]) == key and key.isprintable():
-                        yield f"{parent}.{key}" if parent else key
+                        yield f"{parent_key}.{key}" if parent_key else key
 
     def list_run_ids(self) -> list[str]:
         """Return the IDs of recent runs, newest first."""
@@ -125,12 +125,13 @@ class Suggestions:
             levels = self.session.settings.levels
             return load_inventory(client, self._environment_id, levels=levels, data_sources=(), fqdns=fqdns)
 
-    def _get_definition_ids(self, client: ConfigDBClient) -> dict[str, int]:
+    def _get_definition_ids_by_data_source(self, client: ConfigDBClient) -> dict[str, int]:
         definitions = client.get_definitions(require_environment(client, self._environment_id))
         return {name: definition.id for name, definition in definitions.items() if name != RECORDS_DATA_SOURCE}
 
     @contextmanager
     def _open_database(self) -> Iterator[Database]:
+        """Yield the state database without creating or migrating it. Raises ``LookupError`` if it is missing."""
         self._require_database(self.session.settings.database, STATE_DATABASE_NAME)
         database = Database(self.session.database_url, description="the state database", outage_timeout=0)
         with closing(database):
@@ -138,6 +139,7 @@ class Suggestions:
 
     @contextmanager
     def _open_client(self) -> Iterator[ConfigDBClient]:
+        """Yield a ConfigDB client that does not retry. Raises ``LookupError`` if it would change a database."""
         if self.session.settings.configdb == EMBEDDED:
             self._require_database(self.session.settings.configdb_database, CONFIGDB_DATABASE_NAME)
             if not is_schema_current(self.session.configdb_database_url, SCHEMA, description="ConfigDB"):
@@ -145,12 +147,12 @@ class Suggestions:
         with self.session.open_client(policy=RetryPolicy(attempts=1)) as client:
             yield client
 
-    def _require_database(self, raw_url: str | None, default_name: str) -> None:
+    def _require_database(self, raw_url: str | None, default_file_name: str) -> None:
         """Raise ``LookupError`` if the database is an SQLite file that does not exist yet."""
         if raw_url is None:
-            path = locate_state(self.session.settings.state, os.environ, is_root=os.geteuid() == 0) / default_name
+            path = locate_state(self.session.settings.state, os.environ, is_root=os.geteuid() == 0) / default_file_name
         else:
-            url = parse_database_url(raw_url, default_name)
+            url = parse_database_url(raw_url, default_file_name)
             if url.get_backend_name() != "sqlite":
                 return
             path = Path(url.database or "")

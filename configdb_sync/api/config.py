@@ -22,7 +22,7 @@ from configdb_sync.overrides.raw_documents import RawDocuments, RawResult
 from configdb_sync.overrides.rules import DamagedRulesError, mask_records
 from configdb_sync.overrides.validation import Secret, check_value, unwrap_value
 
-_KINDS = (VALUES, OVERRIDES)
+_DOCUMENT_KINDS = (VALUES, OVERRIDES)
 
 
 @dataclass(frozen=True)
@@ -43,8 +43,8 @@ class Config:
         Secrets are masked only in the ``records`` data source. Raises ``NoSuchKeyError``.
         """
         path = () if key is None else parse_key(key)
-        _check_kind(kind)
-        with self._open() as documents:
+        _check_document_kind(kind)
+        with self._open_documents() as documents:
             client = documents.manager.storage.client
             address = documents.locate(documents.resolve_levels(parse_level(level), allow_new=True), data_source)
             document = (
@@ -53,7 +53,7 @@ class Config:
                 else client.get_effective(address.env, address.levels, address.definition)
             )
             try:
-                return edits.get_value(_mask_if_records(documents, data_source, document), path)
+                return edits.get_value(_mask_secrets_in_records(documents, data_source, document), path)
             except edits.NoSuchKeyError as error:
                 documents.resolve_levels(parse_level(level))  # If the node does not exist, raise that error instead.
                 raise changes.add_location_to_error(error, address) from None
@@ -62,19 +62,23 @@ class Config:
         self, data_source: str, key: Key | None = None, *, level: Level = None
     ) -> dict[str, tuple[Json, str]]:
         """Return the effective value of ``key``, or of each top-level key, and the level that it comes from."""
-        with self._open() as documents:
+        with self._open_documents() as documents:
             address = documents.locate(documents.resolve_levels(parse_level(level), allow_new=True), data_source)
-            lookup = documents.manager.storage.client.lookup(address.env, address.levels, address.definition)
-            values = _mask_if_records(documents, data_source, {name: value for name, (value, _) in lookup.items()})
+            values_and_origins = documents.manager.storage.client.lookup(
+                address.env, address.levels, address.definition
+            )
+            values = _mask_secrets_in_records(
+                documents, data_source, {name: value for name, (value, _) in values_and_origins.items()}
+            )
         if key is None:
-            return {name: (values[name], origin) for name, (_, origin) in lookup.items()}
+            return {name: (values[name], origin) for name, (_, origin) in values_and_origins.items()}
         path = parse_key(key)
-        _, origin = lookup[path[0]]
+        _, origin = values_and_origins[path[0]]
         return {format_key(path): (edits.get_value(values, path), origin)}
 
     def resolve_level(self, level: Level) -> LevelPath:
         """Return the complete path of a level, which need not exist yet."""
-        with self._open() as documents:
+        with self._open_documents() as documents:
             return documents.resolve_levels(parse_level(level), allow_new=True)
 
     def set(
@@ -91,11 +95,11 @@ class Config:
         dry_run: bool = False,
     ) -> RawResult:
         """Set one of a level's values, or all of them if ``key`` is None. See ``override`` for the options."""
-        with self._open(lock=not dry_run) as documents, _suggest_new_node():
-            levels = _resolve_target_levels(documents, level, new_node=new_node)
+        with self._open_documents(lock=not dry_run) as documents, _add_new_node_hint():
+            level_paths = _resolve_target_levels(documents, level, new_node=new_node)
             return _write_assignments(
                 documents,
-                levels,
+                level_paths,
                 data_source,
                 VALUES,
                 [(key, value)],
@@ -118,7 +122,7 @@ class Config:
         """Delete one of a level's values, or all of them."""
         _require_key_or_all_keys(VALUES, has_key=key is not None, all_keys=all_keys)
         path = None if key is None else parse_key(key)
-        with self._open(lock=not dry_run) as documents:
+        with self._open_documents(lock=not dry_run) as documents:
             (levels,) = _resolve_target_levels(documents, level, new_node=not documents.can_list_levels)
             return raw_edits.delete_value(
                 documents, documents.locate(levels, data_source), path, reason=reason, dry_run=dry_run
@@ -150,11 +154,11 @@ class Config:
             dry_run: Validate and return the result, but change nothing.
         """
         pairs = list(values.items()) if isinstance(values, Mapping) else values
-        with self._open(lock=not dry_run) as documents, _suggest_new_node():
-            levels = _resolve_target_levels(documents, level, node, role, new_node=new_node)
+        with self._open_documents(lock=not dry_run) as documents, _add_new_node_hint():
+            level_paths = _resolve_target_levels(documents, level, node, role, new_node=new_node)
             return _write_assignments(
                 documents,
-                levels,
+                level_paths,
                 data_source,
                 OVERRIDES,
                 pairs,
@@ -179,13 +183,16 @@ class Config:
         _require_key_or_all_keys(OVERRIDES, has_key=bool(keys), all_keys=all_keys)
         if all_keys:
             _require_data_source(data_source)
-        paths = [parse_key(key) for key in keys] or [()]
-        with self._open(lock=not dry_run) as documents:
-            levels = _resolve_target_levels(documents, level, node, role, new_node=not documents.can_list_levels)
-            return raw_edits.remove_overrides(documents, levels, data_source, paths, reason=reason, dry_run=dry_run)
+        key_paths = [parse_key(key) for key in keys] or [()]
+        with self._open_documents(lock=not dry_run) as documents:
+            level_paths = _resolve_target_levels(documents, level, node, role, new_node=not documents.can_list_levels)
+            return raw_edits.remove_overrides(
+                documents, level_paths, data_source, key_paths, reason=reason, dry_run=dry_run
+            )
 
     @contextmanager
-    def _open(self, *, lock: bool = False) -> Iterator[RawDocuments]:
+    def _open_documents(self, *, lock: bool = False) -> Iterator[RawDocuments]:
+        """Yield the environment's raw documents. ``lock`` holds the environment's lock meanwhile, for writing."""
         with open_manager(self.session, self.environment_id, lock=lock) as manager:
             yield RawDocuments(manager)
 
@@ -198,7 +205,7 @@ def _require_data_source(data_source: str | None) -> str:
 
 
 @contextmanager
-def _suggest_new_node() -> Iterator[None]:
+def _add_new_node_hint() -> Iterator[None]:
     """Add the option ``new_node`` to the hint of an ``UnknownNodeError``."""
     try:
         yield
@@ -208,9 +215,9 @@ def _suggest_new_node() -> Iterator[None]:
         ) from None
 
 
-def _check_kind(kind: str | None) -> None:
-    if kind not in {None, *_KINDS}:
-        raise SettingsError(f"{kind!r} is not a kind of document", hint=f"use {' or '.join(_KINDS)}")
+def _check_document_kind(kind: str | None) -> None:
+    if kind not in {None, *_DOCUMENT_KINDS}:
+        raise SettingsError(f"{kind!r} is not a kind of document", hint=f"use {' or '.join(_DOCUMENT_KINDS)}")
 
 
 def _require_key_or_all_keys(kind: str, *, has_key: bool, all_keys: bool) -> None:
@@ -218,7 +225,8 @@ def _require_key_or_all_keys(kind: str, *, has_key: bool, all_keys: bool) -> Non
         raise SettingsError("give either `key` or `all_keys`", hint=f"`all_keys` selects all {kind} of this level")
 
 
-def _mask_if_records(documents: RawDocuments, data_source: str, document: Document) -> Json:
+def _mask_secrets_in_records(documents: RawDocuments, data_source: str, document: Document) -> Json:
+    """Return the document, with secrets masked if it belongs to the ``records`` data source, which stores the rules."""
     if data_source != RECORDS_DATA_SOURCE:
         return document
     masker = documents.manager.masker
@@ -238,13 +246,13 @@ def _resolve_target_levels(
     if level is not None:
         raise SettingsError("`level` cannot be combined with `node` or `role`", hint="give only one of them")
     paths = [documents.resolve_levels(((inventory.addresses.node_level, name),), allow_new=new_node) for name in names]
-    paths += [member.levels for name in roles for member in inventory.find_by_role(name)]
+    paths += [role_node.levels for name in roles for role_node in inventory.find_by_role(name)]
     return list(dict.fromkeys(paths))
 
 
 def _write_assignments(
     documents: RawDocuments,
-    levels: Sequence[LevelPath],
+    level_paths: Sequence[LevelPath],
     data_source: str | None,
     kind: str,
     pairs: Sequence[tuple[Key | None, Json]],
@@ -263,15 +271,17 @@ def _write_assignments(
             raise SettingsError("a raw document holds only JSON values", hint="use Secret and REMOVE in rules")
         if key is None:
             if len(pairs) > 1:
-                raise SettingsError("both a whole data source and keys are given", hint="give only one of them")
+                raise SettingsError("a whole data source cannot be combined with keys", hint="give only one of them")
             source = _require_data_source(data_source)
             check_value((source,), value)
-            return raw_edits.replace_documents(documents, levels, source, kind, value, reason=reason, dry_run=dry_run)
+            return raw_edits.replace_documents(
+                documents, level_paths, source, kind, value, reason=reason, dry_run=dry_run
+            )
         path = parse_key(key)
         assignments.append(raw_edits.Assignment(path, *unwrap_value(path, value)))
     return raw_edits.set_keys(
         documents,
-        levels,
+        level_paths,
         data_source,
         kind,
         assignments,

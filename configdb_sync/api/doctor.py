@@ -76,13 +76,13 @@ class HealthCheck(msgspec.Struct, frozen=True):
 def list_settings(session: Session) -> list[SettingInfo]:
     """Return every setting, followed by the variables of the Keystone login."""
     settings = session.settings
-    rows = [
+    setting_infos = [
         SettingInfo(name, _redact_setting(name, getattr(settings, name)), settings.origins[name]) for name in PARSERS
     ]
     for name, value in sorted(settings.login.items()):
-        text = "(set, not shown)" if is_secret_name(name) else urls.redact_url(value)
-        rows.append(SettingInfo(name, text, settings.login_origins[name]))
-    return rows
+        shown_value = "(set, not shown)" if is_secret_name(name) else urls.redact_url(value)
+        setting_infos.append(SettingInfo(name, shown_value, settings.login_origins[name]))
+    return setting_infos
 
 
 def run_checks(
@@ -111,14 +111,16 @@ def run_checks(
         yield HealthCheck("nodes", "skipped", "not checked, because the broker failed" if uses_bus else "not used")
         return
     try:
-        nodes = _probe_nodes(session, environment_id, node, role, discovery_timeout)
+        node_results = _check_nodes(session, environment_id, node, role, discovery_timeout)
     except ConfigDBSyncError as error:
         yield _build_failed_check("nodes", error)
     else:
-        yield msgspec.structs.replace(_run_check("nodes", lambda: _summarize_nodes(nodes)), nodes=tuple(nodes))
+        summary_check = _run_check("nodes", lambda: _summarize_nodes(node_results))
+        yield msgspec.structs.replace(summary_check, nodes=tuple(node_results))
 
 
 def _redact_setting(name: str, value: Any) -> str:
+    """Return a setting's value for display, without the password if it is a URL."""
     if value is None or value == ():
         return "-"
     if name.endswith("database"):
@@ -146,12 +148,14 @@ def _build_failed_check(name: str, error: ConfigDBSyncError) -> HealthCheck:
 
 
 def _check_database(session: Session) -> str:
+    """Open the state database, and return its redacted URL. Raises ``StateError``."""
     with closing(session.open_database()) as database:
-        note = " (encrypted)" if database.cipher.enabled else ""
-    return _redact_setting("database", session.settings.database or session.state.database_url) + note
+        encryption_note = " (encrypted)" if database.cipher.enabled else ""
+    return _redact_setting("database", session.settings.database or session.state.database_url) + encryption_note
 
 
 def _check_keystone(session: Session) -> str | None:
+    """Log in to Keystone and return a description of the login, or None if Keystone is not used."""
     settings, environ = session.settings, session.environ
     if not environ.get("OS_AUTH_URL") and not environ.get("OS_CLOUD"):
         return None
@@ -167,6 +171,7 @@ def _check_keystone(session: Session) -> str | None:
 
 
 def _check_configdb(session: Session, environment_id: int | None) -> str:
+    """Connect to ConfigDB, and return a description of the server and of the environment, if one is given."""
     with session.open_client() as client:
         description = f"{client.get_capabilities().server_name} at {client.base_url.removesuffix(':')}"
         if session.settings.configdb_insecure:
@@ -180,13 +185,14 @@ def _check_configdb(session: Session, environment_id: int | None) -> str:
 
 
 def _check_nailgun(session: Session, environment_id: int | None) -> str | None:
+    """Connect to Nailgun and return its version and node count as text, or None if it is not configured."""
     client = session.connect_nailgun()
     if client is None:
         return None
     with client:
         version = client.get_version()
-        note = "" if version.auth_required else " (without authentication)"
-        description = f"Fuel {version.release} at {client.url}{note}"
+        auth_note = "" if version.auth_required else " (without authentication)"
+        description = f"Fuel {version.release} at {client.url}{auth_note}"
         if environment_id is None:
             return description
         nodes = client.list_nodes(environment_id)
@@ -207,7 +213,7 @@ def _is_bus_configured(session: Session) -> bool:
 
 
 def _check_brokers(session: Session) -> str:
-    """Check every broker in the pool. Raises ``SettingsError`` or ``BusError``."""
+    """Connect to every broker in the pool, and return a description. Raises ``SettingsError`` or ``BusError``."""
     bus_settings = sources.load_bus_settings(session.settings)
     descriptions, errors = [], []
     for host in bus_settings.hosts:
@@ -220,13 +226,13 @@ def _check_brokers(session: Session) -> str:
     return f"{', '.join(descriptions)} accepts user {bus_settings.hosts[0].user!r} and routes requests and replies"
 
 
-def _probe_nodes(
+def _check_nodes(
     session: Session, environment_id: int | None, node: Names | None, role: Names | None, discovery_timeout: float
 ) -> list[NodeHealth]:
     """Ping the nodes, and test the agents of the expected ones that reply. Raises ``BusError`` and selection errors."""
-    member_statuses = _fetch_member_statuses(session, environment_id)
+    statuses_by_node_id = _fetch_node_statuses(session, environment_id)
     selected_ids = Workspace.from_session(session).select_bus_identities(environment_id, node=node, role=role)
-    expected_ids = selected_ids or member_statuses
+    expected_ids = selected_ids or statuses_by_node_id
     with sources.open_bus(session.settings) as bus:
         replying_ids = bus.discover(timeout=discovery_timeout, expected=expected_ids or ())
         tested_ids = [
@@ -237,19 +243,19 @@ def _probe_nodes(
             and (expected_ids is None or node_id in expected_ids)
         ]
         timeout = min(session.settings.mco_timeout, _MAX_AGENT_TIMEOUT_SECONDS)
-        checks = check_over_bus(bus, tested_ids, timeout=timeout, now=lambda: session.clock.now().timestamp())
-    nodes = {node_id: NodeHealth(escape_name(node_id), "not-checked") for node_id in replying_ids}
-    nodes |= {check.node_id: _build_node_health(check, member_statuses or {}) for check in checks}
+        agent_checks = check_over_bus(bus, tested_ids, timeout=timeout, now=lambda: session.clock.now().timestamp())
+    health_by_id = {node_id: NodeHealth(escape_name(node_id), "not-checked") for node_id in replying_ids}
+    health_by_id |= {check.node_id: _build_node_health(check, statuses_by_node_id or {}) for check in agent_checks}
     for node_id in expected_ids or ():
-        if node_id not in nodes:
+        if node_id not in health_by_id:
             message = f"no reply within {discovery_timeout:g} s"
-            nodes[node_id] = NodeHealth(node_id, "no-reply", message=message, hint=_NO_REPLY_HINT)
+            health_by_id[node_id] = NodeHealth(node_id, "no-reply", message=message, hint=_NO_REPLY_HINT)
         elif node_id == MASTER_IDENTITY:
-            nodes[node_id] = NodeHealth(node_id, "ok")  # Nothing is synced to the master, so a reply is enough.
-    return [nodes[node_id] for node_id in sorted(nodes, key=natural_sort_key)]
+            health_by_id[node_id] = NodeHealth(node_id, "ok")  # Nothing is synced to the master, so a reply is enough.
+    return [health_by_id[node_id] for node_id in sorted(health_by_id, key=natural_sort_key)]
 
 
-def _fetch_member_statuses(session: Session, environment_id: int | None) -> dict[str, str | None] | None:
+def _fetch_node_statuses(session: Session, environment_id: int | None) -> dict[str, str | None] | None:
     """Return the Nailgun status of each node of an environment by ID, or None if its nodes are unknown.
 
     Without Nailgun, the IDs come from the master's files and every status is None.
@@ -268,34 +274,36 @@ def _fetch_member_statuses(session: Session, environment_id: int | None) -> dict
     return {node.uid: node.status for node in nodes if get_skip_reason(node) is None}
 
 
-def _build_node_health(check: NodeCheck, member_statuses: Mapping[str, str | None]) -> NodeHealth:
+def _build_node_health(check: NodeCheck, statuses_by_node_id: Mapping[str, str | None]) -> NodeHealth:
     if check.error is None:
         return NodeHealth(check.node_id, "ok", check.file_count, check.clock_offset)
-    if is_awaiting_deployment(check.error, member_statuses.get(check.node_id)):
+    if is_awaiting_deployment(check.error, statuses_by_node_id.get(check.node_id)):
         return NodeHealth(check.node_id, "not-deployed")
     return NodeHealth(check.node_id, "failed", message=check.error.message, hint=check.error.hint)
 
 
 def _summarize_nodes(all_nodes: Sequence[NodeHealth]) -> str:
     """Describe the nodes. Raises ``BusError`` if none replied, and ``NodeError`` if some cannot be synced."""
-    nodes = [node for node in all_nodes if node.result != "not-checked"]
+    checked_nodes = [node for node in all_nodes if node.result != "not-checked"]
     unchecked_ids = {node.node for node in all_nodes if node.result == "not-checked"} - {MASTER_IDENTITY}
-    if not unchecked_ids and all(node.result == "no-reply" for node in nodes):
+    if not unchecked_ids and all(node.result == "no-reply" for node in checked_nodes):
         raise BusError(
             "no node replied",
             hint="check that the nodes are powered on, and that mcollective runs on them with the master's psk",
         )
-    if failures := [node for node in nodes if node.result in {"failed", "no-reply"}]:
+    if failures := [node for node in checked_nodes if node.result in {"failed", "no-reply"}]:
         details = [f"node {node.node}: {node.message}" for node in failures[:_MAX_LISTED_NODES]]
         if len(failures) > _MAX_LISTED_NODES:
             details.append(f"and {len(failures) - _MAX_LISTED_NODES} more")
         raise NodeError(
-            f"{len(failures)} of {len(nodes)} nodes cannot be synced: {'; '.join(details)}", hint=failures[0].hint
+            f"{len(failures)} of {len(checked_nodes)} nodes cannot be synced: {'; '.join(details)}",
+            hint=failures[0].hint,
         )
-    parts = [f"{len(nodes)} replied, the required agents work, {sum(node.file_count for node in nodes)} settings files"]
-    if undeployed_count := sum(node.result == "not-deployed" for node in nodes):
-        parts.append(f"{undeployed_count} not deployed yet")
-    if skewed_nodes := [node for node in nodes if abs(node.clock_offset) > _MAX_CLOCK_SKEW_SECONDS]:
+    file_count = sum(node.file_count for node in checked_nodes)
+    summary_phrases = [f"{len(checked_nodes)} replied, the required agents work, {file_count} settings files"]
+    if undeployed_count := sum(node.result == "not-deployed" for node in checked_nodes):
+        summary_phrases.append(f"{undeployed_count} not deployed yet")
+    if skewed_nodes := [node for node in checked_nodes if abs(node.clock_offset) > _MAX_CLOCK_SKEW_SECONDS]:
         offsets = [f"node {node.node} by {node.clock_offset:+.0f} s" for node in skewed_nodes[:_MAX_LISTED_NODES]]
-        parts.append(f"clocks are off: {', '.join(offsets)}")
-    return "; ".join(parts)
+        summary_phrases.append(f"clocks are off: {', '.join(offsets)}")
+    return "; ".join(summary_phrases)

@@ -49,23 +49,25 @@ def load_dump(
 
     Raises the errors of ``dump.open_dump`` and ``EnvironmentImport.load``.
     """
-    documents: Iterable[DumpEntry]
-    manifest, documents = dump.open_dump(directory, session.keyring)
+    dump_entries: Iterable[DumpEntry]
+    manifest, dump_entries = dump.open_dump(directory, session.keyring)
     if environment_id is not None:
         manifest = dump.renumber_manifest(manifest, environment_id)
     with session.open_client(comment=reason) as client:
         if overwrite and client.get_environment(manifest.env) is not None:
-            documents = chain(
+            dump_entries = chain(
                 _strip_rendered_blocks(
-                    OverrideStorage.open(client, manifest.env), session.load_inventory(client, manifest.env), documents
+                    OverrideStorage.open(client, manifest.env),
+                    session.load_inventory(client, manifest.env),
+                    dump_entries,
                 ),
-                documents,
+                dump_entries,
             )
-        return manifest.env, dump.EnvironmentImport(client, manifest).load(documents, replace=overwrite)
+        return manifest.env, dump.EnvironmentImport(client, manifest).load(dump_entries, replace=overwrite)
 
 
 def _strip_rendered_blocks(
-    storage: OverrideStorage, inventory: Inventory, documents: Iterable[DumpEntry]
+    storage: OverrideStorage, inventory: Inventory, dump_entries: Iterable[DumpEntry]
 ) -> Iterator[DumpEntry]:
     """Yield cleaned-up entries for the stored documents that the dump does not replace.
 
@@ -74,22 +76,24 @@ def _strip_rendered_blocks(
     sync. In both cases the blocks are removed here.
     """
     # A document is identified by its innermost level, ``levels[-1:]``, which is empty for the environment.
-    has_overrides = {(entry.levels[-1:], entry.data_source): bool(entry.overrides) for entry in documents}
-    discards_rules = has_overrides.get(((), RECORDS_DATA_SOURCE)) is False
+    has_overrides_by_document = {
+        (entry.levels[-1:], entry.data_source): bool(entry.overrides) for entry in dump_entries
+    }
+    discards_rules = has_overrides_by_document.get(((), RECORDS_DATA_SOURCE)) is False
     client, environment_id = storage.client, storage.environment_id
     for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):
-        if not discards_rules and (levels[-1:], RECORDS_DATA_SOURCE) not in has_overrides:
+        if not discards_rules and (levels[-1:], RECORDS_DATA_SOURCE) not in has_overrides_by_document:
             continue
         ledger = storage.read_ledger(levels)
-        sources = sorted({block.data_source for block in ledger.blocks} & storage.definitions.keys())
+        data_sources = sorted({block.data_source for block in ledger.blocks} & storage.definitions.keys())
         # The ledger comes last, so that it still names the blocks if the load is interrupted.
-        for source in (*sources, RECORDS_DATA_SOURCE) if sources else ():
-            if (levels[-1:], source) in has_overrides:
+        for data_source in (*data_sources, RECORDS_DATA_SOURCE) if data_sources else ():
+            if (levels[-1:], data_source) in has_overrides_by_document:
                 continue
-            definition = storage.definitions[source]
-            if source == RECORDS_DATA_SOURCE:
+            definition_id = storage.definitions[data_source]
+            if data_source == RECORDS_DATA_SOURCE:
                 overrides = replace(ledger, rendered=frozenset(), pending=frozenset()).to_document()
             else:
-                blocks = client.get_overrides(environment_id, levels, definition)
-                overrides = {key: block for key, block in blocks.items() if not ledger.owns(source, key, block)}
-            yield DumpEntry(levels, source, client.get_values(environment_id, levels, definition), overrides)
+                blocks = client.get_overrides(environment_id, levels, definition_id)
+                overrides = {key: block for key, block in blocks.items() if not ledger.owns(data_source, key, block)}
+            yield DumpEntry(levels, data_source, client.get_values(environment_id, levels, definition_id), overrides)

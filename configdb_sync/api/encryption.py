@@ -50,11 +50,13 @@ def get_key_usage(session: Session) -> KeyUsage:
     """Return the keys and the number of values that each one encrypts. This works even if a key is missing."""
     keys = () if session.settings.key_file is None else keyring.read_key_file(_require_key_file(session))
     value_counts = {}
-    for target in _find_databases(session):
-        url_without_keys, _ = split_key_file(parse_database_url(target.url, target.description))
-        database = Database(url_without_keys.render_as_string(hide_password=False), description=target.description)
+    for database_info in _iter_existing_databases(session):
+        url_without_keys, _ = split_key_file(parse_database_url(database_info.url, database_info.description))
+        database = Database(
+            url_without_keys.render_as_string(hide_password=False), description=database_info.description
+        )
         with closing(database):
-            value_counts[target.description] = conversion.count_values_by_key(database, target.tables)
+            value_counts[database_info.description] = conversion.count_values_by_key(database, database_info.tables)
     return KeyUsage(tuple(key.id for key in keys), value_counts)
 
 
@@ -64,42 +66,42 @@ def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tu
     Yields each database's description and its number of converted rows. Raises ``SettingsError`` or ``StateError``.
     """
     _require_key_file(session)
-    for target in _find_databases(session):
+    for database_info in _iter_existing_databases(session):
         database = bootstrap.open_and_migrate(
-            target.url, target.tables, description=target.description, is_converting=True
+            database_info.url, database_info.tables, description=database_info.description, is_converting=True
         )
         with closing(database):
-            row_count = conversion.convert(database, target.tables, decrypt=decrypt)
-        yield target.description, row_count
+            row_count = conversion.convert(database, database_info.tables, decrypt=decrypt)
+        yield database_info.description, row_count
 
 
 def drop_key(session: Session, key_id: str) -> None:
     """Remove a key from the key file. Raises ``StateError`` if a database still needs it, and ``SettingsError``."""
-    path = _require_key_file(session)
+    key_file = _require_key_file(session)
     with ExitStack() as stack:
 
-        def check_unused() -> None:
-            key = next(key for key in keyring.read_key_file(path) if key.id == key_id)
-            for target in _find_databases(session):
-                database = stack.enter_context(closing(target.open(target.url)))
+        def require_key_unused() -> None:
+            key = next(key for key in keyring.read_key_file(key_file) if key.id == key_id)
+            for database_info in _iter_existing_databases(session):
+                database = stack.enter_context(closing(database_info.open(database_info.url)))
                 try:
                     # The transaction stays open until the key is gone, so that nobody can write with it meanwhile.
                     connection = stack.enter_context(database.transaction())
-                    is_unused = conversion.is_key_unused(connection, target.tables, key)
+                    is_unused = conversion.is_key_unused(connection, database_info.tables, key)
                 except DBAPIError as error:
                     raise database.error_factory() from error
                 if not is_unused:
                     raise StateError(
-                        f"{target.description} still has data encrypted with key {key_id}",
+                        f"{database_info.description} still has data encrypted with key {key_id}",
                         hint="run `configdb-sync admin encryption convert` first",
                     )
 
-        keyring.drop_key(path, key_id, check_unused)
+        keyring.drop_key(key_file, key_id, require_key_unused)
 
 
-def _find_databases(session: Session) -> Iterator[_EncryptableDatabase]:
+def _iter_existing_databases(session: Session) -> Iterator[_EncryptableDatabase]:
     """Yield the databases that exist. An installation that uses an external ConfigDB has only one."""
-    for target in (
+    for database_info in (
         _EncryptableDatabase("the state database", session.database_url, bootstrap.STORE_TABLES, bootstrap.open_store),
         _EncryptableDatabase(
             "the ConfigDB database",
@@ -108,9 +110,9 @@ def _find_databases(session: Session) -> Iterator[_EncryptableDatabase]:
             configdb_schema.open_configdb,
         ),
     ):
-        url = parse_database_url(target.url, target.description)
+        url = parse_database_url(database_info.url, database_info.description)
         if url.get_backend_name() != "sqlite" or Path(url.database or "").is_file():
-            yield target
+            yield database_info
 
 
 def _require_key_file(session: Session) -> Path:

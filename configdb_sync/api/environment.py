@@ -52,13 +52,15 @@ class Environment:
 
     def check_source(self) -> None:
         """Raise ``ConfigDBSyncError`` unless a sync could reach the nodes' files. Nothing is changed."""
-        options = runs.build_options(self.session.settings, self.id)
-        runs.check_source(self.session, self._find_source(), options)
+        options = runs.build_run_options(self.session.settings, self.id)
+        runs.check_source(self.session, self._get_source_or_last_used(), options)
 
-    def _find_source(self) -> str | Path:
+    def _get_source_or_last_used(self) -> str | Path:
+        """Return the source that the caller chose, else the source of the last sync."""
         return find_last_source(self.session, self.id) if self.source is None else self.source
 
-    def _name_if_default(self, source: str | Path) -> str | None:
+    def _format_default_source(self, source: str | Path) -> str | None:
+        """Return the source's name for the report if it was chosen by default, or None if the caller chose it."""
         return str(source) if self.source is None else None
 
     @property
@@ -87,10 +89,10 @@ class Environment:
         Raises ``SettingsError`` for invalid arguments or a missing source, and another ``ConfigDBSyncError`` if
         ConfigDB, Nailgun or the message bus fails. Problems with single nodes are part of the plan.
         """
-        options = runs.build_options(self.session.settings, self.id, accept=accept)
-        selection, source = parse_selection(node, role), self._find_source()
+        options = runs.build_run_options(self.session.settings, self.id, accept=accept)
+        selection, source = parse_selection(node, role), self._get_source_or_last_used()
         with runs.open_run(self.session, source, options, listener, selection=selection) as run:
-            plan = replace(run.plan(), default_source=self._name_if_default(source))
+            plan = replace(run.plan(), default_source=self._format_default_source(source))
         return runs.PrintablePlan(**vars(plan))
 
     def sync(
@@ -121,15 +123,15 @@ class Environment:
         are reported instead of raised: check ``Report.exit_code``.
         """
         session = replace(self.session, run_id=run_id or generate_run_id())
-        options = runs.build_options(session.settings, self.id, accept=accept)
+        options = runs.build_run_options(session.settings, self.id, accept=accept)
         options = replace(options, plan_digest=digest, stage=stage)
-        selection, source = parse_selection(node, role), self._find_source()
+        selection, source = parse_selection(node, role), self._get_source_or_last_used()
         job = runs.SyncJob(session, options)
         with (
             supervise(job),
             runs.open_run(session, source, options, listener, on_note, selection=selection) as run,
         ):
-            report = replace(job.execute(run), default_source=self._name_if_default(source))
+            report = replace(job.execute(run), default_source=self._format_default_source(source))
         job.update_dashboard_link()
         return runs.PrintableReport(**vars(report))
 

@@ -56,10 +56,10 @@ def remove_hiera_backend(
     node_ids = select_node_ids(session, environment_id, source, selection, prefer_stored=provider.is_remote)
     request = RemovalRequest(environment_id, explicit_nodes=bool(node_ids), dry_run=dry_run)
     for outcome in provider.remove_backend(session, program, node_ids, request):
-        yield _build_removal(outcome, dry_run=dry_run)
+        yield _build_backend_removal(outcome, dry_run=dry_run)
 
 
-def _build_removal(outcome: RemovalResult | NodeError, *, dry_run: bool) -> BackendRemoval:
+def _build_backend_removal(outcome: RemovalResult | NodeError, *, dry_run: bool) -> BackendRemoval:
     if isinstance(outcome, NodeError):
         return BackendRemoval(outcome.node or "", "failed", message=outcome.message, hint=outcome.hint)
     if outcome.other_environment is not None:

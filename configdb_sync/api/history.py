@@ -35,7 +35,7 @@ from configdb_sync.sync.version_history import get_history_provider
 LAST = "last"
 _DEFAULT_LIMIT = 20
 _NO_LIMIT = 1_000_000
-_NUMBER = re.compile(r"[0-9]{1,7}")  # Eight digits could be an abbreviated run ID.
+_NUMBER_PATTERN = re.compile(r"[0-9]{1,7}")  # Eight digits could be an abbreviated run ID.
 _NO_RETRIES = RetryPolicy(attempts=1)
 
 
@@ -44,12 +44,12 @@ class History:
     """The runs and changes of one environment, or of all if ``environment_id`` is None.
 
     An entry's ID is a change's number, the beginning of a run's ID, or ``"last"``. Changes are numbered per
-    environment: ``get_default_id`` returns the environment that such a number refers to.
+    environment: ``get_default_environment_id`` returns the environment that such a number refers to.
     """
 
     environment_id: int | None
     session: Session = field(repr=False)
-    get_default_id: Callable[[], int] = field(repr=False)
+    get_default_environment_id: Callable[[], int] = field(repr=False)
 
     def list(self, *, limit: int | None = None, since: str | timedelta | None = None) -> Log:
         """Return the newest entries: 20 by default, or all within ``since``.
@@ -58,42 +58,46 @@ class History:
         """
         if limit is not None and limit < 1:
             raise SettingsError(f"the limit {limit} is not positive", hint="give 1 or more")
-        span = parse_duration(since, "`since`") if isinstance(since, str) else since
-        start = None if span is None else self.session.clock.now() - span
-        limit = limit or (_DEFAULT_LIMIT if start is None else _NO_LIMIT)
-        selected_id = self.session.settings.env if self.environment_id is None else self.environment_id
-        with self._open_runs() as run_store:
-            runs = run_store.list_recent(selected_id, limit, since=start)
+        max_age = parse_duration(since, "`since`") if isinstance(since, str) else since
+        start_time = None if max_age is None else self.session.clock.now() - max_age
+        limit = limit or (_DEFAULT_LIMIT if start_time is None else _NO_LIMIT)
+        selected_environment_id = self.session.settings.env if self.environment_id is None else self.environment_id
+        with self._open_run_store() as run_store:
+            runs = run_store.list_recent(selected_environment_id, limit, since=start_time)
             # Include environments with successful syncs, because their plugin settings may name another ConfigDB.
             environment_ids = (
                 set(filter(run_store.get_last_sync_times, run_store.list_environments()))
-                if selected_id is None
-                else {selected_id}
+                if selected_environment_id is None
+                else {selected_environment_id}
             )
-        logs, errors = [], []
+        change_lists, errors = [], []
         try:
-            if selected_id is None:
+            if selected_environment_id is None:
                 with self.session.open_client(policy=_NO_RETRIES) as client:
                     environment_ids.update(
                         environment.id for environment in client.list_environments() if environment.id > 0
                     )
         except ConfigDBSyncError as error:
             errors.append(error)
-            environment_ids = set(filter(self._has_other_configdb, environment_ids))
+            environment_ids = set(filter(self._uses_other_configdb, environment_ids))
         for environment_id in sorted(environment_ids):
             try:
-                logs.append(self._read_changes(environment_id))
+                change_lists.append(self._read_changes(environment_id))
             except ConfigDBSyncError as error:
                 errors.append(error)
-        entries = [entry for entry in merge_entries(runs, *logs) if start is None or get_entry_time(entry) >= start]
+        entries = [
+            entry
+            for entry in merge_entries(runs, *change_lists)
+            if start_time is None or get_entry_time(entry) >= start_time
+        ]
         return Log(entries[:limit], errors)
 
     def show(self, entry_id: str | int = LAST) -> RunDetails | ChangeDetails:
         """Return one run or change, or raise ``SettingsError``. A run can be read while ConfigDB is unavailable."""
-        if _NUMBER.fullmatch(str(entry_id)):
-            return self._show_change(self.get_default_id(), int(entry_id))
+        if _NUMBER_PATTERN.fullmatch(str(entry_id)):
+            return self._read_change_details(self.get_default_environment_id(), int(entry_id))
         if entry_id != LAST:
-            return self._show_run(str(entry_id))
+            return self._read_run_details(str(entry_id))
         log = self.list(limit=1)
         if not log.entries:
             raise (
@@ -103,8 +107,8 @@ class History:
             )
         entry = log.entries[0]
         if isinstance(entry, ChangeEntry):
-            return self._show_change(entry.environment_id, entry.change.revision)
-        return replace(self._show_run(entry.id), errors=log.errors)
+            return self._read_change_details(entry.environment_id, entry.change.revision)
+        return replace(self._read_run_details(entry.id), errors=log.errors)
 
     def undo(self, entry_id: str | int = LAST, *, reason: str | None = None, dry_run: bool = False) -> RawResult:
         """Reverse a change, and record that as a new entry. ``"last"`` means the last change, never a run.
@@ -113,29 +117,31 @@ class History:
         have changed since, another ``SettingsError`` for a run or an unknown ID, ``BusyError`` and ``ConfigDBError``.
         """
         hint = "a run cannot be undone: undo the change that it applied, and sync again"
-        revision = _parse_number(entry_id, "change", f"{hint}; see `configdb-sync history list`")
-        environment_id = self.get_default_id()
+        revision = _parse_number_or_last(entry_id, "change", f"{hint}; see `configdb-sync history list`")
+        environment_id = self.get_default_environment_id()
         session = self.session.for_environment(environment_id)
         with open_manager(session, environment_id, lock=not dry_run) as manager:
-            versions = get_history_provider(manager.storage.client, session.versions)
-            return undo_change(RawDocuments(manager), versions, revision, reason=reason, dry_run=dry_run)
+            history_provider = get_history_provider(manager.storage.client, session.versions)
+            return undo_change(RawDocuments(manager), history_provider, revision, reason=reason, dry_run=dry_run)
 
     def document(self, data_source: str, *, level: Level = None, values: bool = False) -> DocumentHistory:
         """Return the versions of a data source's overrides, or of its values. They include other tools' writes."""
         check_not_records(data_source)
-        environment_id = self.get_default_id()
+        environment_id = self.get_default_environment_id()
         session = self.session.for_environment(environment_id)
         return DocumentHistory(environment_id, session, data_source, level, VALUES if values else OVERRIDES)
 
     @contextmanager
-    def _open_runs(self) -> Iterator[RunStore]:
+    def _open_run_store(self) -> Iterator[RunStore]:
         with closing(self.session.open_database()) as database:
             yield RunStore(database, self.session.clock)
 
-    def _has_other_configdb(self, environment_id: int) -> bool:
+    def _uses_other_configdb(self, environment_id: int) -> bool:
+        """Return whether an environment's plugin settings name a different ConfigDB than this session's."""
         return self.session.for_environment(environment_id).settings.configdb != self.session.settings.configdb
 
     def _read_changes(self, environment_id: int) -> Sequence[ChangeEntry]:
+        """Return an environment's changes with secrets masked, the newest first."""
         session = self.session.for_environment(environment_id)
         with session.open_client(policy=_NO_RETRIES) as client:
             rule_set = OverrideStorage.open(client, environment_id).read_rules()
@@ -146,8 +152,8 @@ class History:
         masker = rule_set.extend_masker(session.masker)
         return [ChangeEntry.from_change(environment_id, change, masker) for change in reversed(rule_set.history)]
 
-    def _show_run(self, run_id: str) -> RunDetails:
-        with self._open_runs() as run_store:
+    def _read_run_details(self, run_id: str) -> RunDetails:
+        with self._open_run_store() as run_store:
             run = run_store.find(run_id)
             if self.environment_id not in {None, run.environment}:
                 raise NoSuchEntryError(
@@ -156,7 +162,7 @@ class History:
                 )
             return RunDetails(run, run_store.list_nodes(run.id), run_store.get_report(run.id))
 
-    def _show_change(self, environment_id: int, revision: int) -> ChangeDetails:
+    def _read_change_details(self, environment_id: int, revision: int) -> ChangeDetails:
         session = self.session.for_environment(environment_id)
         with open_manager(session, environment_id) as manager:
             rule_set = manager.read_rules()
@@ -182,26 +188,26 @@ class DocumentHistory:
 
     def list(self) -> tuple[DocumentAddress, Sequence[DocumentVersion]]:
         """Return the document's resolved address, and its versions, the newest first."""
-        with self._open() as document:
+        with self._open_versions() as document:
             return document.address, document.versions
 
     def diff(self, old: int | None = None, new: str | int = LAST) -> VersionDiff:
         """Return the masked differences between two versions. ``old`` defaults to the one before ``new``."""
-        with self._open() as document:
-            return document.compare(old, _parse_number(new, "version"))
+        with self._open_versions() as document:
+            return document.compare(old, _parse_number_or_last(new, "version"))
 
     def undo(self, version: str | int = LAST, *, reason: str | None = None, dry_run: bool = False) -> RawResult:
         """Reverse what one version changed. Raises ``UndoConflictError`` if a later one changed the same keys."""
-        with self._open(lock=not dry_run) as document:
-            return document.undo(_parse_number(version, "version"), reason=reason, dry_run=dry_run)
+        with self._open_versions(lock=not dry_run) as document:
+            return document.undo(_parse_number_or_last(version, "version"), reason=reason, dry_run=dry_run)
 
     def restore(self, version: int, *, reason: str | None = None, dry_run: bool = False) -> RawResult:
         """Go back to a version, discarding all later changes of the document."""
-        with self._open(lock=not dry_run) as document:
+        with self._open_versions(lock=not dry_run) as document:
             return document.restore(version, reason=reason, dry_run=dry_run)
 
     @contextmanager
-    def _open(self, *, lock: bool = False) -> Iterator[DocumentVersions]:
+    def _open_versions(self, *, lock: bool = False) -> Iterator[DocumentVersions]:
         with open_manager(self.session, self.environment_id, lock=lock) as manager:
             documents = RawDocuments(manager)
             # A node that has been forgotten still has versions.
@@ -213,10 +219,10 @@ class DocumentHistory:
             )
 
 
-def _parse_number(entry_id: str | int, noun: str, hint: str = "give a number, or `last`") -> int | None:
+def _parse_number_or_last(entry_id: str | int, noun: str, hint: str = "give a number, or `last`") -> int | None:
     """Return the number of a change or version, or None for ``"last"``. Raises ``SettingsError``."""
     if entry_id == LAST:
         return None
-    if not _NUMBER.fullmatch(str(entry_id)):
+    if not _NUMBER_PATTERN.fullmatch(str(entry_id)):
         raise SettingsError(f"{str(entry_id)[:MAX_NAME_LENGTH]!r} is not the number of a {noun}", hint=hint)
     return int(entry_id)

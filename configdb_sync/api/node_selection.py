@@ -26,8 +26,9 @@ def select_node_ids(
     Raises ``UnknownNodeError``, ``AmbiguousNodeError``, and what ``open_source`` raises.
     """
     node_ids = list(filter(is_node_id, selection.names))
-    unresolved = Selection(tuple(name for name in selection.names if not is_node_id(name)), selection.roles)
-    if not unresolved.is_all:
+    non_id_names = tuple(name for name in selection.names if not is_node_id(name))
+    if non_id_names or selection.roles:
+        unresolved = Selection(non_id_names, selection.roles)
         node_ids += _resolve_names_and_roles(session, environment_id, source, unresolved, prefer_stored=prefer_stored)
     return tuple(dict.fromkeys(node_ids))
 
@@ -35,6 +36,7 @@ def select_node_ids(
 def _resolve_names_and_roles(
     session: Session, environment_id: int, source: str | Path, selection: Selection, *, prefer_stored: bool
 ) -> Sequence[str]:
+    """Return the IDs of the selected nodes, trying Nailgun, the last sync (with ``prefer_stored``), then the files."""
     nailgun_nodes = list_nailgun_nodes(session, environment_id) or []
     provider = get_provider(source)
     if provider.omits_departing_nodes:
@@ -52,8 +54,8 @@ def _resolve_names_and_roles(
             return [node.id for node in select_nodes(stored_nodes, *selection)]
     # Without a list of members, a node that does not reply would just be left out. Expect all stored nodes, so
     # that selecting such a node fails the run.
-    is_incomplete = provider.is_remote and not nailgun_nodes and session.list_member_ids(environment_id) is None
-    expected_ids = [node.id for node in stored_nodes] if is_incomplete else []
+    lacks_node_list = provider.is_remote and not nailgun_nodes and session.list_member_ids(environment_id) is None
+    expected_ids = [node.id for node in stored_nodes] if lacks_node_list else []
     with open_source(session, source, RunOptions(environment_id)) as node_source:
         return select_in_source(
             node_source.nodes,

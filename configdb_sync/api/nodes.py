@@ -53,7 +53,7 @@ class Replacement:
             f"the file {name} still names the old node; update it before applying it again"
             for name in sorted({rule.manager for rule in moved_rules if rule.manager})
         ]
-        return [*warnings, _describe_raw_overrides(self.raw_overrides)] if self.raw_overrides else warnings
+        return [*warnings, _format_raw_overrides_warning(self.raw_overrides)] if self.raw_overrides else warnings
 
 
 @dataclass(frozen=True)
@@ -72,14 +72,15 @@ class EnvironmentNodes:
         """Return all nodes ordered by ID, or only those with these names or roles."""
         with self.session.open_client() as client:
             inventory = self.session.load_inventory(client, self.environment_id)
-        return [_add_presence(match, inventory) for match in inventory.select(*parse_selection(node, role))]
+        selected_nodes = inventory.select(*parse_selection(node, role))
+        return [_build_known_node(selected_node, inventory) for selected_node in selected_nodes]
 
     def show(self, name: str | int) -> NodeDetails:
         """Return a node with its hierarchy and overrides."""
         with open_manager(self.session, self.environment_id) as manager:
             node = manager.inventory.resolve(*parse_names(name, "node"))
             hierarchy = next((data.hierarchy for data in manager.read_nodes([node], keys=())), ())
-            return NodeDetails(_add_presence(node, manager.inventory), hierarchy, manager.list_overrides([node]))
+            return NodeDetails(_build_known_node(node, manager.inventory), hierarchy, manager.list_overrides([node]))
 
     def replace(
         self,
@@ -106,12 +107,12 @@ class EnvironmentNodes:
                 raise UnknownNodeError(f"there is no node {new_id}", hint="pass `new_node` if it will be added later")
             raw_overrides = _list_raw_overrides(manager, old_id)
             scopes = Scope("node", old_id), Scope("node", new_id)
-            request = ChangeRequest("replace", lambda current: edits.move_rules(current, *scopes), reason)
+            request = ChangeRequest("replace", lambda rule_set: edits.move_rules(rule_set, *scopes), reason)
             try:
                 return Replacement(manager.change(request, dry_run=dry_run), raw_overrides)
             except edits.NoSuchRuleError as error:
                 if raw_overrides:
-                    raise replace(error, hint=_describe_raw_overrides(raw_overrides)) from None
+                    raise replace(error, hint=_format_raw_overrides_warning(raw_overrides)) from None
                 raise
 
     def forget(
@@ -131,44 +132,46 @@ class EnvironmentNodes:
             closing(self.session.open_database()) as database,
         ):
             # List the existing nodes under the lock, because the previous lock holder may have added some.
-            collector = RemovedNodeCleaner(manager, database, self._take_census())
-            return collector.forget(names, remove_overrides=remove_overrides) if remove else collector.find(names)
+            cleaner = RemovedNodeCleaner(manager, database, self._list_existing_nodes())
+            return cleaner.forget(names, remove_overrides=remove_overrides) if remove else cleaner.find(names)
 
-    def _take_census(self) -> ExistingNodes:
+    def _list_existing_nodes(self) -> ExistingNodes:
         """Return the nodes that exist now, according to Nailgun or a directory. Raises ``SettingsError``."""
         source, has_nailgun = self.source, self.session.settings.nailgun is not None
         if source is None and not has_nailgun:
             with suppress(SettingsError):
                 source = find_last_source(self.session, self.environment_id)
-        nodes: dict[str, Node] = {}
-        source_nodes = None if source is None else get_provider(source).open_complete_listing(self.environment_id)
+        nodes_by_id: dict[str, Node] = {}
+        source_nodes = None if source is None else get_provider(source).open_all_existing_nodes(self.environment_id)
         if source_nodes is not None:
-            nodes = {node_id: Node(node_id) for node_id in source_nodes.list_ids()}
+            nodes_by_id = {node_id: Node(node_id) for node_id in source_nodes.list_ids()}
             if not has_nailgun:
-                return ExistingNodes([*nodes.values()], source_nodes.location, is_partial=self.source is None)
+                return ExistingNodes([*nodes_by_id.values()], source_nodes.location, is_partial=self.source is None)
         if not has_nailgun:
             raise SettingsError(
                 "only Nailgun or a directory of node trees can show that a node is gone",
-                hint="set `nailgun` or give a directory as `source`; a silent node may just be powered off",
+                hint="set `nailgun` or give a directory as `source`; a node that does not reply may still exist",
             )
         nailgun_nodes = list_nailgun_nodes(self.session, self.environment_id)
-        nodes |= {node.id: node for node in nailgun_nodes or ()}
-        return ExistingNodes([*nodes.values()], is_environment_gone=nailgun_nodes is None)
+        nodes_by_id |= {node.id: node for node in nailgun_nodes or ()}
+        return ExistingNodes([*nodes_by_id.values()], is_environment_gone=nailgun_nodes is None)
 
 
-def _add_presence(node: Node, inventory: Inventory) -> KnownNode:
+def _build_known_node(node: Node, inventory: Inventory) -> KnownNode:
+    """Return a copy of a node that also says whether the last full sync failed to find it."""
     return KnownNode(**vars(node), is_missing=node.id in inventory.missing_ids)
 
 
 def _list_raw_overrides(manager: OverrideManager, node_id: str) -> list[RawAddress]:
+    """Return the addresses of a node's raw overrides, even if the node no longer exists."""
     inventory, addresses = manager.inventory, manager.inventory.addresses
-    level = addresses.node_level, addresses.get_level_value(node_id, None)
-    paths = [node.levels for node in inventory.nodes if node.id == node_id]
-    paths += [path for path in inventory.vacant_levels if path[-1] == level]
-    return [override.address for path in paths for override in manager.storage.read_raw_overrides(path)]
+    node_level = addresses.node_level, addresses.get_level_value(node_id, None)
+    level_paths = [node.levels for node in inventory.nodes if node.id == node_id]
+    level_paths += [path for path in inventory.vacant_levels if path[-1] == node_level]
+    return [override.address for path in level_paths for override in manager.storage.read_raw_overrides(path)]
 
 
-def _describe_raw_overrides(addresses: Sequence[RawAddress]) -> str:
+def _format_raw_overrides_warning(addresses: Sequence[RawAddress]) -> str:
     keys = format_names(f"{address.key} in {address.data_source}" for address in addresses)
     return (
         f"raw overrides are not moved: {keys};"

@@ -51,54 +51,56 @@ class ApplyOptions:
     dry_run: bool
 
 
-def read_file(path: Path) -> OverridesFile:
+def read_overrides_file(path: Path) -> OverridesFile:
     """Read and parse an overrides file. Raises ``SettingsError``."""
     return parse_file(read_text_file(path, "the overrides file", "check the path"), path)
 
 
-def export_file(manager: OverrideManager, name: str | None, *, with_secrets: bool) -> ExportResult:
+def export_overrides_file(manager: OverrideManager, name: str | None, *, with_secrets: bool) -> ExportResult:
     """Return all rules as an overrides file; see ``Overrides.export``."""
     name = f"export-{generate_run_id()[-12:]}" if name is None else name
     check_name(name)
     rule_set = manager.read_rules()
     rules = rule_set.rules
     nodes = list(manager.read_nodes(manager.inventory.nodes, {rule.key[0] for rule in rules}))
-    variables = {} if with_secrets else export.assign_variables(rules, rule_set.extend_masker(manager.masker))
+    variables_by_rule = {} if with_secrets else export.assign_variables(rules, rule_set.extend_masker(manager.masker))
     proposals = [export.propose_unchanged(rule, rules, nodes, manager.now) for rule in rules]
-    entries = tuple(export.build_entry(proposal, variables.get(proposal.rule)) for proposal in proposals)
+    entries = tuple(export.build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)
     content = FileContent(version=2, name=name, environment=manager.storage.environment_id, overrides=entries)
     overrides = [status.override for status in manager.list_overrides()]
     return ExportResult(
         text=format_file(content),
         rules=rules,
-        variables={variable: rule for rule, variable in variables.items() if not rule.is_expired(manager.now)},
+        variables={variable: rule for rule, variable in variables_by_rule.items() if not rule.is_expired(manager.now)},
         omitted=tuple(override.address for override in overrides if isinstance(override, RawOverride)),
     )
 
 
-def apply_file(manager: OverrideManager, file: OverridesFile, options: ApplyOptions) -> ApplyResult:
+def apply_overrides_file(manager: OverrideManager, file: OverridesFile, options: ApplyOptions) -> ApplyResult:
     """Set the rules of a file in one change; see ``Overrides.apply``."""
-    file_edit, expired_keys = _resolve_entries(manager, file, options)
+    file_edit, expired_keys = _build_file_edit(manager, file, options)
     undeclared_rules: tuple[Rule, ...] = ()
 
-    def edit(current: RuleSet) -> list[Rule | Proposal]:
+    def apply_to_rules(rule_set: RuleSet) -> list[Rule | Proposal]:
         nonlocal undeclared_rules
-        undeclared_rules = () if options.prune else file_edit.find_undeclared(current)
-        return file_edit.apply(current, prune=options.prune)
+        undeclared_rules = () if options.prune else file_edit.find_undeclared(rule_set)
+        return file_edit.apply(rule_set, prune=options.prune)
 
-    request = ChangeRequest("apply", edit, options.reason, replace_damaged=options.force)
+    request = ChangeRequest("apply", apply_to_rules, options.reason, replace_damaged=options.force)
     if not options.force:
         request = replace(request, check=file_edit.check_takeovers)
     result = manager.change(request, dry_run=options.dry_run)
-    taken_over = file_edit.find_taken_over(result.change) if result.change else ()
-    return ApplyResult(**vars(result), taken_over=taken_over, undeclared=undeclared_rules, expired_keys=expired_keys)
+    taken_over_rules = file_edit.find_taken_over(result.change) if result.change else ()
+    return ApplyResult(
+        **vars(result), taken_over=taken_over_rules, undeclared=undeclared_rules, expired_keys=expired_keys
+    )
 
 
-def _resolve_entries(
+def _build_file_edit(
     manager: OverrideManager, file: OverridesFile, options: ApplyOptions
 ) -> tuple[FileEdit, tuple[KeyPath, ...]]:
     """Resolve node names and references. Return the edit, and the keys of the entries that have expired."""
-    proposals, expired_entries, expired_keys = [], {}, []
+    proposals, expiry_by_rule_id, expired_keys = [], {}, []
     for index, entry in enumerate(file.content.overrides):
         with locate_errors(file.path, index):
             key = parse_key(entry.key)
@@ -108,7 +110,7 @@ def _resolve_entries(
                 # The node and the secret of an expired entry may be long gone.
                 with suppress(UnknownNodeError, AmbiguousNodeError):
                     is_temporary = True
-                    expired_entries[_resolve_scope(manager, entry), key, is_temporary] = expires_at
+                    expiry_by_rule_id[_resolve_scope(manager, entry), key, is_temporary] = expires_at
                 continue
             value, sensitive = _resolve_value(entry, key, file.path.parent if file.path else Path())
             rule = Rule(
@@ -133,7 +135,7 @@ def _resolve_entries(
                 change_type=entry.change_type or options.change_type,
             )
         )
-    return FileEdit(file.content.name, proposals, expired_entries, manager.now), tuple(expired_keys)
+    return FileEdit(file.content.name, proposals, expiry_by_rule_id, manager.now), tuple(expired_keys)
 
 
 def _resolve_scope(manager: OverrideManager, entry: Entry) -> Scope:

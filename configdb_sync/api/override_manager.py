@@ -24,7 +24,7 @@ def open_manager(session: Session, environment_id: int, *, lock: bool = False) -
     """
     with ExitStack() as stack:
         client = stack.enter_context(session.open_client())
-        check_writable = stack.enter_context(_lock(session, environment_id)) if lock else lambda _: None
+        check_writable = stack.enter_context(_lock_for_writing(session, environment_id)) if lock else lambda _: None
         yield OverrideManager(
             OverrideStorage.open(client, environment_id),
             session.load_inventory(client, environment_id),
@@ -37,7 +37,7 @@ def open_manager(session: Session, environment_id: int, *, lock: bool = False) -
 
 
 @contextmanager
-def _lock(session: Session, environment_id: int) -> Iterator[Callable[[str], None]]:
+def _lock_for_writing(session: Session, environment_id: int) -> Iterator[Callable[[str], None]]:
     """Lock an environment, and yield a function that raises if a data source must not be written."""
     settings = session.settings
     with (

@@ -11,7 +11,12 @@ from pathlib import Path
 from typing import TypedDict, Unpack
 
 from configdb_sync.api.arguments import Key, Names, parse_names, resolve_scopes
-from configdb_sync.api.override_file import ApplyOptions, apply_file, export_file, read_file
+from configdb_sync.api.override_file import (
+    ApplyOptions,
+    apply_overrides_file,
+    export_overrides_file,
+    read_overrides_file,
+)
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
 from configdb_sync.common.jsonvalues import ABSENT, Json
@@ -106,13 +111,13 @@ class Overrides:
             expires_at = _compute_expiry(until, duration, manager.now)
             scopes = resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
             proposals = []
-            for key, argument in assignments:
-                path = parse_key(key)
-                value, spelling = unwrap_value(path, argument)
+            for key, wrapped_value in assignments:
+                key_path = parse_key(key)
+                value, spelling = unwrap_value(key_path, wrapped_value)
                 for scope in scopes:
                     rule = Rule(
                         scope=scope,
-                        key=path,
+                        key=key_path,
                         value=None if value is REMOVE else value,
                         remove=value is REMOVE,
                         data_source=data_source,
@@ -120,10 +125,10 @@ class Overrides:
                         author=manager.author,
                         created_at=manager.now,
                         expires_at=expires_at,
-                        sensitive=isinstance(argument, Secret),
+                        sensitive=isinstance(wrapped_value, Secret),
                     )
                     proposals.append(Proposal(rule, spelling, new_key, new_node, change_type))
-            request = ChangeRequest("set", lambda current: edits.set_rules(current, proposals), reason)
+            request = ChangeRequest("set", lambda rule_set: edits.set_rules(rule_set, proposals), reason)
             return manager.change(request, dry_run=dry_run)
 
     def unset(
@@ -139,12 +144,12 @@ class Overrides:
 
         Raises ``NoSuchRuleError`` for a key that has no rule in any of the given scopes.
         """
-        paths = [parse_key(key) for key in keys]
-        if not paths:
+        key_paths = [parse_key(key) for key in keys]
+        if not key_paths:
             raise SettingsError("no key was given", hint="give at least one key")
         with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
             scopes = resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
-            request = ChangeRequest("unset", lambda current: edits.unset_rules(current, scopes, paths), reason)
+            request = ChangeRequest("unset", lambda rule_set: edits.unset_rules(rule_set, scopes, key_paths), reason)
             return manager.change(request, dry_run=dry_run)
 
     def export(self, *, name: str | None = None, with_secrets: bool = False) -> ExportResult:
@@ -155,7 +160,7 @@ class Overrides:
             with_secrets: Write secrets in clear text, instead of references to environment variables.
         """
         with open_manager(self.session, self.environment_id) as manager:
-            return export_file(manager, name, with_secrets=with_secrets)
+            return export_overrides_file(manager, name, with_secrets=with_secrets)
 
     def apply(
         self,
@@ -179,7 +184,7 @@ class Overrides:
             reason: For the history entry. Each rule's own reason is in the file.
             new_key, new_node, change_type, dry_run: As for ``set_many``.
         """
-        overrides_file = file if isinstance(file, OverridesFile) else read_file(Path(file))
+        overrides_file = file if isinstance(file, OverridesFile) else read_overrides_file(Path(file))
         overrides_file.check_environment(self.environment_id)
         options = ApplyOptions(
             prune=prune,
@@ -191,7 +196,7 @@ class Overrides:
             dry_run=dry_run,
         )
         with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
-            return apply_file(manager, overrides_file, options)
+            return apply_overrides_file(manager, overrides_file, options)
 
     def adopt(
         self,
@@ -226,8 +231,8 @@ class Overrides:
             closing(self.session.open_database()) as database,
         ):
             nodes = manager.inventory.select(names, roles) if names or roles else None
-            top_keys = {path[0] for path in paths} or None
-            adoption = Adoption(manager, LegacyStore(manager.storage, database), top_keys, nodes, reason)
+            top_level_keys = {path[0] for path in paths} or None
+            adoption = Adoption(manager, LegacyStore(manager.storage, database), top_level_keys, nodes, reason)
             return adoption.run(dry_run=dry_run, digest=digest)
 
     def check_upgrade(self) -> Sequence[OverrideWarning]:
@@ -252,25 +257,27 @@ class Overrides:
         """
         names, roles = parse_names(node, "node"), parse_names(role, "role")
         with open_manager(self.session, self.environment_id) as manager:
-            deadline = _compute_expiry(None, expiring, manager.now)
+            expiry_cutoff = _compute_expiry(None, expiring, manager.now)
             nodes = manager.inventory.select(names, roles) if names or roles else None
             statuses = manager.list_overrides(nodes, data_sources)
-            if deadline is None:
-                versions = get_history_provider(manager.storage.client, self.session.versions)
-                return _add_last_writes(statuses, RawDocuments(manager), versions)
+            if expiry_cutoff is None:
+                history_provider = get_history_provider(manager.storage.client, self.session.versions)
+                return _add_last_write_to_raw_overrides(statuses, RawDocuments(manager), history_provider)
         return [
-            status for status in statuses if isinstance(status.override, Rule) and status.override.is_expired(deadline)
+            status
+            for status in statuses
+            if isinstance(status.override, Rule) and status.override.is_expired(expiry_cutoff)
         ]
 
 
-def _add_last_writes(
-    statuses: Sequence[OverrideStatus], documents: RawDocuments, versions: HistoryProvider
+def _add_last_write_to_raw_overrides(
+    statuses: Sequence[OverrideStatus], documents: RawDocuments, history_provider: HistoryProvider
 ) -> list[OverrideStatus]:
     """Add who last wrote the document of each raw override, which has no author or reason of its own (U27)."""
 
     @cache
-    def read_last_write(source: str, levels: LevelPath) -> DocumentVersion | None:
-        version = next(iter(versions.list_versions(documents.locate(levels, source), OVERRIDES)), None)
+    def read_last_write(data_source: str, levels: LevelPath) -> DocumentVersion | None:
+        version = next(iter(history_provider.list_versions(documents.locate(levels, data_source), OVERRIDES)), None)
         return version if version and version.comment != EXTERNAL_CHANGE_COMMENT else None
 
     def add_last_write(status: OverrideStatus) -> OverrideStatus:
@@ -283,6 +290,7 @@ def _add_last_writes(
 
 
 def _compute_expiry(until: str | date | None, duration: str | timedelta | None, now: datetime) -> datetime | None:
+    """Return the time that ``until`` or ``duration`` gives, or None. Raises ``SettingsError`` if it is in the past."""
     if until is not None and duration is not None:
         raise SettingsError("both an expiry time and a duration were given", hint="give only one of them")
     if duration is not None:

@@ -46,12 +46,12 @@ class _StoredNodes:
     parallel: int
     notes: list[str] = field(default_factory=list)
 
-    def read(self) -> Iterator[NodeSettings]:
+    def iter_settings(self) -> Iterator[NodeSettings]:
         """Yield one node at a time: the settings of all nodes may not fit into memory."""
-        levels = {node.id: node.levels for node in self.nodes}
+        levels_by_node_id = {node.id: node.levels for node in self.nodes}
         is_empty = True
         for node_id, settings in read_node_settings(
-            self.client, self.environment, levels, self.layer_builder, parallel=self.parallel
+            self.client, self.environment, levels_by_node_id, self.layer_builder, parallel=self.parallel
         ):
             if isinstance(settings, NodeError):
                 self.notes.append(f"node {node_id} is skipped: {settings.message}")
@@ -66,7 +66,7 @@ class _StoredNodes:
 
     def read_documents(self, key: KeyPath | None) -> dict[str, comparison.NodeDocuments]:
         """Return the effective data by node ID. With ``key``, keep only its top-level key."""
-        return {node.node: node.documents if key is None else node.select_key(key[0]) for node in self.read()}
+        return {node.node: node.documents if key is None else node.select_key(key[0]) for node in self.iter_settings()}
 
     def extend_masker(self, masker: Masker) -> Masker:
         """Return a masker that also hides the values of the environment's sensitive rules."""
@@ -93,20 +93,20 @@ class Queries:
         caller: PuppetCaller,
     ) -> LookupResult:
         """Look a key up on the selected nodes, which must agree."""
-        if self.selection.is_all:
+        if self.selection.selects_all_nodes:
             raise SettingsError("a lookup needs a node", hint="give `node` or `role`")
-        strategy = _parse_merge(merge)
+        strategy = _parse_merge_strategy(merge)
         custom_hierarchy = None if hiera_yaml is None else _read_hierarchy(hiera_yaml)
         notes = [f"{hiera_yaml}: {note}" for note in custom_hierarchy.notes] if custom_hierarchy else []
         with ExitStack() as stack:
             if files is None:
-                stored_nodes = stack.enter_context(self._open())
+                stored_nodes = stack.enter_context(self._open_stored_nodes())
                 layer_builder = replace(stored_nodes.layer_builder, hierarchy=custom_hierarchy, caller=caller)
                 notes += stored_nodes.notes
-                nodes = replace(stored_nodes, layer_builder=layer_builder, notes=notes).read()
+                nodes = replace(stored_nodes, layer_builder=layer_builder, notes=notes).iter_settings()
                 client, environment = stored_nodes.client, stored_nodes.environment
             else:
-                nodes = self._read_files(
+                nodes = self._read_settings_from_files(
                     files, LayerBuilder(self.session.settings.data_sources, custom_hierarchy, caller), notes
                 )
                 client, environment = None, None
@@ -124,12 +124,12 @@ class Queries:
 
     def find(self, pattern: Pattern) -> SearchResult[KeyMatch]:
         """Return the keys that match a pattern."""
-        with self._open() as stored_nodes:
+        with self._open_stored_nodes() as stored_nodes:
             masker = stored_nodes.extend_masker(self.session.masker)
             search = Search(pattern, masker)
             matches = group_matches(
                 (node.node, layer.name, path, value)
-                for node in stored_nodes.read()
+                for node in stored_nodes.iter_settings()
                 for layer in node.all_layers
                 for path, value in search.find_matches(layer.name, layer.document)
             )
@@ -143,7 +143,7 @@ class Queries:
             storage = OverrideStorage.open(client, self.environment_id)
             nodes = inventory.select(*self.selection)
             innermost_paths = [(), *(node.levels for node in nodes)]
-            if self.selection.is_all:
+            if self.selection.selects_all_nodes:
                 innermost_paths += inventory.vacant_levels
             masker = storage.extend_masker(self.session.masker, innermost_paths)
             matches = find_stored_keys(
@@ -159,18 +159,20 @@ class Queries:
 
     def compare_nodes(self, key: KeyPath | None) -> Comparison:
         """Compare the selected nodes with each other."""
-        with self._open() as stored_nodes:
-            if key is None and len(stored_nodes.nodes) == 1 and not self.selection.is_all:
+        with self._open_stored_nodes() as stored_nodes:
+            if key is None and len(stored_nodes.nodes) == 1 and not self.selection.selects_all_nodes:
                 raise SettingsError(
                     f"only node {stored_nodes.nodes[0].id} is selected", hint="name at least two with `node`"
                 )
-            documents = stored_nodes.read_documents(key)
-            differences = comparison.compare_nodes(documents) if key is None else comparison.compare_key(documents, key)
+            node_documents = stored_nodes.read_documents(key)
+            differences = (
+                comparison.compare_nodes(node_documents) if key is None else comparison.compare_key(node_documents, key)
+            )
             if key is not None and not differences:
-                raise _build_key_error("no node has the key", key, stored_nodes.read())
+                raise _build_missing_key_error("no node has the key", key, stored_nodes.iter_settings())
             masker = stored_nodes.extend_masker(self.session.masker)
-        keys = tuple((_mask_difference(difference, masker),) for difference in differences)
-        return Comparison((self.environment_id,), keys, len(documents), tuple(stored_nodes.notes), key)
+        key_differences = tuple((_mask_difference(difference, masker),) for difference in differences)
+        return Comparison((self.environment_id,), key_differences, len(node_documents), tuple(stored_nodes.notes), key)
 
     def compare_environments(self, other: Queries, key: KeyPath | None) -> Comparison:
         """Compare the values that occur in this environment and in another."""
@@ -178,25 +180,28 @@ class Queries:
             raise SettingsError(
                 "`node` cannot be combined with two environments", hint="name one environment, or use `role`"
             )
-        with self._open() as first, other._open() as second:
-            sides = first.read_documents(key), second.read_documents(key)
-            if key is not None and not any(comparison.compare_key(side, key) for side in sides):
-                raise _build_key_error("no node has the key", key, first.read())
-            masker = second.extend_masker(first.extend_masker(self.session.masker))
-        notes = [*first.notes, *second.notes]
-        if comparison.has_mixed_layouts(*sides):
-            sides = comparison.convert_to_fuel9_layout(sides[0]), comparison.convert_to_fuel9_layout(sides[1])
+        with self._open_stored_nodes() as first_nodes, other._open_stored_nodes() as second_nodes:
+            env_documents = first_nodes.read_documents(key), second_nodes.read_documents(key)
+            if key is not None and not any(comparison.compare_key(documents, key) for documents in env_documents):
+                raise _build_missing_key_error("no node has the key", key, first_nodes.iter_settings())
+            masker = second_nodes.extend_masker(first_nodes.extend_masker(self.session.masker))
+        notes = [*first_nodes.notes, *second_nodes.notes]
+        if comparison.has_mixed_layouts(*env_documents):
+            env_documents = (
+                comparison.convert_to_fuel9_layout(env_documents[0]),
+                comparison.convert_to_fuel9_layout(env_documents[1]),
+            )
             notes.append("The layouts differ: Fuel 10's cluster and node are merged and shown as astute.")
-        keys = tuple(
+        key_differences = tuple(
             tuple(_mask_difference(difference, masker) for difference in pair)
-            for pair in comparison.compare_environments(*sides)
+            for pair in comparison.compare_environments(*env_documents)
             if key is None or is_overlapping(key, pair[0].path)
         )
         environment_ids = self.environment_id, other.environment_id
-        return Comparison(environment_ids, keys, sum(map(len, sides)), tuple(notes), key)
+        return Comparison(environment_ids, key_differences, sum(map(len, env_documents)), tuple(notes), key)
 
     @contextmanager
-    def _open(self) -> Iterator[_StoredNodes]:
+    def _open_stored_nodes(self) -> Iterator[_StoredNodes]:
         with self.session.open_client() as client:
             inventory = self.session.load_inventory(client, self.environment_id)
             try:
@@ -223,6 +228,7 @@ class Queries:
         return [f"{note} Check that they are running. Removed nodes can be dropped only if Nailgun is configured."]
 
     def _load_masker(self, levels: LevelPath) -> Masker:
+        """Return a masker that also hides the values of the sensitive rules that apply at these levels."""
         with self.session.open_client() as client:
             try:
                 storage = OverrideStorage.open(client, self.environment_id)
@@ -230,7 +236,10 @@ class Queries:
                 return self.session.masker  # Files can be queried before the first sync.
             return storage.extend_masker(self.session.masker, [levels])
 
-    def _read_files(self, directory: Path, layer_builder: LayerBuilder, notes: list[str]) -> Iterator[NodeSettings]:
+    def _read_settings_from_files(
+        self, directory: Path, layer_builder: LayerBuilder, notes: list[str]
+    ) -> Iterator[NodeSettings]:
+        """Yield the settings of each selected node in a directory of node trees. Warnings are appended to ``notes``."""
         source = DirectoryNodes(directory, env=self.environment_id, writable=self.session.settings.writable)
         reader = HieraReader()
         for node_files in source.read(select_in_source(source, *self.selection, environment_id=self.environment_id)):
@@ -242,45 +251,50 @@ class Queries:
                     node_hierarchy = hierarchy.parse(node_files.hiera_yaml)
                 except DocumentError as error:
                     notes.append(f"The hiera.yaml of node {node_files.node_id} is ignored: {error.message}")
-            documents = {}
+            documents_by_path = {}
             for path, file in node_files.files.items():
                 try:
-                    documents[path] = reader.read(file.content).values
+                    documents_by_path[path] = reader.read(file.content).values
                 except DocumentError as error:
                     raise error.with_context(node=node_files.node_id, file=path) from None
-            yield layer_builder.build_from_files(node_files.node_id, documents, node_hierarchy)
+            yield layer_builder.build_from_files(node_files.node_id, documents_by_path, node_hierarchy)
 
 
 def _look_up_on_nodes(
     nodes: Iterator[NodeSettings], key: KeyPath, merge: MergeStrategy
 ) -> tuple[NodeSettings, LookupResult]:
     """Return the first node, and the result that all nodes share."""
-    first = next(nodes)
-    first_lookup = explanation.look_up(first, key, merge)
-    node_ids = [first.node]
+    first_node = next(nodes)
+    first_lookup = explanation.look_up(first_node, key, merge)
+    node_ids = [first_node.node]
     for node in nodes:
         lookup = explanation.look_up(node, key, merge)
         if lookup.exists != first_lookup.exists or not is_json_equal(lookup.value, first_lookup.value):
             raise SettingsError(
-                f"nodes {first.node} and {node.node} read different values for {format_key(key)}",
+                f"nodes {first_node.node} and {node.node} read different values for {format_key(key)}",
                 hint=f"name one node, or see all values with `configdb-sync diff --key {shlex.quote(format_key(key))}`",
             )
         node_ids.append(node.node)
-    notes = [f"The hiera.yaml of node {first.node}: {note}" for note in first.notes]
+    notes = [f"The hiera.yaml of node {first_node.node}: {note}" for note in first_node.notes]
     notes += [
         f"The variable {name} is unknown and is treated as empty." for name in sorted(first_lookup.unknown_variables)
     ]
-    error = None if first_lookup.exists else _build_key_error(f"node {first.node} has no key", key, [first])
-    return first, LookupResult(first_lookup.value, tuple(node_ids), notes=tuple(notes), error=error)
+    error = (
+        None
+        if first_lookup.exists
+        else _build_missing_key_error(f"node {first_node.node} has no key", key, [first_node])
+    )
+    return first_node, LookupResult(first_lookup.value, tuple(node_ids), notes=tuple(notes), error=error)
 
 
-def _build_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSettings]) -> MissingKeyError:
+def _build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSettings]) -> MissingKeyError:
+    """Return an error that appends the key to ``message``, and suggests similar keys that the nodes have."""
     suggestions = suggest_keys((layer.document for node in nodes for layer in node.layers), key)
     hint = f"did you mean {' or '.join(suggestions)}?" if suggestions else "`configdb-sync find '*'` lists all keys"
     return MissingKeyError(f"{message} {format_key(key)}", hint=hint)
 
 
-def _parse_merge(name: str) -> MergeStrategy:
+def _parse_merge_strategy(name: str) -> MergeStrategy:
     try:
         return MergeStrategy(name)
     except ValueError:

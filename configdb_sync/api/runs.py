@@ -30,7 +30,7 @@ from configdb_sync.tenants.task import TaskOwners
 _LOG = logging.getLogger(__name__)
 _LINK_UPDATE_SECONDS = 75.0
 """The longest that a dashboard link update can take: seven requests to a slow Keystone and a slow Nailgun."""
-_ACCEPT = {None: Accept.NEITHER, "node": Accept.NODE, "configdb": Accept.CONFIGDB}
+_ACCEPT_BY_NAME = {None: Accept.NEITHER, "node": Accept.NODE, "configdb": Accept.CONFIGDB}
 
 
 class PrintablePlan(Plan):
@@ -47,11 +47,11 @@ class PrintableReport(Report):
         return "\n".join(render_report_text(self, brief=True))
 
 
-def build_options(settings: Settings, environment_id: int, *, accept: str | None = None) -> RunOptions:
+def build_run_options(settings: Settings, environment_id: int, *, accept: str | None = None) -> RunOptions:
     """Return validated run options; see ``Environment.plan`` for the arguments. Raises ``SettingsError``."""
     if environment_id == 0:
         raise SettingsError("environment 0 has no nodes", hint="use the ID of a Fuel environment")
-    if accept not in _ACCEPT:
+    if accept not in _ACCEPT_BY_NAME:
         raise SettingsError(f"`accept` has the invalid value {accept!r}", hint="use 'node' or 'configdb'")
     options = RunOptions(
         environment=environment_id,
@@ -59,7 +59,7 @@ def build_options(settings: Settings, environment_id: int, *, accept: str | None
         levels=settings.levels,
         data_sources=settings.data_sources,
         parallel=settings.parallel,
-        accept=_ACCEPT[accept],
+        accept=_ACCEPT_BY_NAME[accept],
         unsafe_share=settings.unsafe_share,
     )
     options.check()
@@ -86,7 +86,7 @@ def open_run(
     *,
     selection: Selection | None = None,
 ) -> Iterator[Run]:
-    """Yield a run with its connections open."""
+    """Yield a run with its connections open. ``on_note`` gets a message if nodes of other environments are skipped."""
     if selection is not None:
         options = replace(options, nodes=select_node_ids(session, options.environment, source, selection))
     with (
@@ -119,7 +119,7 @@ class SyncJob:
         self.deadline = Deadline(
             session.clock, STAGE_LIMIT_SECONDS if time_limit is None and options.stage else time_limit
         )
-        self.statuses: Mapping[str, str] | None = None
+        self.node_statuses: Mapping[str, str] | None = None
         """Nailgun's status of each node before the run, by node ID. None unless Nailgun has responded."""
         self._session = session
         self._options = options
@@ -130,7 +130,7 @@ class SyncJob:
     def execute(self, run: Run) -> Report:
         """Lock the environment, sync it and store the report. Raises what ``RunSession.sync`` raises."""
         session, settings = self._session, self._session.settings
-        self.statuses = run.statuses
+        self.node_statuses = run.statuses
         run_info = RunInfo(
             id=session.run_id,
             environment=self._options.environment,
@@ -145,7 +145,7 @@ class SyncJob:
         )
         return self._run_session.sync()
 
-    def time_out(self) -> Report:
+    def stop_and_build_report(self) -> Report:
         """Mark the run as out of time and return a report of what it has done so far."""
         self._progress.stop(self.deadline.build_error())
         return self._progress.build_report()
@@ -163,8 +163,8 @@ class SyncJob:
         """
         stage, page_url = self._options.stage, self._session.settings.page_url
         # The first task of a deployment also runs without page_url, to remove an obsolete link.
-        is_due = stage is Stage.PRE or (stage is not None and page_url is not None)
-        if not is_due or self.deadline.remaining_seconds < _LINK_UPDATE_SECONDS:
+        should_update = stage is Stage.PRE or (stage is not None and page_url is not None)
+        if not should_update or self.deadline.remaining_seconds < _LINK_UPDATE_SECONDS:
             return
         try:
             client = self._session.connect_nailgun(fail_fast=True)

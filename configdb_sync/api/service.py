@@ -104,36 +104,41 @@ class ServiceApi:
                 # A level without a node, such as one left by a typing error, may only be emptied.
                 manager.inventory.resolve_levels(address.levels)
 
-            def update(_: Document) -> dict[str, Json]:
+            def build_raw_overrides(_: Document) -> dict[str, Json]:
                 effective, masked_document = self._read_plain_and_masked(address)
                 check(masked_document)
                 _raw_blocks, rendered_blocks = documents.read(address, OVERRIDES)
                 return _select_raw_blocks(overrides, effective, masked_document, rendered=rendered_blocks)
 
-            result = documents.write([RawEdit(address, OVERRIDES, update)], build_request("tenant API PUT", None))
-        for error in result.errors:
+            write_result = documents.write(
+                [RawEdit(address, OVERRIDES, build_raw_overrides)], build_request("tenant API PUT", None)
+            )
+        for error in write_result.errors:
             _LOG.warning("environment %d: rendering is left to the next sync: %s", address.env, error)
 
     def _read_plain_and_masked(self, address: DocumentAddress) -> tuple[Document, Document]:
+        """Return a document's effective data twice: unmasked, and with the values of sensitive rules masked."""
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
         return effective, self.load_masker(address.env, address.levels).mask_sensitive((), effective)
 
 
 def _select_raw_blocks(
-    body: Document, effective: Document, masked_document: Document, *, rendered: Document
+    submitted_document: Document, effective_data: Document, masked_document: Document, *, rendered: Document
 ) -> dict[str, Json]:
     """Return the raw overrides in a request body, which may be an edited copy of ``masked_document``.
 
-    An unedited block gets its secrets back from ``effective``. Blocks that equal what the rules wrote (``rendered``)
-    are left out. Raises ``SettingsError`` if an edited block still contains a mask.
+    An unedited block gets its secrets back from ``effective_data``. Blocks that equal what the rules wrote
+    (``rendered``) are left out. Raises ``SettingsError`` if an edited block still contains a mask.
     """
     raw_blocks = {}
-    for key, submitted_block in body.items():
-        block = effective[key] if is_json_equal(submitted_block, masked_document.get(key, ABSENT)) else submitted_block
+    for key, submitted_block in submitted_document.items():
+        block = (
+            effective_data[key] if is_json_equal(submitted_block, masked_document.get(key, ABSENT)) else submitted_block
+        )
         if contains_mask(dumps(block)):
             raise SettingsError(
-                f"the value of {format_key([key])} contains a mask instead of a secret",
-                hint="replace the mask with the real value",
+                f"the value of {format_key([key])} contains the placeholder of a masked secret",
+                hint="replace the placeholder with the real value",
             )
         if not is_json_equal(block, rendered.get(key, ABSENT)):
             raw_blocks[key] = block

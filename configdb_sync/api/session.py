@@ -144,10 +144,10 @@ class Session:
         """Open the registry of tenants."""
         return Registry(open_registry(self.database_url, connections=connections))
 
-    def load_known_fqdns(self, environment: int) -> dict[str, tuple[str, ...]]:
+    def load_known_fqdns(self, environment_id: int) -> dict[str, tuple[str, ...]]:
         """Return the FQDNs that earlier runs recorded, by node ID."""
         with closing(self.open_database()) as database:
-            return load_fqdns(database, environment)
+            return load_fqdns(database, environment_id)
 
     def load_inventory(self, client: ConfigDBClient, environment_id: int) -> Inventory:
         """Return an environment's nodes. Raises ``UnknownNameError`` if it does not exist, and ``ConfigDBError``."""
@@ -186,11 +186,11 @@ class Session:
             yield self.shared_client
             return
         author = ChangeAuthor(run=self.run_id, author=self.author, comment=comment)
-        with closing(self.versions) as versions, self._connect(author, policy) as client:
+        with closing(self.versions) as versions, self._connect_configdb(author, policy) as client:
             client.set_observer(create_version_recorder(versions, client.base_url, author))
             yield client
 
-    def _connect(self, author: ChangeAuthor, policy: RetryPolicy | None) -> ConfigDBClient:
+    def _connect_configdb(self, author: ChangeAuthor, policy: RetryPolicy | None) -> ConfigDBClient:
         settings = self.settings
         if settings.configdb == EMBEDDED:
             return connect_embedded(self.configdb_database_url, author=author, workers=settings.parallel, policy=policy)
@@ -204,13 +204,13 @@ class Session:
             insecure=settings.configdb_insecure,
             environ=self.environ if settings.configdb == CATALOG or may_log_in else {},
             get_default_trust=self.get_default_trust,
-            fallback=self._get_url_on_nailgun,
+            fallback=self._get_configdb_url_on_nailgun,
             policy=policy,
         )
 
-    def list_member_ids(self, environment: int) -> frozenset[str] | None:
+    def list_member_ids(self, environment_id: int) -> frozenset[str] | None:
         """Return the IDs of an environment's nodes without asking Nailgun; see ``Master.list_node_ids``."""
-        return MASTER.list_node_ids(environment)
+        return MASTER.list_node_ids(environment_id)
 
     def get_default_trust(self, url: str) -> Trust:
         """Return the TLS trust settings for a server that has no CA file configured (U12)."""
@@ -222,7 +222,7 @@ class Session:
             return get_nailgun_trust(self.settings.get_ca_file("nailgun_ca"))
         return Trust()
 
-    def _get_url_on_nailgun(self) -> str | None:
+    def _get_configdb_url_on_nailgun(self) -> str | None:
         """Return ConfigDB's URL on Nailgun, the fallback if Keystone's catalog has none (U5)."""
         nailgun = self.connect_nailgun()
         if nailgun is None:
@@ -261,35 +261,41 @@ def open_session(
 
 
 def _load_settings(
-    explicit_settings: Mapping[str, Any], file: Path | None, env: int | None, *, staged: bool, ask_nailgun: bool
+    explicit_settings: Mapping[str, Any],
+    settings_file: Path | None,
+    environment_id: int | None,
+    *,
+    staged: bool,
+    ask_nailgun: bool,
 ) -> Settings:
     def read_with_layers(layers: Sequence[SettingsLayer]) -> Settings:
-        settings = read_settings(explicit_settings, os.environ, file, layers)
+        settings = read_settings(explicit_settings, os.environ, settings_file, layers)
         return drop_nailgun_without_login(add_master_defaults(settings, MASTER, os.environ), layers)
 
-    if env is None:
+    if environment_id is None:
         return read_with_layers(())
 
     def fetch_from_nailgun(layers: Sequence[SettingsLayer]) -> PluginSection | None:
-        return _fetch_plugin_settings(Session(read_with_layers(layers)), env)
+        return _fetch_plugin_settings(Session(read_with_layers(layers)), environment_id)
 
     layers = load_plugin_layers(
         MASTER,
         PACKAGE_DIRECTORY,
-        env,
+        environment_id,
         staged=staged,
         fetch_from_nailgun=fetch_from_nailgun if ask_nailgun else None,
     )
     return read_with_layers(layers)
 
 
-def _fetch_plugin_settings(session: Session, env: int) -> PluginSection | None:
+def _fetch_plugin_settings(session: Session, environment_id: int) -> PluginSection | None:
+    """Return the plugin's settings from Nailgun, or None if Nailgun is unavailable or the plugin is disabled."""
     try:
         client = session.connect_nailgun()
         if client is None:
             return None
         with client:
-            plugin = client.get_plugin_settings(env, PLUGIN_NAME)
+            plugin = client.get_plugin_settings(environment_id, PLUGIN_NAME)
             origin = f"Nailgun {client.url} ({PLUGIN_NAME})"
     except ConfigDBSyncError as error:
         # Operations that need Nailgun fail later, with a better message.

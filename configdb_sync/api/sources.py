@@ -1,6 +1,6 @@
 """The sources that nodes are read from: the message bus, Nailgun, or a directory of node trees.
 
-Only ``get_provider`` interprets the name of a source, and only ``_parse_location`` the location that a run recorded.
+Only ``get_provider`` interprets a source's name, and only ``_parse_recorded_source`` what a run stored about it.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ class Provider(ABC):
     ) -> Iterator[RemovalResult | NodeError]:
         """Run the program that removes the Hiera backend on the given nodes, or on all."""
 
-    def open_complete_listing(self, environment_id: int) -> Nodes | None:
+    def open_all_existing_nodes(self, environment_id: int) -> Nodes | None:
         """Return the nodes if this provider lists every existing one, so that an unlisted node is gone. Else None."""
         del environment_id
         return None
@@ -92,31 +92,31 @@ class _BusProvider(Provider):
     def open(
         self, session: Session, options: RunOptions, nailgun: NailgunClient | None, on_note: NoteHandler | None
     ) -> Iterator[NodeSource]:
-        env, settings = options.environment, session.settings
-        roster = _fetch_roster(nailgun, env)
+        environment_id, settings = options.environment, session.settings
+        roster = _fetch_roster(nailgun, environment_id)
 
-        def report_ignored(node_ids: Sequence[str]) -> None:
+        def report_skipped_nodes(node_ids: Sequence[str]) -> None:
             if on_note is not None:
-                on_note(format_note_log_line(node_ids, f"skipped: not in environment {env}"))
+                on_note(format_note_log_line(node_ids, f"skipped: not in environment {environment_id}"))
 
         with open_bus(settings) as bus:
-            connect = partial(_connect_bus_nodes, bus, settings, env)
+            connect_nodes = partial(_connect_bus_nodes, bus, settings, environment_id)
             if roster is not None:
-                nodes = connect(expected_ids=_list_expected_ids(roster, options.nodes))
+                nodes = connect_nodes(expected_ids=_list_expected_ids(roster, options.nodes))
                 yield NodeSource(SelectedNodes(nodes, roster, roster.by_id.keys(), options.nodes), roster)
             else:
-                member_ids = session.list_member_ids(env)
-                nodes = connect(expected_ids=options.nodes, awaited_ids=() if options.nodes else member_ids or ())
-                yield NodeSource(SelectedNodes(nodes, None, member_ids, options.nodes, report_ignored))
+                member_ids = session.list_member_ids(environment_id)
+                nodes = connect_nodes(expected_ids=options.nodes, awaited_ids=() if options.nodes else member_ids or ())
+                yield NodeSource(SelectedNodes(nodes, None, member_ids, options.nodes, report_skipped_nodes))
 
     def remove_backend(
         self, session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest
     ) -> Iterator[RemovalResult | NodeError]:
-        env, settings = request.environment, session.settings
-        expected_ids = [] if node_ids else [node.id for node in list_nailgun_nodes(session, env) or ()]
+        environment_id, settings = request.environment, session.settings
+        expected_ids = [] if node_ids else [node.id for node in list_nailgun_nodes(session, environment_id) or ()]
         with open_bus(settings) as bus:
             if not node_ids:
-                responding_ids = _connect_bus_nodes(bus, settings, env, expected_ids=expected_ids).list_ids()
+                responding_ids = _connect_bus_nodes(bus, settings, environment_id, expected_ids=expected_ids).list_ids()
                 node_ids = sorted({*responding_ids, *expected_ids}, key=natural_sort_key)
             yield from remove_over_bus(bus, program, node_ids, request, timeout=settings.mco_timeout)
 
@@ -156,10 +156,10 @@ class _DirectoryProvider(Provider):
     def remove_backend(
         self, _session: Session, program: bytes, node_ids: Sequence[str], request: RemovalRequest
     ) -> Iterator[RemovalResult | NodeError]:
-        all_ids = self.open_complete_listing(request.environment).list_ids()
+        all_ids = self.open_all_existing_nodes(request.environment).list_ids()
         return remove_in_trees(self.root, program, node_ids or all_ids, request)
 
-    def open_complete_listing(self, environment_id: int) -> Nodes:
+    def open_all_existing_nodes(self, environment_id: int) -> Nodes:
         return DirectoryNodes(self.root, env=environment_id)
 
 
@@ -172,7 +172,7 @@ def get_provider(source: str | Path) -> Provider:
     return _PROVIDERS.get(source) or _DirectoryProvider(Path(source))
 
 
-def _parse_location(location: str) -> str | Path | None:
+def _parse_recorded_source(location: str) -> str | Path | None:
     """Convert the ``location`` that a run recorded back to a source. Return None if it is not recognized."""
     if location.startswith(DIRECTORY_LOCATION_PREFIX):
         return Path(location.removeprefix(DIRECTORY_LOCATION_PREFIX))
@@ -187,7 +187,7 @@ def find_last_source(session: Session, environment_id: int) -> str | Path:
     """
     with closing(session.open_database()) as database:
         locations = RunStore(database, session.clock).list_sources(environment_id)
-    sources = [source for source in map(_parse_location, locations) if source is not None]
+    sources = [source for source in map(_parse_recorded_source, locations) if source is not None]
     if not sources:
         raise SettingsError(
             f"no source was given, and environment {environment_id} has not been synced yet",
@@ -204,7 +204,7 @@ def can_forget_nodes(session: Session, environment_id: int, source: str | Path |
         provider = get_provider(source or find_last_source(session, environment_id))
     except SettingsError:
         return False
-    return provider.open_complete_listing(environment_id) is not None
+    return provider.open_all_existing_nodes(environment_id) is not None
 
 
 @contextmanager
@@ -231,18 +231,25 @@ def list_nailgun_nodes(session: Session, environment_id: int) -> list[Node] | No
 
 
 def _fetch_roster(nailgun: NailgunClient | None, environment_id: int) -> Roster | None:
+    """Return Nailgun's list of an environment's nodes, or None if Nailgun is not configured."""
     return None if nailgun is None else Roster(nailgun.url, environment_id, nailgun.list_nodes(environment_id))
 
 
 def _connect_bus_nodes(
-    bus: BusRpc, settings: Settings, env: int, *, expected_ids: Sequence[str], awaited_ids: Collection[str] = ()
+    bus: BusRpc,
+    settings: Settings,
+    environment_id: int,
+    *,
+    expected_ids: Sequence[str],
+    awaited_ids: Collection[str] = (),
 ) -> Nodes:
+    """Return the nodes on the bus. See ``MCollectiveNodes`` for ``expected_ids`` and ``awaited_ids``."""
     # Deferred: it loads stomp.py.
     from configdb_sync.nodes.mcollective import MCollectiveNodes
 
     return MCollectiveNodes(
         bus,
-        env=env,
+        env=environment_id,
         writable=settings.writable,
         timeout=settings.mco_timeout,
         expected_ids=expected_ids,
@@ -279,14 +286,14 @@ def load_bus_settings(settings: Settings) -> BusSettings:
     limits = BusLimits(connect_timeout=settings.mco_connect_limit, attempts=settings.mco_attempts)
     # This is only a fallback: on a Fuel master, MCollective's settings include the identity.
     identity = re.sub(r"[^A-Za-z0-9_.-]", "-", socket.gethostname())[:200] or "localhost"
-    config = read_config(settings.mco_config, os.environ, identity=identity, uid=os.getuid(), limits=limits)
-    for number, host in enumerate(config.hosts, 1):
+    bus_settings = read_config(settings.mco_config, os.environ, identity=identity, uid=os.getuid(), limits=limits)
+    for pool_number, host in enumerate(bus_settings.hosts, 1):
         try:
             if host.tls is not None:
                 transport.create_tls_context(host.tls)
         except OSError as error:
             raise SettingsError(
-                f"{settings.mco_config}: plugin.rabbitmq.pool.{number}.ssl: {error}",
+                f"{settings.mco_config}: plugin.rabbitmq.pool.{pool_number}.ssl: {error}",
                 hint="check this setting and the file that it names",
             ) from None
-    return config
+    return bus_settings

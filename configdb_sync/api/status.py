@@ -23,9 +23,9 @@ def export_status(
     session.open_database().close()  # Creates or migrates the tables.
     with closing(session.open_registry()) as registry, session.open_client() as client:
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
-        documents = ServiceApi(session, lambda: client)
+        service_api = ServiceApi(session, lambda: client)
         export = build_export(
-            registry, history, documents, environment_id, with_html=with_html, summary_period=summary_period
+            registry, history, service_api, environment_id, with_html=with_html, summary_period=summary_period
         )
         if not export.environments:
             with suppress(ConfigDBError):  # The status must be available without ConfigDB.

@@ -105,10 +105,13 @@ class _Service:
         return units.TIMERS.get(self.name, units.UNITS[self.name])
 
     def get_status(self) -> ServiceStatus:
-        current = self._read_current_state()
-        return ServiceStatus(self.name, self.is_enabled, current, units.plan_steps(current, self._get_desired_state()))
+        current_state = self._read_current_state()
+        return ServiceStatus(
+            self.name, self.is_enabled, current_state, units.plan_steps(current_state, self._get_desired_state())
+        )
 
     def apply(self) -> ServiceUpdate:
+        """Run the steps that make the unit match the settings. An error is returned in the result, not raised."""
         applied_steps = []
         try:
             status = self.get_status()
@@ -159,8 +162,8 @@ class _Service:
             "tenants": (state.tenants_token_file, state.tenants_key_file),
         }.get(self.name, ())
         input_files = [Path(self.options[name]) for name in _INPUT_FILE_OPTIONS if self.options.get(name)]
-        contents = {str(path): _read_bytes_or_empty(path) for path in (*input_files, *generated_files)}
-        return units.compute_fingerprint(state.read_mask_key(), config, contents)
+        contents_by_path = {str(path): _read_bytes_or_empty(path) for path in (*input_files, *generated_files)}
+        return units.compute_fingerprint(state.read_mask_key(), config, contents_by_path)
 
     def _load_fingerprints(self) -> dict[str, str]:
         try:
@@ -179,6 +182,7 @@ class _Service:
 
 
 def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[_Service]:
+    """Return every service with its options from the settings file. Raises ``SettingsError`` if they are invalid."""
     SYSTEMD.check_running()
     # The services run as root and do not inherit this process's environment variables.
     settings = read_settings({}, {})
@@ -195,26 +199,30 @@ def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[_Servic
     return services
 
 
-def _render_drop_ins(name: str, session: Session, options: Mapping[str, Any]) -> dict[str, str | None]:
+def _render_drop_ins(service_name: str, session: Session, options: Mapping[str, Any]) -> dict[str, str | None]:
+    """Return the text of the drop-in for each unit of a service, or None for a unit that needs no drop-in."""
     drop_ins: dict[str, str | None] = {}
-    if name in units.TIMERS:
+    if service_name in units.TIMERS:
         interval = options.get("interval")
-        drop_ins[units.TIMERS[name]] = (
+        drop_ins[units.TIMERS[service_name]] = (
             None
             if interval is None
             else units.render_timer_drop_in(parse_duration(interval, "interval").total_seconds())
         )
     try:
-        drop_ins[units.UNITS[name]] = units.render_service_drop_in(name, _iter_output_directories(session, options))
+        drop_ins[units.UNITS[service_name]] = units.render_service_drop_in(
+            service_name, _iter_output_directories(session, options)
+        )
     except ValueError as error:
         raise SettingsError(
-            f"services.{name} would write to a directory that a unit file cannot name: {error}",
+            f"services.{service_name} would write to a directory that a unit file cannot name: {error}",
             hint="use another directory",
         ) from None
     return drop_ins
 
 
 def _iter_output_directories(session: Session, options: Mapping[str, Any]) -> Iterator[Path]:
+    """Yield the directories that a service writes to, which its unit must allow."""
     yield session.state.path
     for raw_url in filter(None, (session.settings.database, session.settings.configdb_database)):
         try:

@@ -56,21 +56,21 @@ class Tenants:
         self, tenant_id: str, *, environment: int | None = None, data_source: str | None = None
     ) -> TenantDetails | TenantEnvironmentDetails | TenantDataSource:
         """Return a tenant, its share of an environment, or one of its data sources."""
-        (path,) = self._build_paths(tenant_id, environment, [] if data_source is None else [data_source])
+        (path,) = self._build_resource_paths(tenant_id, environment, [] if data_source is None else [data_source])
         with self._open_registry() as registry:
             if path.data_source is not None:
-                return _describe_data_source(registry.get_data_source(path))
+                return _build_tenant_data_source(registry.get_data_source(path))
             if path.environment is not None:
                 holding = registry.locate(path).holding
                 resources = registry.list_resources(holding.number, None, _NO_LIMIT).items
                 return TenantEnvironmentDetails(
-                    **msgspec.structs.asdict(_describe_environment(holding)),
-                    data_sources=[_describe_data_source(resource) for resource in resources],
+                    **msgspec.structs.asdict(_build_tenant_environment(holding)),
+                    data_sources=[_build_tenant_data_source(resource) for resource in resources],
                 )
             tenant, holdings = registry.get_tenant_with_holdings(tenant_id, _NO_LIMIT)
         return TenantDetails(
-            **msgspec.structs.asdict(_describe_tenant(tenant)),
-            environments=[_describe_environment(holding) for holding in holdings.items],
+            **msgspec.structs.asdict(_build_tenant_info(tenant)),
+            environments=[_build_tenant_environment(holding) for holding in holdings.items],
         )
 
     def create(
@@ -79,7 +79,9 @@ class Tenants:
         """Create a tenant. With ``updatable=False``, its metadata can never be changed."""
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
-            return _describe_tenant(registry.create(self._describe_change(), tenant_id, metadata, updatable=updatable))
+            return _build_tenant_info(
+                registry.create(self._build_change_info(), tenant_id, metadata, updatable=updatable)
+            )
 
     def set(
         self, tenant_id: str, metadata: Mapping[str, str] | None = None, *, unset: Collection[str] = ()
@@ -94,7 +96,7 @@ class Tenants:
                 f"metadata key {conflicts[0]!r} is both set and unset", hint="remove it from `metadata` or `unset`"
             )
         with self._open_registry() as registry:
-            before, after = registry.update_metadata(self._describe_change(), tenant_id, metadata, unset)
+            before, after = registry.update_metadata(self._build_change_info(), tenant_id, metadata, unset)
         changes = [
             MetadataChange(key, before.metadata.get(key), after.metadata.get(key))
             for key in sorted({*metadata, *unset})
@@ -107,15 +109,19 @@ class Tenants:
         """Mark a tenant for deletion. Its data sources stop syncing, and it can be recovered for ``retention``."""
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
-            deletion = registry.mark_deleted(self._describe_change(), tenant_id, retention // timedelta(microseconds=1))
-        environments = [_describe_environment(holding) for holding in deletion.holdings]
+            deletion = registry.mark_deleted(
+                self._build_change_info(), tenant_id, retention // timedelta(microseconds=1)
+            )
+        environments = [_build_tenant_environment(holding) for holding in deletion.holdings]
         return TenantDeletion(environments, from_microseconds(deletion.purge_after))
 
     def recover(self, tenant_id: str) -> list[TenantEnvironment]:
         """Recover a tenant that is marked for deletion, and return the environments that sync again."""
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
-            return [_describe_environment(holding) for holding in registry.recover(self._describe_change(), tenant_id)]
+            return [
+                _build_tenant_environment(holding) for holding in registry.recover(self._build_change_info(), tenant_id)
+            ]
 
     def move(
         self,
@@ -131,23 +137,23 @@ class Tenants:
         Raises ``ConfigDBError`` if ConfigDB is unavailable before the move. If ConfigDB fails afterwards, the move is
         kept and the result reports the failure.
         """
-        paths = self._build_paths(tenant_id, environment, data_sources)
+        paths = self._build_resource_paths(tenant_id, environment, data_sources)
         validate_tenant_id(destination)
-        items: dict[ResourcePath, MoveItem] = {}
+        items_by_path: dict[ResourcePath, MoveItem] = {}
 
         def collect_items(preview: MovePreview) -> None:
             assert not isinstance(preview.resources, MoveSummary)
-            items.update((item.path, item) for item in preview.resources)
+            items_by_path.update((item.path, item) for item in preview.resources)
 
         with self._open_registry() as registry:
             if dry_run:
                 for path in paths:
                     collect_items(registry.preview_move(path, destination))
-                return _describe_move(items.values(), [])
+                return _build_transfer(items_by_path.values(), [])
             with self._session.open_client() as client:
                 check_movable(client)
-                registry.move(self._describe_change(), paths, destination, collect_items)
-                return _describe_move(items.values(), self._apply_outbox(registry, client))
+                registry.move(self._build_change_info(), paths, destination, collect_items)
+                return _build_transfer(items_by_path.values(), self._apply_queued_changes(registry, client))
 
     def adopt(
         self, tenant_id: str, *, environment: int | None = None, data_sources: Sequence[str] = ()
@@ -157,16 +163,21 @@ class Tenants:
         if environment is None:
             environment = self._get_default_environment()
         with self._open_registry() as registry, self._session.open_client() as client:
-            adoptable = find_adoptable(client, environment, registry.list_owned(environment))
-            definition_ids = {candidate.name: candidate.definition for candidate in adoptable}
+            unowned_sources = find_adoptable(client, environment, registry.list_owned(environment))
+            definition_ids = {candidate.name: candidate.definition for candidate in unowned_sources}
             if unknown_names := [name for name in data_sources if name not in definition_ids]:
                 raise SettingsError(
                     f"environment {environment} has no data source {unknown_names[0]!r} without an owner",
                     hint=f"data sources without an owner: {', '.join(sorted(definition_ids)) or 'none'}",
                 )
-            selection = {name: definition_ids[name] for name in data_sources or definition_ids}
-            names = registry.adopt(self._describe_change(), tenant_id, environment, selection) if selection else []
-            return TenantTransfer({environment: names} if names else {}, self._apply_outbox(registry, client))
+            selected_ids = {name: definition_ids[name] for name in data_sources or definition_ids}
+            adopted_names = (
+                registry.adopt(self._build_change_info(), tenant_id, environment, selected_ids) if selected_ids else []
+            )
+            return TenantTransfer(
+                {environment: adopted_names} if adopted_names else {},
+                self._apply_queued_changes(registry, client),
+            )
 
     def purge(self, *, clock_is_right: bool = False) -> TenantPurge:
         """Permanently delete the tenants whose retention period is over, also from ConfigDB.
@@ -178,7 +189,7 @@ class Tenants:
             if not clock_is_right:
                 check_clock(registry, session.clock)
             tenant_ids = purge_expired(registry, session.clock, session.author, _ORIGIN)
-            return TenantPurge(tenant_ids, self._apply_outbox(registry, client))
+            return TenantPurge(tenant_ids, self._apply_queued_changes(registry, client))
 
     def repair(self) -> list[OutboxResult]:
         """Finish interrupted changes, and make ConfigDB agree with the registry. Raises ``BusyError``."""
@@ -200,17 +211,19 @@ class Tenants:
     def _open_registry(self) -> closing[Registry]:
         return closing(Registry(open_registry(self._session.database_url), max_listed=_NO_LIMIT))
 
-    def _describe_change(self) -> ChangeInfo:
+    def _build_change_info(self) -> ChangeInfo:
         return build_change_info(self._session.clock, self._session.author, _ORIGIN)
 
-    def _build_paths(self, tenant_id: str, environment: int | None, data_sources: Sequence[str]) -> list[ResourcePath]:
+    def _build_resource_paths(
+        self, tenant_id: str, environment: int | None, data_sources: Sequence[str]
+    ) -> list[ResourcePath]:
         """Return the path of each data source or, if there are none, the path of the environment or the tenant."""
         if data_sources and environment is None:
             environment = self._get_default_environment()
         path = ResourcePath(validate_tenant_id(tenant_id), environment)
         return [replace(path, data_source=validate_data_source(name)) for name in dict.fromkeys(data_sources)] or [path]
 
-    def _apply_outbox(self, registry: Registry, client: ConfigDBClient) -> list[OutboxResult]:
+    def _apply_queued_changes(self, registry: Registry, client: ConfigDBClient) -> list[OutboxResult]:
         """Carry out the changes in ConfigDB that the registry has queued."""
         try:
             return Outbox(registry, lambda: client, self._session.clock).process()
@@ -222,7 +235,7 @@ class Tenants:
         """Return the tenants ordered by ID. With ``recoverable``, return those marked for deletion instead."""
         with self._open_registry() as registry:
             tenants = registry.list_tenants(None, _NO_LIMIT, recoverable=recoverable).items
-        return [_describe_tenant(tenant) for tenant in tenants]
+        return [_build_tenant_info(tenant) for tenant in tenants]
 
 
 def _build_status_fields(row: StatusRow) -> dict[str, Any]:
@@ -234,7 +247,7 @@ def _build_status_fields(row: StatusRow) -> dict[str, Any]:
     }
 
 
-def _describe_tenant(tenant: Tenant) -> TenantInfo:
+def _build_tenant_info(tenant: Tenant) -> TenantInfo:
     return TenantInfo(
         **_build_status_fields(tenant),
         id=tenant.id,
@@ -245,7 +258,7 @@ def _describe_tenant(tenant: Tenant) -> TenantInfo:
     )
 
 
-def _describe_environment(holding: Holding) -> TenantEnvironment:
+def _build_tenant_environment(holding: Holding) -> TenantEnvironment:
     return TenantEnvironment(
         **_build_status_fields(holding),
         environment=holding.environment,
@@ -254,21 +267,21 @@ def _describe_environment(holding: Holding) -> TenantEnvironment:
     )
 
 
-def _describe_data_source(resource: Resource) -> TenantDataSource:
+def _build_tenant_data_source(resource: Resource) -> TenantDataSource:
     return TenantDataSource(**_build_status_fields(resource), environment=resource.environment, name=resource.name)
 
 
-def _describe_move(items: Iterable[MoveItem], configdb_changes: list[OutboxResult]) -> TenantTransfer:
-    data_sources: dict[int, list[str]] = {}
+def _build_transfer(moved_items: Iterable[MoveItem], configdb_changes: list[OutboxResult]) -> TenantTransfer:
+    names_by_environment: dict[int, list[str]] = {}
     home_environments, busy_environments = set(), set()
-    for item in items:
-        environment = item.path.environment
-        assert environment is not None
-        names = data_sources.setdefault(environment, [])
+    for item in moved_items:
+        environment_id = item.path.environment
+        assert environment_id is not None
+        names = names_by_environment.setdefault(environment_id, [])
         if item.path.data_source is not None:
             names.append(item.path.data_source)
         if item.home:
-            home_environments.add(environment)
+            home_environments.add(environment_id)
         if item.status is Status.BUILD:
-            busy_environments.add(environment)
-    return TenantTransfer(data_sources, configdb_changes, sorted(home_environments), sorted(busy_environments))
+            busy_environments.add(environment_id)
+    return TenantTransfer(names_by_environment, configdb_changes, sorted(home_environments), sorted(busy_environments))

@@ -11,7 +11,7 @@ from datetime import timedelta
 from pathlib import Path
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.runs import build_options, open_run
+from configdb_sync.api.runs import build_run_options, open_run
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import MCOLLECTIVE, find_last_source
 from configdb_sync.common.clock import generate_run_id
@@ -95,8 +95,8 @@ class Watcher:
         with closing(self.session.open_database()) as database:
             watch = Watch(database, self._open_run, self.session.clock, self.limits)
             with watch.lock(self.session.run_id, socket.gethostname()):
-                for environment_id in self.environment_ids or self._list_environment_ids(database):
-                    checks.append(self._check_environment(watch, environment_id))
+                for environment_id in self.environment_ids or self._list_environments_and_forget_removed(database):
+                    checks.append(self._check_and_sync_if_needed(watch, environment_id))
                     if self.notify:
                         self._notify_fuel(database, environment_id, len(checks[-1].result.findings))
         return WatchReport(checks)
@@ -120,16 +120,16 @@ class Watcher:
             yield report
             clock.sleep(interval.total_seconds())
 
-    def read_last(self) -> WatchReport:
+    def read_stored_report(self) -> WatchReport:
         """Return the stored findings without checking anything."""
         checks = []
         with closing(self.session.open_database()) as database:
             store = FindingStore(database, self.session.clock)
             for environment_id, watch_round in store.read_rounds().items():
                 if not self.environment_ids or environment_id in self.environment_ids:
-                    records = tuple(store.list_open(environment_id))
-                    exit_code = get_findings_exit_code(record.finding for record in records)
-                    checks.append(EnvironmentCheck(WatchResult(watch_round, records, exit_code)))
+                    stored_findings = tuple(store.list_open(environment_id))
+                    exit_code = get_findings_exit_code(stored_finding.finding for stored_finding in stored_findings)
+                    checks.append(EnvironmentCheck(WatchResult(watch_round, stored_findings, exit_code)))
         return WatchReport(checks)
 
     def render_metrics(self) -> str:
@@ -137,7 +137,8 @@ class Watcher:
         with closing(self.session.open_database()) as database:
             return render_gauges(database, self.session.clock).decode()
 
-    def _check_environment(self, watch: Watch, environment_id: int) -> EnvironmentCheck:
+    def _check_and_sync_if_needed(self, watch: Watch, environment_id: int) -> EnvironmentCheck:
+        """Check an environment. With ``apply``, sync it if it has drifted, and return the result of a second check."""
         watch_result = watch.check(environment_id)
         if not (self.apply and watch_result.needs_sync):
             return EnvironmentCheck(watch_result)
@@ -160,6 +161,7 @@ class Watcher:
             self.on_run_id(self.session.run_id)
 
     def _get_source(self, environment_id: int) -> str | Path:
+        """Return the configured source, else that of the environment's last sync, else MCollective."""
         if self.source is not None:
             return self.source
         try:
@@ -172,7 +174,7 @@ class Watcher:
         session = self.session.for_environment(environment_id)
         if session.settings.origins["parallel"] == "default":
             session = replace(session, settings=replace(session.settings, parallel=_DEFAULT_PARALLEL))
-        options, source = build_options(session.settings, environment_id), self._get_source(environment_id)
+        options, source = build_run_options(session.settings, environment_id), self._get_source(environment_id)
         with self.create_plan_listener() as listener, open_run(session, source, options, listener) as run:
             yield run
 
@@ -190,7 +192,7 @@ class Watcher:
         except ConfigDBSyncError as error:
             _LOG.warning("environment %s: cannot notify the Fuel UI: %s", environment_id, error)
 
-    def _list_environment_ids(self, database: Database) -> list[int]:
+    def _list_environments_and_forget_removed(self, database: Database) -> list[int]:
         """Return the environments to check, and delete the findings of those that were removed from Fuel.
 
         Raises ``ConfigDBError`` only if no run is recorded, so that an outage of ConfigDB becomes a finding.

@@ -98,7 +98,7 @@ class Workspace:
         if isinstance(source, str) and parsers.is_empty(source):
             raise SettingsError("the source is empty", hint="give mcollective, nailgun or a directory")
         if id is None:
-            environment_id = self.session.settings.env or self._find_only_environment()
+            environment_id = self.session.settings.env or self._find_only_environment_id()
         else:
             environment_id = parsers.parse_setting(
                 "environment", "id", id, parsers.create_int_parser(0, MAX_ENVIRONMENT_ID)
@@ -132,18 +132,18 @@ class Workspace:
         """Return the MCollective identities of the selected nodes. Node IDs and ``master`` need no environment."""
         names, roles = parse_selection(node, role)
         identities = tuple(name for name in names if name == MASTER_UID or is_node_id(name))
-        unresolved = Selection(tuple(name for name in names if name not in identities), roles)
-        if not unresolved.is_all:
-            env = self.environment(environment_id)
+        other_names = tuple(name for name in names if name not in identities)
+        if other_names or roles:
+            env, unresolved = self.environment(environment_id), Selection(other_names, roles)
             identities += select_node_ids(env.session, env.id, MCOLLECTIVE, unresolved, prefer_stored=True)
         return tuple(dict.fromkeys(identities))
 
-    def _find_only_environment(self) -> int:
+    def _find_only_environment_id(self) -> int:
         environment_ids = self.list_environment_ids()
         if len(environment_ids) == 1:
             return environment_ids[0]
-        listing = ", ".join(map(str, environment_ids))
-        reason = f"there are several: {listing}" if environment_ids else "no environment has been synced yet"
+        id_list = ", ".join(map(str, environment_ids))
+        reason = f"there are several: {id_list}" if environment_ids else "no environment has been synced yet"
         raise SettingsError(
             f"no environment was given, and {reason}",
             hint="give `env`, or set CONFIGDB_SYNC_ENV",

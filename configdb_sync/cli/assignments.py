@@ -11,7 +11,7 @@ from configdb_sync.inventory.keys import parse_assignment
 from configdb_sync.overrides.validation import Untyped, unwrap_value
 
 
-def parse_argument(assignment: str, secret_hint: str) -> tuple[KeyPath, Untyped]:
+def parse_non_secret_assignment(assignment: str, secret_hint: str) -> tuple[KeyPath, Untyped]:
     """Parse ``KEY=VALUE``. Raises ``SettingsError`` if it is malformed or contains a secret."""
     key, text = parse_assignment(assignment)
     value, _ = unwrap_value(key, Untyped(text))

@@ -27,21 +27,21 @@ Completer: TypeAlias = Callable[[click.Context, click.Parameter, str], list[Comp
 
 
 @dataclass(frozen=True)
-class _Request:
+class _CompletionRequest:
     """The parameters that were typed so far, and the word to complete."""
 
     suggestions: Suggestions
     params: Mapping[str, Any]
     incomplete: str
 
-    def extend_list(self, names: Iterable[str]) -> Iterator[str]:
+    def complete_last_list_item(self, names: Iterable[str]) -> Iterator[str]:
         """Yield the incomplete comma-separated list with each name as its last item."""
-        head = self.incomplete[: self.incomplete.rfind(",") + 1]
+        earlier_items = self.incomplete[: self.incomplete.rfind(",") + 1]
         # The names come from the nodes, and the shell inserts them without quotes.
-        return (head + name for name in names if re.fullmatch(r"[\w.-]+", name))
+        return (earlier_items + name for name in names if re.fullmatch(r"[\w.-]+", name))
 
 
-def _completer(find_candidates: Callable[[_Request], Iterable[str]]) -> Completer:
+def _completer(find_candidates: Callable[[_CompletionRequest], Iterable[str]]) -> Completer:
     """Turn a function that yields candidates into a click callback that has a timeout and ignores errors."""
 
     @functools.wraps(find_candidates)
@@ -56,12 +56,14 @@ def _completer(find_candidates: Callable[[_Request], Iterable[str]]) -> Complete
         def collect_matches() -> None:
             with contextlib.suppress(Exception):
                 session = open_session(
-                    _get_settings(context),
+                    _get_command_line_settings(context),
                     params.get("settings_file"),
                     environment_id=environment_id,
                     ask_nailgun=False,
                 )
-                candidates = find_candidates(_Request(Suggestions(session, environment_id), params, incomplete))
+                candidates = find_candidates(
+                    _CompletionRequest(Suggestions(session, environment_id), params, incomplete)
+                )
                 matches.update((candidate, None) for candidate in candidates if candidate.startswith(incomplete))
 
         thread = threading.Thread(target=collect_matches, name="completion", daemon=True)
@@ -78,7 +80,7 @@ def _get_environment_id(params: Mapping[str, Any]) -> int | None:
     return int(match[0]) if match else None
 
 
-def _get_settings(context: click.Context) -> dict[str, Any]:
+def _get_command_line_settings(context: click.Context) -> dict[str, Any]:
     """Return the settings on the command line, except Nailgun's: completion must not log in to it."""
     flags = {flag for parameter in context.command.params for flag in parameter.opts}
     return {
@@ -89,37 +91,37 @@ def _get_settings(context: click.Context) -> dict[str, Any]:
 
 
 @_completer
-def complete_environments(request: _Request) -> Iterable[str]:
+def complete_environments(request: _CompletionRequest) -> Iterable[str]:
     """Complete the ID of an environment."""
     return map(str, request.suggestions.iter_environment_ids())
 
 
 @_completer
-def complete_nodes(request: _Request) -> Iterable[str]:
+def complete_nodes(request: _CompletionRequest) -> Iterable[str]:
     """Complete the last item of a list of nodes."""
-    return request.extend_list(request.suggestions.list_node_names())
+    return request.complete_last_list_item(request.suggestions.list_node_names())
 
 
 @_completer
-def complete_roles(request: _Request) -> Iterable[str]:
+def complete_roles(request: _CompletionRequest) -> Iterable[str]:
     """Complete the last item of a list of roles."""
-    return request.extend_list(request.suggestions.list_roles())
+    return request.complete_last_list_item(request.suggestions.list_roles())
 
 
 @_completer
-def complete_levels(request: _Request) -> Iterable[str]:
+def complete_levels(request: _CompletionRequest) -> Iterable[str]:
     """Complete a hierarchy level and its value."""
     return request.suggestions.iter_levels(request.params.get("level") or None)
 
 
 @_completer
-def complete_data_sources(request: _Request) -> Iterable[str]:
+def complete_data_sources(request: _CompletionRequest) -> Iterable[str]:
     """Complete the name of a data source."""
     return request.suggestions.list_data_sources()
 
 
 @_completer
-def complete_keys(request: _Request) -> Iterable[str]:
+def complete_keys(request: _CompletionRequest) -> Iterable[str]:
     """Complete a key, one segment at a time."""
     params = request.params
     return request.suggestions.iter_keys(
@@ -132,14 +134,14 @@ def complete_keys(request: _Request) -> Iterable[str]:
 
 
 @_completer
-def complete_runs(request: _Request) -> Iterator[str]:
+def complete_runs(request: _CompletionRequest) -> Iterator[str]:
     """Complete the ID of a run, newest first."""
     yield "last"
     yield from request.suggestions.list_run_ids()
 
 
 @_completer
-def complete_tenants(request: _Request) -> Iterable[str]:
+def complete_tenants(request: _CompletionRequest) -> Iterable[str]:
     """Complete the ID of a tenant."""
     return request.suggestions.list_tenant_ids()
 

@@ -9,7 +9,7 @@ import click
 
 from configdb_sync.api import Environment
 from configdb_sync.cli import completion
-from configdb_sync.cli.assignments import parse_argument, reject_secrets
+from configdb_sync.cli.assignments import parse_non_secret_assignment, reject_secrets
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
@@ -24,7 +24,7 @@ from configdb_sync.cli.options import (
 )
 from configdb_sync.cli.output import output_option
 from configdb_sync.cli.override_options import dry_run_option
-from configdb_sync.cli.override_output import show_raw_result
+from configdb_sync.cli.override_output import show_raw_change
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.masking import is_secret_path
@@ -42,7 +42,8 @@ _key_option = click.option("--key", "-k", metavar="KEY", shell_complete=completi
 _all_keys_option = click.option("--all-keys", "--yes", is_flag=True, help="All keys of the data source at this level.")
 
 
-def _value_options(function: F) -> F:
+def _add_value_options(function: F) -> F:
+    """Add the options that give a value and its type, and those that skip the checks for typing errors."""
     options = [
         click.option("--value", "-v", metavar="TEXT", help="The value. Not for secrets: other users can see it."),
         file_option("--value-file", text="File that contains the value; - is standard input.", allow_dash=True),
@@ -107,7 +108,7 @@ def get_value(
 @data_source_option(required=True)
 @level_option
 @_key_option
-@_value_options
+@_add_value_options
 @reason_option
 @dry_run_option
 def set_value(
@@ -124,7 +125,7 @@ def set_value(
     Without --key, it writes the whole data source. A sync replaces a node's own values: use `override set` for those.
     """
     raw_result = env.config.set(key=key, value=_read_value(key, value, value_file, type_name), **options)
-    return show_raw_result(raw_result, "set", dry_run=options["dry_run"])
+    return show_raw_change(raw_result, "set", dry_run=options["dry_run"])
 
 
 @config.command("del", example="configdb-sync config del --env 1 --data-source globals --key debug")
@@ -137,7 +138,7 @@ def set_value(
 @dry_run_option
 def delete_value(env: Environment, **options: Any) -> ExitCode:
     """Delete a value at a level of the hierarchy."""
-    return show_raw_result(env.config.delete(**options), "deleted", dry_run=options["dry_run"])
+    return show_raw_change(env.config.delete(**options), "deleted", dry_run=options["dry_run"])
 
 
 @config.command("override", example="configdb-sync config override --env 1 --node 3,node-4 --set debug=true --dry-run")
@@ -147,7 +148,7 @@ def delete_value(env: Environment, **options: Any) -> ExitCode:
 @selection_options
 @_key_option
 @click.option("--set", "assignments", multiple=True, metavar="KEY=VALUE", help="A key and its value; may be repeated.")
-@_value_options
+@_add_value_options
 @reason_option
 @dry_run_option
 def override(
@@ -165,11 +166,13 @@ def override(
     It replaces a whole top-level key, which then follows neither Fuel nor the rules. A node's own value beats an
     override at an outer level. To change only the key that you name, use `configdb-sync override set`.
     """
-    values: list[tuple[str | KeyPath | None, Json]] = [parse_argument(text, _USE_FILE_HINT) for text in assignments]
+    values: list[tuple[str | KeyPath | None, Json]] = [
+        parse_non_secret_assignment(text, _USE_FILE_HINT) for text in assignments
+    ]
     if not assignments or any(option is not None for option in (key, value, value_file, type_name)):
         values.insert(0, (key, _read_value(key, value, value_file, type_name)))
     raw_result = env.config.override(values, **options)
-    return show_raw_result(raw_result, "overridden", dry_run=options["dry_run"])
+    return show_raw_change(raw_result, "overridden", dry_run=options["dry_run"])
 
 
 @config.command("rm-override", example="configdb-sync config rm-override --env 1 --node 3 --key debug")
@@ -195,7 +198,7 @@ def remove_override(env: Environment, *, keys: tuple[str, ...], **options: Any) 
     Selected nodes that lack the override are skipped. To remove a rule, use `configdb-sync override unset`.
     """
     raw_result = env.config.remove_override(*keys, **options)
-    return show_raw_result(raw_result, "no longer overridden", dry_run=options["dry_run"])
+    return show_raw_change(raw_result, "no longer overridden", dry_run=options["dry_run"])
 
 
 def _read_value(key: str | None, text: str | None, file: Path | None, type_name: str | None) -> Json:
@@ -212,10 +215,12 @@ def _read_value(key: str | None, text: str | None, file: Path | None, type_name:
         if type_name != "null":
             raise SettingsError("the value is missing", hint="give --value TEXT or --value-file FILE")
         return None
-    path = () if key is None else parse_key(key)
-    subject = (
-        "--value" if not path or is_secret_path(path) else f"--value {sanitize_line(repr(text), _MAX_VALUE_LENGTH)}"
+    key_path = () if key is None else parse_key(key)
+    error_subject = (
+        "--value"
+        if not key_path or is_secret_path(key_path)
+        else f"--value {sanitize_line(repr(text), _MAX_VALUE_LENGTH)}"
     )
-    value = typed.parse_value(text, type_name, subject)
-    reject_secrets(path, value, _USE_FILE_HINT)
+    value = typed.parse_value(text, type_name, error_subject)
+    reject_secrets(key_path, value, _USE_FILE_HINT)
     return value

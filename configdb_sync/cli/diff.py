@@ -134,13 +134,13 @@ def diff(
     --details to see their values. Secrets are masked.
     """
     if data_source is None:
-        _reject_options(
+        _reject_given_options(
             {"--level": level, "--values": values, "--old": old, "--new": new},
             "applies only to the versions of a document",
             hint="name the document with --data-source",
         )
     else:
-        _reject_options(
+        _reject_given_options(
             {"--node": node, "--role": role, "--key": key, "a second environment": len(environments) > 1},
             "cannot be combined with --data-source, which compares the versions of one document",
             hint="select a node's document with --level nodes=NAME, or omit --data-source to compare nodes",
@@ -158,7 +158,7 @@ def diff(
     return ExitCode.DRIFT if exit_code and has_differences else ExitCode.OK
 
 
-def _reject_options(options: Mapping[str, object], problem: str, *, hint: str) -> None:
+def _reject_given_options(options: Mapping[str, object], problem: str, *, hint: str) -> None:
     """Raise ``SettingsError`` for the first of the options that was given."""
     for flag, value in options.items():
         if value is not None and value is not False:
@@ -167,7 +167,9 @@ def _reject_options(options: Mapping[str, object], problem: str, *, hint: str) -
 
 def _show_comparison(comparison: Comparison, output: TableOutput, *, details: bool) -> None:
     show_notes(comparison.notes)
-    differences = [_build_key_difference(sides, comparison.environment_ids) for sides in comparison.keys]
+    differences = [
+        _build_key_difference(per_environment, comparison.environment_ids) for per_environment in comparison.keys
+    ]
     if output.is_text:
         show_lines(map(sanitize_line, _format_comparison(comparison, differences, details=details)), color=False)
         return
@@ -179,16 +181,18 @@ def _show_comparison(comparison: Comparison, output: TableOutput, *, details: bo
     output.show(ComparisonOutput(comparison.environment_ids, differences), rows=rows)
 
 
-def _build_key_difference(sides: Sequence[Difference], environment_ids: Sequence[int]) -> KeyDifference:
+def _build_key_difference(differences: Sequence[Difference], environment_ids: Sequence[int]) -> KeyDifference:
+    """Merge the differences of one key, one for each environment, into one output record."""
     groups = [
         ValueOnNodes(environment_id, group.nodes, msgspec.UNSET if group.value is ABSENT else group.value)
-        for environment_id, side in zip(environment_ids, sides, strict=True)
-        for group in side.groups
+        for environment_id, difference in zip(environment_ids, differences, strict=True)
+        for group in difference.groups
     ]
-    return KeyDifference(sides[0].data_source, sides[0].path, groups)
+    return KeyDifference(differences[0].data_source, differences[0].path, groups)
 
 
 def _format_comparison(comparison: Comparison, differences: Sequence[KeyDifference], *, details: bool) -> Iterator[str]:
+    """Yield the lines of a comparison: its totals, then each difference, or a summary table if there are many."""
     # One key of one environment cannot be narrowed down any further, so it is never summarized.
     is_single_key = comparison.key is not None and len(comparison.environment_ids) == 1
     if not is_single_key:
@@ -205,13 +209,13 @@ def _format_comparison(comparison: Comparison, differences: Sequence[KeyDifferen
 
 
 def _format_totals(comparison: Comparison) -> Iterator[str]:
-    outcome = f"differ in {format_count(len(comparison.keys), 'key')}" if comparison.keys else "have the same values"
+    predicate = f"differ in {format_count(len(comparison.keys), 'key')}" if comparison.keys else "have the same values"
     if len(comparison.environment_ids) == 1:
-        is_alone = comparison.node_count == 1
-        yield "There is only one node." if is_alone else f"The {comparison.node_count} nodes {outcome}."
+        is_single_node = comparison.node_count == 1
+        yield "There is only one node." if is_single_node else f"The {comparison.node_count} nodes {predicate}."
         return
     first_id, second_id = comparison.environment_ids
-    yield f"Environments {first_id} and {second_id} {outcome}."
+    yield f"Environments {first_id} and {second_id} {predicate}."
     if comparison.keys:
         totals = KeyCounts.from_keys(comparison.keys)
         yield (
@@ -221,23 +225,23 @@ def _format_totals(comparison: Comparison) -> Iterator[str]:
 
 
 def _format_summary_table(comparison: Comparison) -> Iterator[str]:
-    blocks = comparison.count_by_block()
+    counts_by_block = comparison.count_by_block()
     headings = ["source", "key", "different"]
     if len(comparison.environment_ids) > 1:
         headings += [f"only in {environment_id}" for environment_id in comparison.environment_ids]
     rows = [
-        [source, _format_path(path), *counts][: len(headings)]
-        for (source, path), counts in list(blocks.items())[:_MAX_SUMMARY_ROWS]
+        [source, _format_key_or_placeholder(path), *counts][: len(headings)]
+        for (source, path), counts in list(counts_by_block.items())[:_MAX_SUMMARY_ROWS]
     ]
     yield from format_table(headings, rows, truncate=("source",))
-    if len(blocks) > len(rows):
-        yield f"... and {len(blocks) - len(rows)} more"
+    if len(counts_by_block) > len(rows):
+        yield f"... and {len(counts_by_block) - len(rows)} more"
     yield ""
     yield "Add --key KEY to compare one key, or --details to see all differences."
 
 
 def _format_difference(difference: KeyDifference, environment_ids: Sequence[int]) -> Iterator[str]:
-    yield f"{difference.data_source}  {_format_path(difference.key)}"
+    yield f"{difference.data_source}  {_format_key_or_placeholder(difference.key)}"
     values = [ABSENT if group.value is msgspec.UNSET else group.value for group in difference.groups]
     texts = format_distinct_values(values, _MAX_VALUE_LENGTH)
     for environment_id in dict.fromkeys(environment_ids):
@@ -250,7 +254,7 @@ def _format_difference(difference: KeyDifference, environment_ids: Sequence[int]
         yield from lines or [f"  {label}{format_value(ABSENT)}"]
 
 
-def _format_path(path: KeyPath) -> str:
+def _format_key_or_placeholder(path: KeyPath) -> str:
     return format_key(path) or "(whole data source)"
 
 

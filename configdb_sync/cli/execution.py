@@ -15,7 +15,7 @@ import click
 
 from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.runs import SyncJob
-from configdb_sync.cli.help import adapt_error, complete_suggestions
+from configdb_sync.cli.help import add_options_to_suggestions, replace_parameter_names_in_error
 from configdb_sync.cli.output import create_progress, format_json, show_lines
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.private_files import write_file_atomically
@@ -48,7 +48,7 @@ class ResultWriter:
     report_path: Path | None = None
     brief: bool = False
 
-    def check(self) -> None:
+    def check_report_path(self) -> None:
         """Raise ``SettingsError`` if the report file cannot be written. Call this before making any change."""
         if self.report_path is None:
             return
@@ -62,7 +62,7 @@ class ResultWriter:
         """Write the report file atomically, in the format of its extension. Raises ``SettingsError``."""
         if self.report_path is None:
             return
-        lines = _render(result, detect_format(self.report_path), brief=False)
+        lines = _render_lines(result, detect_format(self.report_path), brief=False)
         try:
             write_file_atomically(self.report_path, "\n".join(lines) + "\n")
         except OSError as error:
@@ -70,9 +70,9 @@ class ResultWriter:
 
     def show(self, result: Plan | Report) -> None:
         """Print the result."""
-        lines = _render(result, self.output_format, brief=self.brief)
+        lines = _render_lines(result, self.output_format, brief=self.brief)
         if self.output_format == "text":
-            show_lines(map(complete_suggestions, lines))
+            show_lines(map(add_options_to_suggestions, lines))
         else:
             click.echo("\n".join(lines))
 
@@ -82,7 +82,7 @@ class ResultWriter:
         )
 
 
-def _render(result: Plan | Report, output_format: str, *, brief: bool) -> Iterable[str]:
+def _render_lines(result: Plan | Report, output_format: str, *, brief: bool) -> Iterable[str]:
     if output_format == "json":
         return [format_json(build_output(result))]
     return render_result(result, output_format, brief=brief)
@@ -104,27 +104,29 @@ class DeploymentTask:
         try:
             return command()
         except ConfigDBSyncError as error:
-            return self._log_error(error, get_exit_code(error))
+            return self._log_error_and_get_exit_code(error, get_exit_code(error))
         except click.ClickException:
             raise
         except Exception as error:
             # The log is world-readable, and the error's message may contain a secret.
-            return self._log_error(_build_internal_error(error), ExitCode.INTERNAL)
+            return self._log_error_and_get_exit_code(_build_internal_error(error), ExitCode.INTERNAL)
 
-    def log_report(self, report: Report, statuses: Mapping[str, str] | None) -> ExitCode:
+    def log_report_and_get_exit_code(self, report: Report, statuses: Mapping[str, str] | None) -> ExitCode:
         """Print the log of a run and return the task's exit code. ``statuses`` are the nodes' statuses in Nailgun."""
         result = apply_policy_to_report(report, self.stage, self.policy, statuses)
         click.echo("\n".join(format_stage_log(report, result)))
         return result.exit_code
 
-    def _log_error(self, error: ConfigDBSyncError, exit_code: ExitCode) -> ExitCode:
-        adapt_error(error)
+    def _log_error_and_get_exit_code(self, error: ConfigDBSyncError, exit_code: ExitCode) -> ExitCode:
+        """Print an error as the task's log. Return the exit code that the failure policy gives it."""
+        replace_parameter_names_in_error(error)
         result = apply_policy_to_error(error, exit_code, self.stage, self.policy)
         click.echo("\n".join(format_stage_error(error, result)))
         return result.exit_code
 
 
 def _build_internal_error(error: Exception) -> ConfigDBSyncError:
+    """Return an error that names the type and location of an unexpected exception, but not its message."""
     frame = traceback.extract_tb(error.__traceback__)[-1]
     return ConfigDBSyncError(
         f"internal error: {type(error).__name__} in {Path(frame.filename).name}, line {frame.lineno}",
@@ -148,22 +150,25 @@ def sync(
     """
     if task is not None:
         task.policy = frozenset(map(FailureKind, env.session.settings.failure_policy))
-    writer.check()
+    writer.check_report_path()
     current_job: SyncJob | None = None
 
-    def print_report(report: Report) -> ExitCode:
+    def publish_report(report: Report) -> ExitCode:
+        """Save the report file, print the report or the task's log, and return the command's exit code."""
         if report.fatal_error is not None:
-            adapt_error(report.fatal_error)
+            replace_parameter_names_in_error(report.fatal_error)
         writer.save(report)
         if task is not None:
-            return task.log_report(report, None if current_job is None else current_job.statuses)
+            return task.log_report_and_get_exit_code(report, None if current_job is None else current_job.node_statuses)
         writer.show(report)
         return report.exit_code
 
     def create_watchdog(job: SyncJob) -> Watchdog:
         nonlocal current_job
         current_job = job
-        return Watchdog(job.deadline.hard_timeout, lambda: print_report(job.time_out()), job.save_partial_report)
+        return Watchdog(
+            job.deadline.hard_timeout, lambda: publish_report(job.stop_and_build_report()), job.save_partial_report
+        )
 
     with create_progress() as listener:
         report = env.sync(
@@ -177,7 +182,7 @@ def sync(
             on_note=None if task is None else click.echo,
             supervise=create_watchdog,
         )
-    return print_report(report)
+    return publish_report(report)
 
 
 class Watchdog:
@@ -196,7 +201,7 @@ class Watchdog:
 
     def __enter__(self) -> Self:
         if self._seconds is not None:
-            threading.Thread(target=self._watch, name="watchdog", daemon=True).start()
+            threading.Thread(target=self._exit_on_timeout, name="watchdog", daemon=True).start()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -204,7 +209,8 @@ class Watchdog:
         with self._exit_lock:
             self._finished.set()
 
-    def _watch(self) -> None:
+    def _exit_on_timeout(self) -> None:
+        """Wait for the block to finish. If it does not in time, call ``on_timeout`` and ``cleanup``, then exit."""
         if self._finished.wait(self._seconds):
             return
         with self._exit_lock:

@@ -40,19 +40,19 @@ class GroupedOption(click.Option):
         return extra
 
 
-def _set_quiet(context: click.Context, _parameter: click.Parameter, is_set: bool) -> None:
+def _enable_quiet_mode(context: click.Context, _parameter: click.Parameter, is_set: bool) -> None:
     if is_set:
         context.meta[_QUIET_META_KEY] = True
-        _set_level(context, logging.getLogger(), logging.ERROR)
+        _set_level_for_command(context, logging.getLogger(), logging.ERROR)
 
 
-def _set_debug(context: click.Context, _parameter: click.Parameter, is_set: bool) -> None:
+def _enable_debug_logging(context: click.Context, _parameter: click.Parameter, is_set: bool) -> None:
     if is_set:
         # Only our own loggers: libraries log headers and bodies, which contain secrets.
-        _set_level(context, logging.getLogger("configdb_sync"), logging.DEBUG)
+        _set_level_for_command(context, logging.getLogger("configdb_sync"), logging.DEBUG)
 
 
-def _set_level(context: click.Context, logger: logging.Logger, level: int) -> None:
+def _set_level_for_command(context: click.Context, logger: logging.Logger, level: int) -> None:
     """Set a logger's level until the command ends."""
     context.call_on_close(functools.partial(logger.setLevel, logger.level))
     logger.setLevel(level)
@@ -68,8 +68,8 @@ def _create_verbosity_options() -> list[click.Parameter]:
     """Return ``--quiet`` and ``--debug``. Groups have them too, so they may come before or after a command name."""
     create_flag = functools.partial(GroupedOption, is_flag=True, expose_value=False, heading=GENERAL_HEADING)
     return [
-        create_flag(("--quiet", "-q"), callback=_set_quiet, help="Print only results and errors."),
-        create_flag(("--debug",), callback=_set_debug, help="Log requests and bus calls to standard error."),
+        create_flag(("--quiet", "-q"), callback=_enable_quiet_mode, help="Print only results and errors."),
+        create_flag(("--debug",), callback=_enable_debug_logging, help="Log requests and bus calls to standard error."),
     ]
 
 
@@ -81,21 +81,21 @@ def replace_parameter_names(text: str) -> str:
 
     The API does not know about flags, so its messages say `new_key`, `replace=True` or `accept="node"`. These become
     --new-key, --replace and --accept node. Names that the command has no option or argument for are left alone.
-    Suggested commands are completed as by ``complete_suggestions``.
+    Suggested commands are completed as by ``add_options_to_suggestions``.
     """
     context = click.get_current_context(silent=True)
     if context is None:
         return text
-    spellings = _get_spellings(context.command)
+    flags_by_name = _get_flags_by_parameter_name(context.command)
 
-    def replace(match: re.Match[str]) -> str:
-        spelling = spellings.get(match["name"])
-        if spelling is None:
+    def replace_with_flag(match: re.Match[str]) -> str:
+        flag = flags_by_name.get(match["name"])
+        if flag is None:
             return match[0]
         value = match["value"]
-        return spelling if value in {None, "True"} else spelling + " " + value.strip("\"'")
+        return flag if value in {None, "True"} else flag + " " + value.strip("\"'")
 
-    return complete_suggestions(_PARAMETER_REFERENCE.sub(replace, text))
+    return add_options_to_suggestions(_PARAMETER_REFERENCE.sub(replace_with_flag, text))
 
 
 _SUGGESTED_COMMAND = re.compile(r"`(?P<command>configdb-sync\s[^`]+)`")
@@ -103,7 +103,7 @@ _REPEATED_OPTIONS = ("--env", "--from")
 _COMMANDS_FOR_ALL_ENVIRONMENTS = frozenset({"status", "tenant"})
 
 
-def complete_suggestions(text: str, environment_id: int | None = None) -> str:
+def add_options_to_suggestions(text: str, environment_id: int | None = None) -> str:
     """Add the running command's --env and --from to each backticked command in a text that takes these options.
 
     Otherwise a suggested command would fail when there are several environments, or work on the wrong one. A command
@@ -113,23 +113,23 @@ def complete_suggestions(text: str, environment_id: int | None = None) -> str:
     if context is None:
         return text
 
-    values = {flag: _get_option_value(context, flag) for flag in _REPEATED_OPTIONS}
+    values_by_flag = {flag: _get_option_value(context, flag) for flag in _REPEATED_OPTIONS}
     if environment_id is not None:
-        values["--env"] = str(environment_id)
+        values_by_flag["--env"] = str(environment_id)
 
-    def complete(match: re.Match[str]) -> str:
+    def append_options(match: re.Match[str]) -> str:
         words = match["command"].split()[1:]
         if not words or words[0] in _COMMANDS_FOR_ALL_ENVIRONMENTS:
             return match[0]
         accepted_flags = {flag for parameter in _find_command(context, words).params for flag in parameter.opts}
         options = [
             f" {flag} {shlex.quote(value)}"
-            for flag, value in values.items()
+            for flag, value in values_by_flag.items()
             if value and flag in accepted_flags and flag not in words
         ]
         return f"`{match['command']}{''.join(options)}`"
 
-    return _SUGGESTED_COMMAND.sub(complete, text)
+    return _SUGGESTED_COMMAND.sub(append_options, text)
 
 
 def _get_option_value(context: click.Context, flag: str) -> str | None:
@@ -142,29 +142,29 @@ def _get_option_value(context: click.Context, flag: str) -> str | None:
 
 def _find_command(context: click.Context, words: list[str]) -> click.Command:
     """Return the command that the first words of a command line name."""
-    current = context.find_root().command
+    found_command = context.find_root().command
     for word in words:
-        if isinstance(current, click.Group):
-            current = current.get_command(context, word) or current
-    return current
+        if isinstance(found_command, click.Group):
+            found_command = found_command.get_command(context, word) or found_command
+    return found_command
 
 
-def adapt_error(error: ConfigDBSyncError) -> None:
+def replace_parameter_names_in_error(error: ConfigDBSyncError) -> None:
     """Apply ``replace_parameter_names`` to an error's message and hint, in place."""
     error.message = replace_parameter_names(error.message)
     error.hint = error.hint and replace_parameter_names(error.hint)
 
 
-def _get_spellings(command: click.Command) -> dict[str | None, str]:
+def _get_flags_by_parameter_name(command: click.Command) -> dict[str | None, str]:
     """Map the Python names of a command's parameters to their spelling on the command line."""
-    spellings: dict[str | None, str] = {}
+    flags_by_name: dict[str | None, str] = {}
     for parameter in command.params:
         if isinstance(parameter, click.Option):
-            spellings[parameter.name] = parameter.opts[0]
-            spellings.update({flag.removeprefix("--").replace("-", "_"): flag for flag in parameter.opts})
+            flags_by_name[parameter.name] = parameter.opts[0]
+            flags_by_name.update({flag.removeprefix("--").replace("-", "_"): flag for flag in parameter.opts})
         else:
-            spellings[parameter.name] = parameter.human_readable_name.strip("[].")
-    return spellings
+            flags_by_name[parameter.name] = parameter.human_readable_name.strip("[].")
+    return flags_by_name
 
 
 class DocumentedCommand(click.Command):
@@ -180,19 +180,19 @@ class DocumentedCommand(click.Command):
         try:
             return super().invoke(ctx)
         except ConfigDBSyncError as error:
-            adapt_error(error)
+            replace_parameter_names_in_error(error)
             raise
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the target options, then the command's own, then the settings by topic."""
-        rows: dict[str, list[tuple[str, str]]] = {heading: [] for heading in _LEADING_HEADINGS}
+        records_by_heading: dict[str, list[tuple[str, str]]] = {heading: [] for heading in _LEADING_HEADINGS}
         for parameter in self.get_params(ctx):
             record = parameter.get_help_record(ctx)
             if record is not None and isinstance(parameter, click.Option):
-                default = GENERAL_HEADING if "--help" in parameter.opts else _DEFAULT_HEADING
-                rows.setdefault(getattr(parameter, "heading", default), []).append(record)
-        rows[GENERAL_HEADING] = rows.pop(GENERAL_HEADING)
-        for heading, records in rows.items():
+                default_heading = GENERAL_HEADING if "--help" in parameter.opts else _DEFAULT_HEADING
+                records_by_heading.setdefault(getattr(parameter, "heading", default_heading), []).append(record)
+        records_by_heading[GENERAL_HEADING] = records_by_heading.pop(GENERAL_HEADING)
+        for heading, records in records_by_heading.items():
             if records:
                 with formatter.section(heading):
                     formatter.write_dl(records)
@@ -233,23 +233,23 @@ class LazyGroup(CommandGroup):
     def __init__(self, *args: Any, table: CommandTable, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self.table = table
-        self._entries = {name: entry for entries in table.values() for name, entry in entries.items()}
+        self._commands_by_name = {name: entry for entries in table.values() for name, entry in entries.items()}
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return the names of all commands."""
-        return list(self._entries)
+        return list(self._commands_by_name)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Import and return a command, or return None if the name is unknown."""
-        return self._load_command(cmd_name) if cmd_name in self._entries else None
+        return self._load_command(cmd_name) if cmd_name in self._commands_by_name else None
 
     def load_commands(self) -> dict[str, click.Command]:
         """Import all commands and return them by name."""
-        return {name: self._load_command(name) for name in self._entries}
+        return {name: self._load_command(name) for name in self._commands_by_name}
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the commands under their headings."""
-        width = max(map(len, self._entries))
+        width = max(map(len, self._commands_by_name))
         for heading, entries in self.table.items():
             with formatter.section(heading):
                 formatter.write_dl([(name.ljust(width), short_help) for name, (_, short_help) in entries.items()])
@@ -258,13 +258,13 @@ class LazyGroup(CommandGroup):
         """Complete the name of a command or of one of the group's options."""
         commands = [
             CompletionItem(name, help=short_help)
-            for name, (_, short_help) in self._entries.items()
+            for name, (_, short_help) in self._commands_by_name.items()
             if name.startswith(incomplete)
         ]
         return commands + click.Command.shell_complete(self, ctx, incomplete)
 
     def _load_command(self, name: str) -> click.Command:
-        dotted_path, _short_help = self._entries[name]
+        dotted_path, _short_help = self._commands_by_name[name]
         module_name, _, attribute = dotted_path.rpartition(".")
         loaded_command: click.Command = getattr(importlib.import_module(f"configdb_sync.cli.{module_name}"), attribute)
         return loaded_command

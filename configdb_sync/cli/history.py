@@ -37,7 +37,7 @@ from configdb_sync.cli.options import (
     with_session,
 )
 from configdb_sync.cli.override_options import dry_run_option
-from configdb_sync.cli.override_output import show_raw_result
+from configdb_sync.cli.override_output import show_raw_change
 from configdb_sync.cli.tables import TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
@@ -69,9 +69,11 @@ def _with_history(*setting_names: str) -> Callable[[F], F]:
             if data_source is None and (level is not None or values):
                 raise SettingsError("--level and --values need a data source", hint="add --data-source NAME")
             with Workspace.from_session(session) as workspace:
-                log = workspace.history if environment is None else workspace.environment(environment).history
-                document = None if data_source is None else log.document(data_source, level=level, values=values)
-                return function(log, document, **options)
+                env_history = workspace.history if environment is None else workspace.environment(environment).history
+                document = (
+                    None if data_source is None else env_history.document(data_source, level=level, values=values)
+                )
+                return function(env_history, document, **options)
 
         return wrapper  # type: ignore[return-value]
 
@@ -91,14 +93,14 @@ def history() -> None:
 @click.option("--since", metavar="DURATION", help="Only entries within this time, like 12h or 7d.")
 @table_options(HistoryOutput | VersionListOutput, ENTRY_TABLE, VERSION_TABLE)
 def list_entries(
-    log: History, document: DocumentHistory | None, *, limit: int | None, since: str | None, output: TableOutput
+    env_history: History, document: DocumentHistory | None, *, limit: int | None, since: str | None, output: TableOutput
 ) -> None:
     """List runs and changes, the newest first.
 
     With --data-source, list all versions of that document instead: who wrote each, when, in which run and why.
     """
     if document is None:
-        show_log(log.list(limit=limit, since=since), output)
+        show_log(env_history.list(limit=limit, since=since), output)
         return
     if since is not None:
         raise SettingsError("--since does not apply to a document's versions", hint="use --limit")
@@ -115,14 +117,14 @@ def list_entries(
     text_formats=("text", "markdown"),
 )
 @click.argument("entry_id", metavar="ID", shell_complete=completion.complete_runs)
-def show_entry(log: History, document: DocumentHistory | None, *, entry_id: str, output: TableOutput) -> None:
+def show_entry(env_history: History, document: DocumentHistory | None, *, entry_id: str, output: TableOutput) -> None:
     """Show a run's report, or what a change did.
 
     ID is a change's number, the beginning of a run's ID, or `last`. With --data-source, it is a version of that
     document. Secrets are masked.
     """
     if document is None:
-        show_details(log.show(entry_id), output)
+        show_details(env_history.show(entry_id), output)
     else:
         show_version_diff(document.diff(new=entry_id), output)
 
@@ -140,7 +142,7 @@ def show_entry(log: History, document: DocumentHistory | None, *, entry_id: str,
 @dry_run_option
 @click.argument("entry_id", metavar="ID", required=False)
 def undo(
-    log: History,
+    env_history: History,
     document: DocumentHistory | None,
     *,
     entry_id: str | None,
@@ -154,11 +156,11 @@ def undo(
     get their reason, author and expiry back. An undo is itself a change, and can be undone.
     """
     if entry_id is not None and version is None:
-        raw_result = (document or log).undo(entry_id, reason=reason, dry_run=dry_run)
+        raw_result = (document or env_history).undo(entry_id, reason=reason, dry_run=dry_run)
     elif entry_id is None and version is not None and document is not None:
         raw_result = document.restore(version, reason=reason, dry_run=dry_run)
     else:
         raise SettingsError(
             "give either an ID, or --to with --data-source", hint="`configdb-sync history list` shows the IDs"
         )
-    return show_raw_result(raw_result, "reverted", dry_run=dry_run)
+    return show_raw_change(raw_result, "reverted", dry_run=dry_run)

@@ -11,7 +11,7 @@ import msgspec
 
 from configdb_sync.api import RunNode, StoredRun
 from configdb_sync.cli.output import DATA_FORMATS, show_escaped_lines, show_json, show_lines, show_message
-from configdb_sync.cli.override_output import format_assignment, format_origin
+from configdb_sync.cli.override_output import format_assignment, format_rule_author
 from configdb_sync.cli.tables import Table, TableOutput
 from configdb_sync.common.names import format_level_path, format_names, sanitize_line
 from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
@@ -155,7 +155,7 @@ VERSION_DIFF_TABLE = Table("changes", LeafChangeOutput, ("key", "before", "after
 
 def show_log(log: Log, output: TableOutput) -> None:
     """Print runs and changes, with a warning if changes could not be read."""
-    _show_errors(log.errors)
+    _warn_about_unreadable_changes(log.errors)
     rows = [
         _build_run_row(entry) if isinstance(entry, StoredRun) else _build_change_row(entry) for entry in log.entries
     ]
@@ -176,7 +176,7 @@ def show_details(details: RunDetails | ChangeDetails, output: TableOutput) -> No
     if output.is_text:
         show_escaped_lines(_format_change(details))
     else:
-        _show_entry(_build_change_details(details), output)
+        _show_structured_details(_build_change_details(details), output)
 
 
 def show_versions(
@@ -196,15 +196,15 @@ def show_version_diff(diff: VersionDiff, output: TableOutput) -> None:
     address = diff.address
     if output.is_text:
         heading = f"{address.data_source} at {address.level_text}, {diff.kind}: version {diff.old} to {diff.new}"
-        show_lines(map(sanitize_line, [heading, *map(_format_leaf, diff.changes)]))
+        show_lines(map(sanitize_line, [heading, *map(_format_indented_change, diff.changes)]))
         return
-    changes = _build_leaf_rows(diff.changes)
+    changes = _convert_leaf_changes(diff.changes)
     replace(output, table=VERSION_DIFF_TABLE).show(
         VersionDiffOutput(address.env, address.level_text, address.data_source, diff.kind, diff.old, diff.new, changes)
     )
 
 
-def _show_errors(errors: Iterable[ConfigDBSyncError]) -> None:
+def _warn_about_unreadable_changes(errors: Iterable[ConfigDBSyncError]) -> None:
     for error in errors:
         show_message(sanitize_line(f"Warning: changes are missing, because they cannot be read: {error}"), err=True)
 
@@ -214,7 +214,8 @@ def _reject_markdown(output: TableOutput) -> None:
         raise SettingsError("only a run's report is available as Markdown", hint="use --format text")
 
 
-def _show_entry(entry: RunDetailsOutput | ChangeDetailsOutput, output: TableOutput) -> None:
+def _show_structured_details(entry: RunDetailsOutput | ChangeDetailsOutput, output: TableOutput) -> None:
+    """Print a run or change as a JSON or YAML object, or as a table with one row."""
     if output.format in DATA_FORMATS and not output.columns:
         show_json(entry, output.format)
     else:
@@ -223,11 +224,13 @@ def _show_entry(entry: RunDetailsOutput | ChangeDetailsOutput, output: TableOutp
 
 def _show_run(details: RunDetails, output: TableOutput) -> None:
     run, report = details.run, details.report
-    _show_errors(details.errors)
+    _warn_about_unreadable_changes(details.errors)
     if not output.is_text:
-        row = msgspec.structs.asdict(_build_run_row(run))
+        row_fields = msgspec.structs.asdict(_build_run_row(run))
         json_report = None if report is None else ReportOutput.from_stored(report["json"])
-        _show_entry(RunDetailsOutput(**row, node_results=list(details.nodes), report=json_report), output)
+        _show_structured_details(
+            RunDetailsOutput(**row_fields, node_results=list(details.nodes), report=json_report), output
+        )
     elif output.format == "text":
         show_lines(_format_run(details))
     elif report is None:
@@ -280,16 +283,16 @@ def _build_change_details(details: ChangeDetails) -> ChangeDetailsOutput:
             format_level_path(block.levels),
             block.kind,
             (block.key,),
-            None if leaves is None else _build_leaf_rows(leaves),
+            None if leaf_changes is None else _convert_leaf_changes(leaf_changes),
         )
-        for block, leaves in details.differences.items()
+        for block, leaf_changes in details.differences.items()
     ]
-    row = msgspec.structs.asdict(_build_change_row(details))
-    return ChangeDetailsOutput(**row, removed=details.change.removed, added=details.change.added, blocks=blocks)
+    row_fields = msgspec.structs.asdict(_build_change_row(details))
+    return ChangeDetailsOutput(**row_fields, removed=details.change.removed, added=details.change.added, blocks=blocks)
 
 
-def _build_leaf_rows(leaves: Iterable[LeafChange]) -> list[LeafChangeOutput]:
-    return [convert_leaf_change(leaf) for leaf in leaves]
+def _convert_leaf_changes(leaf_changes: Iterable[LeafChange]) -> list[LeafChangeOutput]:
+    return [convert_leaf_change(leaf_change) for leaf_change in leaf_changes]
 
 
 def _build_version_row(version: DocumentVersion) -> VersionRow:
@@ -337,17 +340,19 @@ def _format_run(details: RunDetails) -> Iterator[str]:
 def _format_change(details: ChangeDetails) -> Iterator[str]:
     change = details.change
     yield f"Change {change.revision} of environment {details.environment_id}: {change.action}"
-    origin = f"by {change.author}, {format_time(change.time)}{f': {change.reason}' if change.reason else ''}"
-    yield f"  {origin}"
+    author_text = f"by {change.author}, {format_time(change.time)}{f': {change.reason}' if change.reason else ''}"
+    yield f"  {author_text}"
     for verb, rules in (("Unset", change.removed), ("Set", change.added)):
         for rule in rules:
             yield f"{verb} {format_assignment(rule, rule.value)}"
-            if format_origin(rule) != origin:
-                yield f"  {format_origin(rule)}"
-    for block, leaves in details.differences.items():
+            if format_rule_author(rule) != author_text:
+                yield f"  {format_rule_author(rule)}"
+    for block, leaf_changes in details.differences.items():
         yield f"Changed {block}"
-        yield from ["  the values are no longer kept"] if leaves is None else map(_format_leaf, leaves)
+        yield from (
+            ["  the values are no longer kept"] if leaf_changes is None else map(_format_indented_change, leaf_changes)
+        )
 
 
-def _format_leaf(leaf: LeafChange) -> str:
-    return f"  {format_leaf_change(leaf)}"
+def _format_indented_change(leaf_change: LeafChange) -> str:
+    return f"  {format_leaf_change(leaf_change)}"

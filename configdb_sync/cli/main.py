@@ -65,7 +65,7 @@ def main(arguments: list[str] | None = None) -> None:
     try:
         exit_code: Any = cli.main(arguments, prog_name="configdb-sync", standalone_mode=False, color=_get_color_mode())
     except ConfigDBSyncError as error:
-        _fail(str(error), get_exit_code(error))
+        _exit_with_error(str(error), get_exit_code(error))
     except click.ClickException as error:
         usage = io.StringIO()
         error.show(usage)
@@ -78,9 +78,11 @@ def main(arguments: list[str] | None = None) -> None:
         if not invalid_arguments:
             raise
         argument = sanitize_line(os.fsencode(invalid_arguments[0]).decode("utf-8", "backslashreplace"))
-        _fail(f"{argument} is not UTF-8 text; nothing was changed", ExitCode.USAGE)
+        _exit_with_error(f"{argument} is not UTF-8 text; nothing was changed", ExitCode.USAGE)
     except (click.Abort, KeyboardInterrupt):
-        _fail("interrupted; nothing was left half written, so you can run the command again", ExitCode.INTERNAL)
+        _exit_with_error(
+            "interrupted; nothing was left half written, so you can run the command again", ExitCode.INTERNAL
+        )
     sys.exit(exit_code if isinstance(exit_code, int) else ExitCode.OK)
 
 
@@ -89,6 +91,6 @@ def _get_color_mode() -> bool | None:
     return False if os.environ.get("NO_COLOR") or os.environ.get("TERM") == "dumb" else None
 
 
-def _fail(text: str, code: ExitCode) -> None:
-    output.show_error(text)
-    sys.exit(code)
+def _exit_with_error(message: str, exit_code: ExitCode) -> None:
+    output.show_error(message)
+    sys.exit(exit_code)

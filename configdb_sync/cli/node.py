@@ -13,7 +13,7 @@ import msgspec
 from configdb_sync.api import Environment
 from configdb_sync.api.nodes import KnownNode
 from configdb_sync.cli import completion
-from configdb_sync.cli.help import CommandGroup, complete_suggestions, replace_parameter_names
+from configdb_sync.cli.help import CommandGroup, add_options_to_suggestions, replace_parameter_names
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     NAILGUN_SETTINGS,
@@ -24,7 +24,7 @@ from configdb_sync.cli.options import (
 )
 from configdb_sync.cli.output import output_option, show_escaped_lines, show_json, show_lines
 from configdb_sync.cli.override_options import dry_run_option
-from configdb_sync.cli.override_output import format_result, format_status, show_outcome
+from configdb_sync.cli.override_output import format_override_status, format_rule_change, show_errors_or_next_step
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_level_path, format_names, sanitize_line
@@ -144,7 +144,7 @@ def show_node(env: Environment, *, name: str, output_format: str) -> None:
             f"Level:     {format_level_path(details.node.levels)}",
             f"Hierarchy: {', '.join(details.hierarchy) or 'unknown'}",
             "Overrides:" if details.overrides else "Overrides: none",
-            *(f"  {line}" for status in details.overrides for line in format_status(status)),
+            *(f"  {line}" for status in details.overrides for line in format_override_status(status)),
         ]
     )
 
@@ -164,9 +164,9 @@ def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> ExitCode
     """
     replacement = env.nodes.replace(dry_run=dry_run, **options)
     show_escaped_lines(
-        [*format_result(replacement.result), *(f"Warning: {warning}" for warning in replacement.warnings)]
+        [*format_rule_change(replacement.result), *(f"Warning: {warning}" for warning in replacement.warnings)]
     )
-    return show_outcome(replacement.result, dry_run=dry_run)
+    return show_errors_or_next_step(replacement.result, dry_run=dry_run)
 
 
 @node.command("forget", example="configdb-sync node forget 2 --remove")
@@ -252,14 +252,14 @@ def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator
         if removed_node.has_overrides and removed_node.node.id not in attempted_ids
     ]:
         yield f"Nodes with overrides are kept: {format_names(kept_ids)}"
-        yield complete_suggestions("Use `configdb-sync node replace OLD NEW` first, or add --remove-overrides.")
+        yield add_options_to_suggestions("Use `configdb-sync node replace OLD NEW` first, or add --remove-overrides.")
 
 
 def _format_removed_node(removed_node: RemovedNode) -> Iterator[str]:
     yield f"node {removed_node.node.id}{f' ({removed_node.node.fqdn})' if removed_node.node.fqdn else ''} is gone"
     for rule in removed_node.rules:
-        origin = f" (also remove the rule from the file {rule.manager})" if rule.manager else ""
-        yield f"  rule on {format_key(rule.key)} {rule.provenance}{origin}"
+        file_hint = f" (also remove the rule from the file {rule.manager})" if rule.manager else ""
+        yield f"  rule on {format_key(rule.key)} {rule.provenance}{file_hint}"
     for document in removed_node.documents:
         yield f"  {document.data_source}: values of {format_count(document.value_count, 'key')}"
         if document.raw_keys:

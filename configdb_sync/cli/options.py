@@ -94,9 +94,10 @@ class SettingOption:
 
     def add_to(self, function: F) -> F:
         """Add this option to a command's function."""
-        text = f"{self.text}  [default: {self.default_text}]" if self.default_text else self.text
+        help_text = f"{self.text}  [default: {self.default_text}]" if self.default_text else self.text
         flag_attributes: dict[str, Any] = {"is_flag": True, "default": None} if self.metavar is None else {}
-        return _grouped_option(self.heading, self.flag, metavar=self.metavar, help=text, **flag_attributes)(function)
+        option: Any = _grouped_option(self.heading, self.flag, metavar=self.metavar, help=help_text, **flag_attributes)
+        return option(function)  # type: ignore[no-any-return]
 
 
 SETTING_OPTIONS: Mapping[str, SettingOption] = {
@@ -127,38 +128,39 @@ PLAN_SETTINGS = (
 SYNC_SETTINGS = (*PLAN_SETTINGS, "wait", "time_limit", "failure_policy", "keep_runs", "page_url")
 
 
-def with_session(*names: str) -> Callable[[F], F]:
+def with_session(*setting_names: str) -> Callable[[F], F]:
     """Add ``--settings`` and the options of the named settings, and pass a ``Session`` as the first argument.
 
     A command that opens a database also gets ``--key-file``.
     """
-    if not {"database", "configdb_database"}.isdisjoint(names):
-        names = (*dict.fromkeys((*names, "key_file")),)
+    if not {"database", "configdb_database"}.isdisjoint(setting_names):
+        setting_names = (*dict.fromkeys((*setting_names, "key_file")),)
 
     def decorate(function: F) -> F:
         @functools.wraps(function)
         def wrapper(*args: Any, settings_file: str | None, **kwargs: Any) -> Any:
-            flags = {name: kwargs.pop(name) for name in names}
+            explicit_settings = {name: kwargs.pop(name) for name in setting_names}
             environment = kwargs.get("environment")
             environment_id = environment if isinstance(environment, int) else None
             if environment_id:
-                flags["env"] = environment_id
+                explicit_settings["env"] = environment_id
             session = open_session(
-                flags,
+                explicit_settings,
                 settings_file,
                 environment_id=environment_id,
                 staged=click.get_current_context().params.get("stage") is not None,
-                ask_nailgun="nailgun" in names,
+                ask_nailgun="nailgun" in setting_names,
             )
             set_log_run_id(session.run_id)
             return function(session, *args, **kwargs)
 
-        text = "Settings file (mode 0600).  [default: /etc/configdb-sync/settings.yaml]"
-        decorated: Any = _grouped_option(GENERAL_HEADING, "--settings", "settings_file", metavar="FILE", help=text)(
-            wrapper
+        help_text = "Settings file (mode 0600).  [default: /etc/configdb-sync/settings.yaml]"
+        settings_option: Any = _grouped_option(
+            GENERAL_HEADING, "--settings", "settings_file", metavar="FILE", help=help_text
         )
+        decorated: Any = settings_option(wrapper)
         for option in reversed([*SETTING_OPTIONS.values()]):
-            if option.name in names:
+            if option.name in setting_names:
                 decorated = option.add_to(decorated)
         return decorated  # type: ignore[no-any-return]
 
@@ -178,9 +180,9 @@ def with_environment(*setting_names: str, min_id: int = 1, source: bool = False)
             with Workspace.from_session(session) as workspace:
                 return function(workspace.environment(environment, node_source), *args, **kwargs)
 
-        text = "The environment's ID.  [default: the setting env, else the only environment]"
+        help_text = "The environment's ID.  [default: the setting env, else the only environment]"
         decorated: Any = _source_option(wrapper) if source else wrapper
-        decorated = env_option(text, min_id=min_id, required=False)(decorated)
+        decorated = env_option(help_text, min_id=min_id, required=False)(decorated)
         return with_session(*setting_names)(decorated)  # type: ignore[no-any-return]
 
     return decorate
@@ -215,17 +217,19 @@ class FiniteRange(click.FloatRange):
 
 
 def env_option(
-    text: str = "The environment's ID.", *, min_id: int = 1, required: bool = True, multiple: bool = False
+    help_text: str = "The environment's ID.", *, min_id: int = 1, required: bool = True, multiple: bool = False
 ) -> Callable[[F], F]:
     """Return ``--env``, passed as ``environment``, or as ``environments`` if it may be repeated (``multiple``)."""
-    name = "environments" if multiple else "environment"
+    parameter_name = "environments" if multiple else "environment"
     id_type = _WholeNumber(min_id, MAX_ENVIRONMENT_ID)
-    return target_option("--env", name, type=id_type, required=required, multiple=multiple, metavar="N", help=text)
+    return target_option(
+        "--env", parameter_name, type=id_type, required=required, multiple=multiple, metavar="N", help=help_text
+    )
 
 
-def data_source_option(text: str = "The data source.", *, required: bool = False) -> Callable[[F], F]:
+def data_source_option(help_text: str = "The data source.", *, required: bool = False) -> Callable[[F], F]:
     """Return the option that names the data source of a raw document."""
-    return target_option("--data-source", "--resource", "-r", required=required, metavar="NAME", help=text)
+    return target_option("--data-source", "--resource", "-r", required=required, metavar="NAME", help=help_text)
 
 
 class NamedPath(click.Path):
@@ -277,18 +281,19 @@ reason_option = click.option("--reason", metavar="TEXT", help="Reason for the ch
 
 def selection_options(function: F) -> F:
     """Add ``--node`` and ``--role``. The command gets them as the API's ``node`` and ``role`` arguments."""
-    texts = {
+    help_by_flag = {
         "--role": "The nodes with these roles, separated by commas.",
         "--node": "These nodes, by ID, host name, FQDN or name in the Fuel UI, separated by commas.",
     }
-    for flag, text in texts.items():
-        function = target_option(flag, multiple=True, metavar="LIST", callback=_split_names, help=text)(function)
+    for flag, help_text in help_by_flag.items():
+        function = target_option(flag, multiple=True, metavar="LIST", callback=_split_names, help=help_text)(function)
     return function
 
 
 def _split_names(
     _context: click.Context, option: click.Parameter, option_values: tuple[str, ...]
 ) -> tuple[str, ...] | None:
+    """Return the names in a repeated, comma-separated option, or None if the option was not given."""
     names = tuple(name.strip() for text in option_values for name in text.split(",") if name.strip())
     if option_values and not names:
         # An empty shell variable must never select all nodes.

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, Self, TextIO, TypeVar
 import click
 import msgspec
 
-from configdb_sync.cli.help import complete_suggestions, is_quiet
+from configdb_sync.cli.help import add_options_to_suggestions, is_quiet
 from configdb_sync.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.common.private_files import write_file_atomically
@@ -97,12 +97,12 @@ def wrap_text(text: str, width: int, *, indent: str | None = None) -> list[str]:
     if len(text) <= width:
         return [text]
     body = text.lstrip(" ")
-    margin = text.removesuffix(body)
+    leading_spaces = text.removesuffix(body)
     lines = textwrap.wrap(
         _UNBREAKABLE_TEXT.sub(lambda match: match[0].replace(" ", _PROTECTED_SPACE), body),
         width,
-        initial_indent=margin,
-        subsequent_indent=f"{margin}    " if indent is None else indent,
+        initial_indent=leading_spaces,
+        subsequent_indent=f"{leading_spaces}    " if indent is None else indent,
         break_long_words=False,
         break_on_hyphens=False,
     )
@@ -141,7 +141,7 @@ def show_lines(lines: Iterable[str], *, err: bool = False, color: bool = True) -
 
 def show_escaped_lines(lines: Iterable[str], *, err: bool = False) -> None:
     """Like ``show_lines``, but escape control characters and complete the suggested commands."""
-    show_lines((complete_suggestions(sanitize_line(line)) for line in lines), err=err)
+    show_lines((add_options_to_suggestions(sanitize_line(line)) for line in lines), err=err)
 
 
 def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) -> None:
@@ -155,7 +155,7 @@ def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) ->
 def show_note(text: str) -> None:
     """Print a note on standard error, unless ``--quiet`` was given."""
     if not is_quiet():
-        show_message(complete_suggestions(text), err=True)
+        show_message(add_options_to_suggestions(text), err=True)
 
 
 def show_notes(notes: Iterable[str]) -> None:
@@ -173,10 +173,10 @@ class LineProgress:
     def __init__(self, *, quiet: bool = False, show_problems: bool = True) -> None:
         self._quiet = quiet
         self._show_problems = show_problems
-        self._total = 0
+        self._node_count = 0
         self._done_count = 0
-        self._last_step = 0
-        self._is_idle = True
+        self._last_printed_tenth = 0
+        self._is_uneventful = True
 
     def __enter__(self) -> Self:
         return self
@@ -186,7 +186,7 @@ class LineProgress:
 
     def on_start(self, node_count: int) -> None:
         """Reset the count for a run on this many nodes."""
-        self._total, self._done_count, self._last_step = node_count, 0, 0
+        self._node_count, self._done_count, self._last_printed_tenth = node_count, 0, 0
 
     def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
         """Count a finished node. Print a line if it has problems, and another after each tenth of the nodes.
@@ -194,15 +194,15 @@ class LineProgress:
         Nothing is printed until some node has had changes or problems.
         """
         self._done_count += 1
-        self._is_idle = self._is_idle and not problem_count and not has_changes
-        if self._quiet or self._is_idle:
+        self._is_uneventful = self._is_uneventful and not problem_count and not has_changes
+        if self._quiet or self._is_uneventful:
             return
         if problem_count and self._show_problems:
             print(f"node {node_id}: {problem_count} problem{'s' if problem_count > 1 else ''}", file=sys.stderr)
-        step = self._done_count * _MAX_PROGRESS_LINES // self._total if self._total else 0
-        if step > self._last_step and self._total > _MAX_PROGRESS_LINES:
-            self._last_step = step
-            print(f"{self._done_count} of {self._total} nodes done", file=sys.stderr)
+        completed_tenths = self._done_count * _MAX_PROGRESS_LINES // self._node_count if self._node_count else 0
+        if completed_tenths > self._last_printed_tenth and self._node_count > _MAX_PROGRESS_LINES:
+            self._last_printed_tenth = completed_tenths
+            print(f"{self._done_count} of {self._node_count} nodes done", file=sys.stderr)
 
 
 def set_log_run_id(run_id: str) -> None:
@@ -272,7 +272,7 @@ class GuardedStream(io.RawIOBase):
         super().__init__()
         self._descriptor = descriptor
         self._raise_errors = raise_errors
-        self._broken = False
+        self._has_failed = False
 
     def fileno(self) -> int:
         """Return the descriptor."""
@@ -288,13 +288,13 @@ class GuardedStream(io.RawIOBase):
 
     def write(self, data: Any, /) -> int:
         """Write as much as possible and return the number of bytes. Blocks until the descriptor is ready."""
-        while not self._broken:
+        while not self._has_failed:
             try:
                 return os.write(self._descriptor, data)
             except BlockingIOError:
                 select.select((), (self._descriptor,), ())
             except OSError as error:
-                self._broken = True
+                self._has_failed = True
                 if self._raise_errors and not isinstance(error, BrokenPipeError):
                     raise SettingsError(
                         f"cannot write the output: {error.strerror}", hint="redirect the output to another file"
@@ -319,6 +319,7 @@ def guard_standard_streams() -> None:
 
 
 def _guard_stream(stream: TextIO | None, descriptor: int, *, raise_errors: bool) -> TextIO:
+    """Return a text stream that writes to the descriptor through ``GuardedStream``, with the settings of ``stream``."""
     encoding, line_buffering = "utf-8", True
     if isinstance(stream, io.TextIOWrapper):
         stream.flush()

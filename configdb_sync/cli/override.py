@@ -13,7 +13,7 @@ import msgspec
 
 from configdb_sync.api import Environment, Secret
 from configdb_sync.cli import completion, execution
-from configdb_sync.cli.assignments import parse_argument
+from configdb_sync.cli.assignments import parse_non_secret_assignment
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import (
     BUS_SETTINGS,
@@ -36,9 +36,9 @@ from configdb_sync.cli.override_options import (
 )
 from configdb_sync.cli.override_output import (
     format_adoption,
-    format_status,
-    show_outcome,
-    show_result,
+    format_override_status,
+    show_errors_or_next_step,
+    show_rule_change,
 )
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
@@ -61,6 +61,7 @@ class OverrideList(msgspec.Struct):
 
 
 def _format_state_cell(record: OverrideRecord) -> str:
+    """Return the distinct states that an override has on its nodes, as a table cell."""
     return ", ".join(dict.fromkeys(group.state.value for group in record.states)) or record.state
 
 
@@ -85,7 +86,7 @@ def override() -> None:
 
 
 def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[..., ExitCode]:
-    """Add the options that ``set`` and ``unset`` share, print the command's result, and handle ``--sync``."""
+    """Add the options that ``set`` and ``unset`` share, print the command's result, and sync if ``--sync`` is given."""
 
     @with_environment(*CHANGE_SETTINGS, *_SYNC_SETTINGS, source=True)
     @selection_options
@@ -97,11 +98,11 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
     def run(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> ExitCode:
         if not sync:
             _reject_sync_options()
-            return show_result(change_rules(env, dry_run=dry_run, **options), dry_run=dry_run)
+            return show_rule_change(change_rules(env, dry_run=dry_run, **options), dry_run=dry_run)
         if dry_run:
             raise SettingsError("--sync cannot be combined with --dry-run", hint="give only one of them")
         env.check_source()
-        exit_code = show_result(change_rules(env, **options), syncing=True)
+        exit_code = show_rule_change(change_rules(env, **options), syncing=True)
         click.echo()
         return execution.sync(env, execution.ResultWriter(brief=True)) or exit_code
 
@@ -109,6 +110,7 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
 
 
 def _reject_sync_options() -> None:
+    """Raise ``SettingsError`` if an option was given that applies only with ``--sync``."""
     context = click.get_current_context()
     for option in context.command.params:
         if option.name in {"source", *_SYNC_SETTINGS} and context.params[option.name] is not None:
@@ -143,7 +145,7 @@ def set_overrides(
     A value takes the type of the one it replaces. Write lists and mappings in YAML, such as [a, b]. Give secrets with
     --from-file.
     """
-    arguments = [parse_argument(text, _USE_FILE_HINT) for text in assignments]
+    arguments = [parse_non_secret_assignment(text, _USE_FILE_HINT) for text in assignments]
     values = [*arguments, *_read_secrets(files), *((key, ABSENT) for key in removals)]
     return env.overrides.set_many(values, **options)
 
@@ -186,7 +188,7 @@ def list_overrides(env: Environment, *, details: bool, output: TableOutput, **fi
     """
     statuses = env.overrides.list(**filters)
     if details and statuses and output.is_text:
-        show_escaped_lines(line for status in statuses for line in format_status(status))
+        show_escaped_lines(line for status in statuses for line in format_override_status(status))
     else:
         message = "No override matches." if any(filters.values()) else f"Environment {env.id} has no overrides."
         output.show(OverrideList(env.id, [status.to_record() for status in statuses]), empty_message=message)
@@ -223,7 +225,7 @@ def adopt_overrides(env: Environment, *, keys: Sequence[str], dry_run: bool, yes
             return ExitCode.PARTIAL
         adoption = env.overrides.adopt(*keys, digest=adoption.digest, **options)
         show_message("Not finished: run this command again." if adoption.rules.errors else "Adopted.")
-    return show_outcome(adoption.rules, dry_run=dry_run) or exit_code
+    return show_errors_or_next_step(adoption.rules, dry_run=dry_run) or exit_code
 
 
 def _is_interactive() -> bool:

@@ -12,7 +12,7 @@ import click
 import msgspec
 
 from configdb_sync.api import Environment
-from configdb_sync.cli.help import DocumentedCommand, complete_suggestions
+from configdb_sync.cli.help import DocumentedCommand, add_options_to_suggestions
 from configdb_sync.cli.options import file_option, read_text, reason_option, with_environment
 from configdb_sync.cli.output import output_option, show_json, show_message, write_output_file
 from configdb_sync.cli.override_options import (
@@ -23,7 +23,7 @@ from configdb_sync.cli.override_options import (
     new_key_option,
     new_node_option,
 )
-from configdb_sync.cli.override_output import show_result
+from configdb_sync.cli.override_output import show_rule_change
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.names import format_names, sanitize_line
@@ -76,23 +76,23 @@ def export_overrides(env: Environment, *, output: Path | None, name: str | None,
 
     Each secret becomes a reference to an environment variable, which must be set when the file is applied.
     """
-    result = env.overrides.export(name=name, with_secrets=with_secrets)
+    export = env.overrides.export(name=name, with_secrets=with_secrets)
     if output is None or str(output) == "-":
-        click.echo(result.text, nl=False)
+        click.echo(export.text, nl=False)
     else:
-        write_output_file(output, result.text, "--output")
-        show_message(f"Wrote {format_count(len(result.rules), 'rule')} to {output}.")
-    if result.variables:
-        _warn("Secrets are left out. Set these variables before you apply the file:")
-        for variable in result.variables:
-            _warn(f"  {variable}")
-    if result.omitted:
-        names = format_names(f"{address.key} {address.location}" for address in result.omitted)
-        _warn(f"Raw overrides are left out: {names}")
-        _warn("`configdb-sync override adopt` turns them into rules.")
+        write_output_file(output, export.text, "--output")
+        show_message(f"Wrote {format_count(len(export.rules), 'rule')} to {output}.")
+    if export.variables:
+        _show_warning("Secrets are left out. Set these variables before you apply the file:")
+        for variable in export.variables:
+            _show_warning(f"  {variable}")
+    if export.omitted:
+        omitted_names = format_names(f"{address.key} {address.location}" for address in export.omitted)
+        _show_warning(f"Raw overrides are left out: {omitted_names}")
+        _show_warning("`configdb-sync override adopt` turns them into rules.")
 
 
-def _with_file(command: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
+def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
     """Parse FILE before the settings are loaded, because they depend on the environment that it names."""
 
     @click.argument("path", metavar="FILE", type=click.Path(allow_dash=True, path_type=Path))
@@ -105,7 +105,7 @@ def _with_file(command: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
 
 
 @click.command("apply", cls=DocumentedCommand, example="configdb-sync override apply cloud.yaml --prune --dry-run")
-@_with_file
+@_with_overrides_file
 @with_environment(*CHANGE_SETTINGS)
 @click.option("--prune", is_flag=True, help="Remove the rules that the file manages but no longer declares.")
 @click.option(
@@ -131,9 +131,9 @@ def apply_overrides(
     if output_format != "text":
         show_json(_build_apply_output(file.content.name, env.id, result, dry_run=dry_run), output_format)
     else:
-        show_result(result, dry_run=dry_run)
+        show_rule_change(result, dry_run=dry_run)
     for note in _format_notes(result):
-        _warn(note)
+        _show_warning(note)
     if result.errors:
         return ExitCode.PARTIAL
     return ExitCode.DRIFT if exit_code and result.change else ExitCode.OK
@@ -180,5 +180,5 @@ def _format_notes(result: ApplyResult) -> Iterator[str]:
         yield f"The file no longer declares {rule}; --prune removes it."
 
 
-def _warn(message: str) -> None:
-    show_message(sanitize_line(complete_suggestions(message)), err=True)
+def _show_warning(message: str) -> None:
+    show_message(sanitize_line(add_options_to_suggestions(message)), err=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from configdb_sync.cli.help import complete_suggestions, replace_parameter_names
+from configdb_sync.cli.help import add_options_to_suggestions, replace_parameter_names
 from configdb_sync.cli.output import show_error, show_escaped_lines, show_message, show_notes
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT, JsonOrAbsent
@@ -24,16 +24,16 @@ from configdb_sync.sync.render.wording import format_count, format_node_ids
 _MAX_VALUE_CHANGES = 20
 
 
-def show_result(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> ExitCode:
+def show_rule_change(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> ExitCode:
     """Print a change of rules and what happens next. Return ``ExitCode.PARTIAL`` if it could not be rendered.
 
     ``syncing`` means that a sync follows, so the user is not told to run one.
     """
-    show_escaped_lines(format_result(result))
-    return show_outcome(result, dry_run=dry_run, syncing=syncing)
+    show_escaped_lines(format_rule_change(result))
+    return show_errors_or_next_step(result, dry_run=dry_run, syncing=syncing)
 
 
-def show_raw_result(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
+def show_raw_change(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
     """Print the changed keys of each document, then the effect on the nodes.
 
     ``verb`` says what happened to the keys, such as "deleted".
@@ -44,19 +44,21 @@ def show_raw_result(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
         show_message(
             sanitize_line(f"{address.data_source} at {address.level_text}, environment {address.env}: {outcome}.")
         )
-    show_escaped_lines(format_result(result))
+    show_escaped_lines(format_rule_change(result))
     for status in result.statuses:
         if isinstance(status.override, RawOverride) and status.nodes and not status.has_effect:
             show_message(
                 sanitize_line(f"Warning: the raw override of {format_key(status.key)} has no effect on any node.")
             )
     show_notes(result.notes)
-    if result.change is None and not (dry_run or result.errors) and any(edit.changed_keys for edit in result.documents):
-        return ExitCode.OK  # There is no history entry, which show_outcome would take for "nothing changed".
-    return show_outcome(result, dry_run=dry_run)
+    has_changed_keys = any(document.changed_keys for document in result.documents)
+    if result.change is None and has_changed_keys and not (dry_run or result.errors):
+        # Without a history entry, show_errors_or_next_step would print "Nothing changed".
+        return ExitCode.OK
+    return show_errors_or_next_step(result, dry_run=dry_run)
 
 
-def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> ExitCode:
+def show_errors_or_next_step(result: ChangeResult, *, dry_run: bool = False, syncing: bool = False) -> ExitCode:
     """Print the errors or the next step after a change whose details have been shown. Return the exit code."""
     if result.errors:
         for error in result.errors:
@@ -71,11 +73,11 @@ def show_outcome(result: ChangeResult, *, dry_run: bool = False, syncing: bool =
     elif not result.value_changes and not is_pending:
         show_message("No effective value changes." if result.change else "Nothing changed.")
     elif not syncing:
-        show_message(complete_suggestions("Run `configdb-sync sync` to update the nodes."))
+        show_message(add_options_to_suggestions("Run `configdb-sync sync` to update the nodes."))
     return ExitCode.OK
 
 
-def format_result(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANGES) -> Iterator[str]:
+def format_rule_change(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANGES) -> Iterator[str]:
     """Yield lines about the rules that change, the values that change with them, and the warnings."""
     added_rules = set(result.change.added if result.change else ())
     added_ids = {rule.id for rule in added_rules}
@@ -85,7 +87,7 @@ def format_result(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANGES) -
     for status in result.statuses:
         rule = status.override
         if not isinstance(rule, Rule):
-            yield from format_status(status)
+            yield from format_override_status(status)
             continue
         yield f"{'Set' if rule in added_rules else existing_label} {format_rule(rule, result.masker)}"
         for old_rule in list(filter(rule.replaces, removed_rules)) if rule in added_rules else ():
@@ -114,7 +116,7 @@ def format_adoption(result: AdoptionResult) -> Iterator[str]:
     if result.adopted and not result.rules.statuses:
         yield "No new rules are needed."
     # The user is asked to confirm these changes, so none is left out.
-    yield from format_result(result.rules, max_changes=len(result.rules.value_changes))
+    yield from format_rule_change(result.rules, max_changes=len(result.rules.value_changes))
     if result.legacy_count:
         yield f"Delete {format_count(result.legacy_count, 'obsolete note')} of an earlier version"
     for address, reason in result.skipped.items():
@@ -124,12 +126,12 @@ def format_adoption(result: AdoptionResult) -> Iterator[str]:
     yield from (f"Warning: {notice}" for notice in result.notices)
 
 
-def format_status(status: OverrideStatus) -> Iterator[str]:
-    """Yield the entry of ``override list`` for a rule or raw override."""
+def format_override_status(status: OverrideStatus) -> Iterator[str]:
+    """Yield the lines that ``override list --details`` prints for a rule or raw override."""
     override = status.override
     if isinstance(override, Rule):
         yield format_assignment(override, status.value)
-        yield f"  {format_origin(override)}"
+        yield f"  {format_rule_author(override)}"
     else:
         yield f"{format_key(status.key)} = {format_value(status.value)} {override.address.location} (raw)"
         if version := status.last_write:
@@ -138,11 +140,11 @@ def format_status(status: OverrideStatus) -> Iterator[str]:
     yield from (f"  {state}" for state in _format_states(status))
 
 
-def format_origin(rule: Rule) -> str:
+def format_rule_author(rule: Rule) -> str:
     """Return who set a rule, when and why."""
-    origin = f" in the file {rule.manager}" if rule.manager else ""
-    reason = f": {rule.reason}" if rule.reason else ""
-    return f"by {rule.author}{origin}, {format_time(rule.created_at)}{reason}"
+    file_text = f" in the file {rule.manager}" if rule.manager else ""
+    reason_text = f": {rule.reason}" if rule.reason else ""
+    return f"by {rule.author}{file_text}, {format_time(rule.created_at)}{reason_text}"
 
 
 def format_rule(rule: Rule, masker: Masker) -> str:
@@ -159,18 +161,19 @@ def format_assignment(rule: Rule, masked_value: JsonOrAbsent) -> str:
 
 
 def _format_states(status: OverrideStatus) -> list[str]:
+    """Return one line for each state of an override, with the nodes that are in that state."""
     if not status.nodes:
         return ["expired" if status.is_expired else "applies to no known node"]
     return [f"{format_node_ids(node_ids)}: {state}" for state, node_ids in status.group_nodes().items()]
 
 
 def _format_value_changes(changes: Sequence[ValueChange], limit: int) -> Iterator[str]:
-    groups = defaultdict(list)
+    changes_by_target = defaultdict(list)
     for change in changes[:limit]:
-        groups[change.data_source, tuple(change.node_ids)].append(change)
-    for (source, node_ids), group in groups.items():
-        yield f"Changes in {source} on {format_node_ids(node_ids)}:"
-        for change in group:
+        changes_by_target[change.data_source, tuple(change.node_ids)].append(change)
+    for (data_source, node_ids), target_changes in changes_by_target.items():
+        yield f"Changes in {data_source} on {format_node_ids(node_ids)}:"
+        for change in target_changes:
             sign = "+" if change.before is ABSENT else "-" if change.after is ABSENT else "~"
             before, after = format_distinct_values([change.before, change.after])
             yield f"    {sign} {format_key(change.key)}: {before} -> {after}"

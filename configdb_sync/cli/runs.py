@@ -94,12 +94,12 @@ def plan(
     if summary and output_format == "json":
         raise SettingsError("--summary cannot be combined with --format json", hint="JSON always lists every node")
     writer = ResultWriter(output_format, report, brief=summary)
-    writer.check()
+    writer.check_report_path()
     with create_progress() as listener:
-        result = env.plan(node=node, role=role, accept=accept, listener=listener)
-    writer.save(result)
-    writer.show(result)
-    return get_plan_exit_code(result, report_drift=exit_code)
+        sync_plan = env.plan(node=node, role=role, accept=accept, listener=listener)
+    writer.save(sync_plan)
+    writer.show(sync_plan)
+    return get_plan_exit_code(sync_plan, report_drift=exit_code)
 
 
 @command("sync", example="configdb-sync sync --env 1 --from mcollective --node 3,7")

@@ -59,30 +59,30 @@ def parse_service_options(command: click.Command, service: str, section: Mapping
     Raises ``SettingsError`` for an unknown option or an invalid value.
     """
     context = click.Context(command)
-    parameters = {
+    parameters_by_name = {
         parameter.name: parameter for parameter in command.params if parameter.name not in _EXCLUDED_PARAMETERS
     }
     options: dict[str, Any] = {}
     for name, raw_value in section.items():
         if name == ENABLED_KEY or raw_value is None:
             continue
-        if name not in parameters:
-            valid_names = ", ".join(sorted({ENABLED_KEY, *map(str, parameters)}))
+        if name not in parameters_by_name:
+            valid_names = ", ".join(sorted({ENABLED_KEY, *map(str, parameters_by_name)}))
             raise SettingsError(
                 f"services.{service} has an unknown option {str(name)[:60]!r}", hint=f"use one of {valid_names}"
             )
-        parameter, field = parameters[name], f"services.{service}.{name}"
-        check_type = functools.partial(_check_type, parameter.type)
-        checked_value = parsers.parse_setting("the settings file", field, raw_value, check_type)
+        parameter, setting_path = parameters_by_name[name], f"services.{service}.{name}"
+        parse_value = functools.partial(_parse_yaml_value, parameter.type)
+        checked_value = parsers.parse_setting("the settings file", setting_path, raw_value, parse_value)
         try:
             options[name] = parameter.type_cast_value(context, checked_value)
         except click.BadParameter as error:
-            raise SettingsError(f"{field} is not valid", hint=error.message) from None
+            raise SettingsError(f"{setting_path} is not valid", hint=error.message) from None
     return options
 
 
-def _check_type(parameter_type: click.ParamType[Any], value: Any) -> Any:
-    """Reject YAML values of the wrong type, which click would silently convert to a string or a number."""
+def _parse_yaml_value(parameter_type: click.ParamType[Any], value: Any) -> Any:
+    """Return a YAML value if its type suits the parameter. click would silently convert a value of the wrong type."""
     if isinstance(parameter_type, click.types.BoolParamType):
         return parsers.parse_bool(value)
     is_numeric = isinstance(parameter_type, (click.types.IntParamType, click.types.FloatParamType))

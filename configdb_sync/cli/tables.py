@@ -99,14 +99,14 @@ class TableOutput:
             )
         rows = list(getattr(output, self.table.list_field) if rows is None else rows)
         columns = self.columns or self.table.columns
-        cells = (_read_cells(row, columns) for row in rows)
+        cell_rows = (_read_cells(row, columns) for row in rows)
         if self.format in DATA_FORMATS:
-            entries = [{column: value for column, value in row if value is not ABSENT} for row in cells]
-            show_json({**msgspec.to_builtins(output), self.table.list_field: entries}, self.format)
+            json_rows = [{column: value for column, value in row if value is not ABSENT} for row in cell_rows]
+            show_json({**msgspec.to_builtins(output), self.table.list_field: json_rows}, self.format)
         elif self.format == "csv":
-            click.echo(format_csv(columns, ([value for _, value in row] for row in cells)), nl=False)
+            click.echo(format_csv(columns, ([value for _, value in row] for row in cell_rows)), nl=False)
         elif self.columns:
-            click.echo("\n".join(format_table(columns, ([value for _, value in row] for row in cells), fit=False)))
+            click.echo("\n".join(format_table(columns, ([value for _, value in row] for row in cell_rows), fit=False)))
         elif not rows and empty_message and self.is_text:
             show_message(empty_message)
         else:
@@ -158,29 +158,32 @@ def format_table(
     text_rows = [[sanitize_line(_format_table_cell(value)) for value in row] for row in rows]
     is_truncatable = [heading in truncate for heading in headings]
     max_width = shutil.get_terminal_size().columns if fit else sys.maxsize
-    max_total = max_width - len(_COLUMN_GAP) * (len(headings) - 1)
+    available_width = max_width - len(_COLUMN_GAP) * (len(headings) - 1)
     column_lengths = [[cell_len(cells[index]) for cells in text_rows] for index in range(len(headings))]
-    column_widths = _compute_column_widths(headings, column_lengths, is_truncatable, max_total)
+    column_widths = _compute_column_widths(headings, column_lengths, is_truncatable, available_width)
 
     def format_row(cells: Sequence[str]) -> list[str]:
         lines = [""]
-        offset = 0
+        column_start = 0
         for cell, width, may_truncate in zip(cells, column_widths, is_truncatable, strict=True):
             text = f"{set_cell_size(cell, width - 1)}…" if may_truncate and cell_len(cell) > width else cell
-            if cell_len(text) > max(width, max_width - offset):
-                lines += [" " * min(offset, len(_COLUMN_GAP), max_width - cell_len(text)) + text, ""]
+            if cell_len(text) > max(width, max_width - column_start):
+                lines += [" " * min(column_start, len(_COLUMN_GAP), max_width - cell_len(text)) + text, ""]
             elif text:
-                if lines[-1] and cell_len(lines[-1] + _COLUMN_GAP) > offset:
+                if lines[-1] and cell_len(lines[-1] + _COLUMN_GAP) > column_start:
                     lines.append("")
-                lines[-1] += " " * (offset - cell_len(lines[-1])) + text
-            offset += width + len(_COLUMN_GAP)
+                lines[-1] += " " * (column_start - cell_len(lines[-1])) + text
+            column_start += width + len(_COLUMN_GAP)
         return [line.rstrip() for line in lines if line] or [""]
 
     return [line for cells in (list(headings), *text_rows) for line in format_row(cells)]
 
 
 def _compute_column_widths(
-    headings: Sequence[str], column_lengths: Sequence[Sequence[int]], is_truncatable: Sequence[bool], max_total: int
+    headings: Sequence[str],
+    column_lengths: Sequence[Sequence[int]],
+    is_truncatable: Sequence[bool],
+    available_width: int,
 ) -> list[int]:
     """Return the width of each column, given the lengths of its cells."""
     widths = [max([len(heading), *lengths]) for heading, lengths in zip(headings, column_lengths, strict=True)]
@@ -190,10 +193,10 @@ def _compute_column_widths(
             max(len(heading), min_width) if may_truncate else width
             for heading, width, may_truncate in zip(headings, widths, is_truncatable, strict=True)
         ]
-        return _fit_widths(widths, min_widths, max_total)
+        return _fit_widths(widths, min_widths, available_width)
 
     # Prefer one line per row, even if that makes the other columns a little tight.
-    if sum(single_line_widths := shorten_text_columns(_TIGHT_COLUMN_WIDTH)) <= max_total:
+    if sum(single_line_widths := shorten_text_columns(_TIGHT_COLUMN_WIDTH)) <= available_width:
         return single_line_widths
     # The longest twentieth of the IDs overflows first, so that a rare wide ID takes no space from the other columns.
     widths = [
@@ -208,10 +211,12 @@ def _compute_column_widths(
             max(len(heading), truncated_width if may_truncate else usual_length)
             for heading, usual_length, may_truncate in zip(headings, usual_lengths, is_truncatable, strict=True)
         ]
-        widths = _fit_widths(widths, min_widths, max_total)
+        widths = _fit_widths(widths, min_widths, available_width)
     # If the table is still too wide, IDs of ordinary length overflow too, unless even that would not make it fit.
-    narrowest_widths = _fit_widths(widths, [max(len(heading), _MIN_COLUMN_WIDTH) for heading in headings], max_total)
-    return narrowest_widths if sum(narrowest_widths) <= max_total else widths
+    narrowest_widths = _fit_widths(
+        widths, [max(len(heading), _MIN_COLUMN_WIDTH) for heading in headings], available_width
+    )
+    return narrowest_widths if sum(narrowest_widths) <= available_width else widths
 
 
 def _get_usual_id_length(lengths: Sequence[int]) -> int:
@@ -222,14 +227,16 @@ def _get_usual_id_length(lengths: Sequence[int]) -> int:
     return max(upper_decile, lower_quartile)
 
 
-def _fit_widths(widths: Sequence[int], min_widths: Sequence[int], max_total: int) -> list[int]:
-    """Narrow the widest columns until their sum is at most ``max_total``, or all have their minimum width."""
-    fitted_widths = [min(width, max(max_total, minimum)) for width, minimum in zip(widths, min_widths, strict=True)]
-    for _ in range(sum(fitted_widths) - max_total):
-        indexes = [index for index, width in enumerate(fitted_widths) if width > min_widths[index]]
-        if not indexes:
+def _fit_widths(widths: Sequence[int], min_widths: Sequence[int], available_width: int) -> list[int]:
+    """Narrow the widest columns until their sum is at most ``available_width``, or all have their minimum width."""
+    fitted_widths = [
+        min(width, max(available_width, minimum)) for width, minimum in zip(widths, min_widths, strict=True)
+    ]
+    for _ in range(sum(fitted_widths) - available_width):
+        shrinkable_indexes = [index for index, width in enumerate(fitted_widths) if width > min_widths[index]]
+        if not shrinkable_indexes:
             break
-        fitted_widths[max(indexes, key=fitted_widths.__getitem__)] -= 1
+        fitted_widths[max(shrinkable_indexes, key=fitted_widths.__getitem__)] -= 1
     return fitted_widths
 
 

@@ -118,22 +118,22 @@ def _with_tenants(function: F) -> F:
     return wrapper  # type: ignore[return-value]
 
 
-def _reject_repetition(_context: click.Context, _option: click.Parameter, values: tuple[Any, ...]) -> Any:
+def _get_single_value(_context: click.Context, _option: click.Parameter, values: tuple[Any, ...]) -> Any:
     """Return an option's only value. Click would silently use the last of several."""
     if len(set(values)) > 1:
         raise click.BadParameter("this command takes only one value")
     return values[0] if values else None
 
 
-def _env_option(text: str) -> Callable[[F], F]:
+def _env_option(help_text: str) -> Callable[[F], F]:
     id_type = click.IntRange(0, MAX_ENVIRONMENT_ID)
     return target_option(
-        "--env", "environment", type=id_type, multiple=True, callback=_reject_repetition, metavar="N", help=text
+        "--env", "environment", type=id_type, multiple=True, callback=_get_single_value, metavar="N", help=help_text
     )
 
 
-def _data_sources_option(text: str) -> Callable[[F], F]:
-    return target_option("--data-source", "-r", "data_sources", multiple=True, metavar="NAME", help=text)
+def _data_sources_option(help_text: str) -> Callable[[F], F]:
+    return target_option("--data-source", "-r", "data_sources", multiple=True, metavar="NAME", help=help_text)
 
 
 def _parse_metadata(_context: click.Context, _option: click.Parameter, pairs: tuple[str, ...]) -> dict[str, str]:
@@ -177,7 +177,7 @@ def list_tenants(tenants: Tenants, *, recoverable: bool, output: TableOutput) ->
     "--data-source",
     "-r",
     multiple=True,
-    callback=_reject_repetition,
+    callback=_get_single_value,
     metavar="NAME",
     help="Show only this data source.",
 )
@@ -190,15 +190,15 @@ def show_tenant(
     if output_format != "text":
         show_json(details, output_format)
         return
-    table: list[str] = []
+    table_lines: list[str] = []
     fields: dict[str, object] = {"Tenant": tenant}
     if isinstance(details, TenantDetails):
         metadata = ", ".join(f"{key}={value}" for key, value in details.metadata.items())
         fields["Metadata"] = (metadata or "none") + ("" if details.updatable else " (read-only)")
-        table = _ENVIRONMENTS.format(details.environments) if details.environments else []
+        table_lines = _ENVIRONMENTS.format(details.environments) if details.environments else []
     elif isinstance(details, TenantEnvironmentDetails):
         fields["Environment"] = f"{details.environment} (home)" if details.home else details.environment
-        table = _DATA_SOURCES.format(details.data_sources) if details.data_sources else []
+        table_lines = _DATA_SOURCES.format(details.data_sources) if details.data_sources else []
     else:
         fields |= {"Environment": details.environment, "Data source": details.name}
     fields["Status"] = (details.status or "unknown") + (
@@ -208,8 +208,8 @@ def show_tenant(
     label_width = len("Environment: ")
     for label, value in fields.items():
         show_message(sanitize_line(f"{label + ':':{label_width}}{value}"), indent=" " * label_width)
-    if table:
-        click.echo("\n".join(["", *table]))
+    if table_lines:
+        click.echo("\n".join(["", *table_lines]))
 
 
 @tenant_group.command("create", example="configdb-sync tenant create acme --metadata contact=ops@example.com")
@@ -335,12 +335,12 @@ def purge(tenants: Tenants, *, clock_is_right: bool) -> None:
     Their data sources are deleted from ConfigDB too. This cannot be undone, and depends on this machine's clock. If the
     clock is a day or more ahead of the newest audit entry, confirm it with --clock-is-right.
     """
-    result = tenants.purge(clock_is_right=clock_is_right)
-    for tenant_id in result.tenant_ids:
+    purge_result = tenants.purge(clock_is_right=clock_is_right)
+    for tenant_id in purge_result.tenant_ids:
         show_message(f"Permanently deleted tenant {tenant_id!r}.")
-    if not result.tenant_ids:
+    if not purge_result.tenant_ids:
         show_message("No tenant is due to be purged.")
-    _show_configdb_changes(result.configdb_changes)
+    _show_configdb_changes_or_raise(purge_result.configdb_changes)
 
 
 @tenant_group.command("repair", example="configdb-sync tenant repair")
@@ -351,7 +351,7 @@ def repair(tenants: Tenants) -> None:
     Makes the components in ConfigDB match the owners in the tenant registry.
     """
     results = tenants.repair()
-    _show_configdb_changes(results)
+    _show_configdb_changes_or_raise(results)
     if not any(result.actions for result in results):
         show_message("ConfigDB is in sync with the tenant registry.")
 
@@ -409,22 +409,23 @@ def show_policy(*, file: Path | None) -> None:
 
 
 def _show_environments(environments: Sequence[TenantEnvironment], consequence: str) -> None:
+    """Print a line for each environment, such as "Environment 1: 4 data sources will sync again."."""
     for environment in environments:
         data_sources = format_count(environment.data_source_count, "data source")
         show_message(f"Environment {environment.environment}: {data_sources} {consequence}.")
 
 
 def _show_transfer(transfer: TenantTransfer) -> None:
-    for environment, names in transfer.data_sources.items():
-        home_note = " (home)" if environment in transfer.home_environments else ""
-        listing = ", ".join(names) or "no data sources"
-        show_message(sanitize_line(f"  environment {environment}{home_note}: {listing}"))
-    for environment in transfer.busy_environments:
-        show_message(f"A run is in progress in environment {environment}; the move would fail now.")
-    _show_configdb_changes(transfer.configdb_changes, verbose=False)
+    for environment_id, names in transfer.data_sources.items():
+        home_note = " (home)" if environment_id in transfer.home_environments else ""
+        name_list = ", ".join(names) or "no data sources"
+        show_message(sanitize_line(f"  environment {environment_id}{home_note}: {name_list}"))
+    for environment_id in transfer.busy_environments:
+        show_message(f"A run is in progress in environment {environment_id}; the move would fail now.")
+    _show_configdb_changes_or_raise(transfer.configdb_changes, verbose=False)
 
 
-def _show_configdb_changes(results: Sequence[OutboxResult], *, verbose: bool = True) -> None:
+def _show_configdb_changes_or_raise(results: Sequence[OutboxResult], *, verbose: bool = True) -> None:
     """Print the actions taken in ConfigDB if ``verbose``. Raises ``ConfigDBError`` if any of them failed."""
     for result in results if verbose else ():
         for action in result.actions:

@@ -15,7 +15,7 @@ import msgspec
 from configdb_sync.api import SKIPPED, FindingKind, StoredFinding
 from configdb_sync.api.session import Session
 from configdb_sync.api.watch import EnvironmentCheck, Watcher, WatchReport
-from configdb_sync.cli.help import command, complete_suggestions, replace_parameter_names
+from configdb_sync.cli.help import add_options_to_suggestions, command, replace_parameter_names
 from configdb_sync.cli.history_output import SHORT_RUN_ID_LENGTH
 from configdb_sync.cli.options import PLAN_SETTINGS, env_option, file_option, target_option, with_session
 from configdb_sync.cli.output import create_progress, set_log_run_id, show_error, show_lines, write_output_file
@@ -146,11 +146,11 @@ def watch(
         on_run_id=set_log_run_id,
     )
     if last:
-        return _show_report(watcher.read_last(), output)
+        return _show_report(watcher.read_stored_report(), output)
     exit_code = ExitCode.OK
     for report in watcher.repeat(
         interval=None if interval is None else parse_duration(interval, "--interval"),
-        get_delay=None if jitter is None else partial(_choose_delay, parse_duration(jitter, "--jitter")),
+        get_delay=None if jitter is None else partial(_choose_random_delay_seconds, parse_duration(jitter, "--jitter")),
     ):
         exit_code = _show_report(report, output)
         if text_file is not None:
@@ -158,17 +158,18 @@ def watch(
     return exit_code
 
 
-def _choose_delay(max_delay: timedelta) -> int:
+def _choose_random_delay_seconds(max_delay: timedelta) -> int:
     return secrets.randbelow(max(1, int(max_delay.total_seconds())))
 
 
 def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
+    """Print the errors and findings of one round, and return its exit code."""
     if report.error is not None:
-        _show_error(str(report.error))
+        _show_error_with_flags(str(report.error))
         return report.exit_code
     for check in report.checks:
         if check.sync_error is not None:
-            _show_error(f"cannot sync environment {check.result.round.environment}: {check.sync_error}")
+            _show_error_with_flags(f"cannot sync environment {check.result.round.environment}: {check.sync_error}")
     environments = [_build_watched_environment(check) for check in report.checks]
     if output.is_text:
         lines = [line for environment in environments for line in _format_environment(environment)]
@@ -178,7 +179,7 @@ def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
     return report.exit_code
 
 
-def _show_error(message: str) -> None:
+def _show_error_with_flags(message: str) -> None:
     show_error(replace_parameter_names(message))
 
 
@@ -197,12 +198,12 @@ def _build_watched_environment(check: EnvironmentCheck) -> WatchedEnvironment:
         sync=None
         if report is None
         else AppliedSync(report.run_id, report.exit_code.name, report.uploads, report.writes, report.default_source),
-        findings=[_build_finding_row(record) for record in check.result.findings],
+        findings=[_build_finding_row(stored_finding) for stored_finding in check.result.findings],
     )
 
 
-def _build_finding_row(record: StoredFinding) -> FindingRow:
-    finding = record.finding
+def _build_finding_row(stored_finding: StoredFinding) -> FindingRow:
+    finding = stored_finding.finding
     return FindingRow(
         environment=finding.environment,
         kind=finding.kind,
@@ -212,7 +213,7 @@ def _build_finding_row(record: StoredFinding) -> FindingRow:
         key=finding.key,
         text=finding.text,
         count=finding.count,
-        first_seen=record.first_seen,
+        first_seen=stored_finding.first_seen,
     )
 
 
@@ -226,12 +227,13 @@ def _format_environment(environment: WatchedEnvironment) -> Iterator[str]:
     findings = format_count(len(environment.findings), "finding") if environment.findings else "no findings"
     yield f"{prefix} {findings}" + (f" (skipped: {environment.text})" if environment.outcome == SKIPPED else "")
     for finding in environment.findings:
-        text = replace_parameter_names(complete_suggestions(finding.text, finding.environment))
+        text = replace_parameter_names(add_options_to_suggestions(finding.text, finding.environment))
         since = format_time(finding.first_seen)
-        yield f"  {finding.kind.value}: {_format_subject(finding)}{text}; since {since}"
+        yield f"  {finding.kind.value}: {_format_finding_location(finding)}{text}; since {since}"
 
 
-def _format_subject(finding: FindingRow) -> str:
-    parts = {"node ": finding.node, "": finding.data_source, "at ": finding.level, "key ": finding.key}
-    subject = " ".join(f"{label}{name}" for label, name in parts.items() if name)
-    return f"{subject}: " if subject else ""
+def _format_finding_location(finding: FindingRow) -> str:
+    """Return a prefix such as "node 2 astute key debug: ", or "" if the finding is about the whole environment."""
+    names_by_label = {"node ": finding.node, "": finding.data_source, "at ": finding.level, "key ": finding.key}
+    location = " ".join(f"{label}{name}" for label, name in names_by_label.items() if name)
+    return f"{location}: " if location else ""

@@ -27,7 +27,7 @@ def backup(session: Session, *, file: Path) -> None:
     """
     manifest = create_backup(session, file)
     show_message(f"Created {file} with {', '.join(manifest.parts) or 'no files'}.")
-    _show_external_databases(manifest, "included", "pg_dump -Fc -f FILE")
+    _show_external_database_hints(manifest, "included", "pg_dump -Fc -f FILE")
 
 
 @command("restore", example="configdb-sync admin restore /var/backups/configdb-sync.tgz")
@@ -40,14 +40,14 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
     The backup FILE is verified completely before anything is changed.
     """
     manifest = restore_backup(session, file, replace=replace)
-    parts = ", ".join(manifest.parts) or "no files"
-    show_message(f"Restored {parts} to {session.state.path} from the backup of {manifest.created}.")
+    file_list = ", ".join(manifest.parts) or "no files"
+    show_message(f"Restored {file_list} to {session.state.path} from the backup of {manifest.created}.")
     show_message("To make running services use the restored tokens, run `configdb-sync admin services apply`.")
-    _show_external_databases(manifest, "restored", "pg_restore -d NAME FILE")
+    _show_external_database_hints(manifest, "restored", "pg_restore -d NAME FILE")
 
 
-def _show_external_databases(manifest: BackupManifest, outcome: str, suggested_command: str) -> None:
+def _show_external_database_hints(manifest: BackupManifest, action: str, suggested_command: str) -> None:
     """Explain how to back up or restore the databases on a server, which a backup file does not contain."""
     for name, url in manifest.external_databases.items():
-        database = "state database" if name == STATE_DATABASE_NAME else "ConfigDB database"
-        show_message(f"The {database} at {url} was not {outcome}. For that database, use `{suggested_command}`.")
+        label = "state database" if name == STATE_DATABASE_NAME else "ConfigDB database"
+        show_message(f"The {label} at {url} was not {action}. For that database, use `{suggested_command}`.")

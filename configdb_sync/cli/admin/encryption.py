@@ -59,15 +59,15 @@ def list_keys(session: Session) -> None:
         show_message("No key file is set (key_file).")
     for key_id in usage.key_ids:
         show_message(f"{key_id}  {'encrypts' if key_id == usage.key_ids[0] else 'only decrypts'}")
-    for database, counts in usage.value_counts.items():
+    for database, counts_by_key_id in usage.value_counts.items():
         show_message(f"{database}:")
-        for used_id, count in sorted(counts.items(), key=lambda pair: pair[0] or ""):
-            if used_id is None:
+        for used_key_id, count in sorted(counts_by_key_id.items(), key=lambda pair: pair[0] or ""):
+            if used_key_id is None:
                 show_message(f"  {count} values in clear text")
             else:
-                warning = "" if used_id in usage.key_ids else ", which is not in the key file"
-                show_message(f"  {count} values with key {used_id}{warning}")
-        if not counts:
+                warning = "" if used_key_id in usage.key_ids else ", which is not in the key file"
+                show_message(f"  {count} values with key {used_key_id}{warning}")
+        if not counts_by_key_id:
             show_message("  no values")
 
 

@@ -88,11 +88,11 @@ def _show_removal(removal: BackendRemoval) -> None:
 
 def _show_summary(removals: Sequence[BackendRemoval], *, dry_run: bool) -> None:
     counts = Counter(removal.result for removal in removals)
-    parts = [
+    count_phrases = [
         f"{counts['installed']} to remove" if dry_run else f"{counts['removed']} removed",
         f"{counts['not-installed']} not installed",
         f"{counts['failed']} failed",
     ]
     if environment_ids := sorted({removal.other_environment for removal in removals if removal.other_environment}):
-        parts.append(f"{counts['skipped']} skipped (environment {', '.join(map(str, environment_ids))})")
-    show_message(f"Summary: {', '.join(parts)}")
+        count_phrases.append(f"{counts['skipped']} skipped (environment {', '.join(map(str, environment_ids))})")
+    show_message(f"Summary: {', '.join(count_phrases)}")

@@ -64,9 +64,10 @@ def status() -> ExitCode:
     """
     statuses = get_service_statuses(_DEFINITIONS)
     for service in statuses:
-        state = "running" if service.unit.active else "failed" if service.unit.failed else "not running"
-        verdict = "out of date" if service.pending_steps else "up to date"
-        show_message(f"{service.name}: {'on' if service.is_enabled else 'off'} in the settings, {state}, {verdict}")
+        running_text = "running" if service.unit.active else "failed" if service.unit.failed else "not running"
+        up_to_date_text = "out of date" if service.pending_steps else "up to date"
+        enabled_text = "on" if service.is_enabled else "off"
+        show_message(f"{service.name}: {enabled_text} in the settings, {running_text}, {up_to_date_text}")
     if any(service.pending_steps for service in statuses):
         show_message("Run `configdb-sync admin services apply` to update the services.")
         return ExitCode.PARTIAL

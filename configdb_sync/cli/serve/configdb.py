@@ -35,10 +35,10 @@ def serve_configdb(session: Session, **options: Any) -> None:
     keystone, the server validates tokens with the credentials in OS_* variables or the settings file.
     """
     set_log_run_id(session.service_id)
-    run_configdb_server(session, ConfigDBServerOptions(**options), _announce)
+    run_configdb_server(session, ConfigDBServerOptions(**options), _print_url_and_token_path)
 
 
-def _announce(url: str, token_path: Path | None) -> None:
+def _print_url_and_token_path(url: str, token_path: Path | None) -> None:
     click.echo(f"ConfigDB listens on {url}")
     if token_path is not None:
         click.echo(f"the access token is in {token_path}")

@@ -14,11 +14,11 @@ NON_NEGATIVE = FiniteRange(0)
 
 
 def field_option(
-    options_class: type[ServiceOptions], flag: str, metavar: str, text: str, value_type: Any = str
+    options_class: type[ServiceOptions], flag: str, metavar: str, help_text: str, value_type: Any = str
 ) -> Callable[[F], F]:
     """Return the option for a field of ``options_class``, which provides its default."""
     default = getattr(options_class, flag.removeprefix("--").replace("-", "_"))
-    return click.option(flag, type=value_type, default=default, show_default=True, metavar=metavar, help=text)
+    return click.option(flag, type=value_type, default=default, show_default=True, metavar=metavar, help=help_text)
 
 
 _SHARED_OPTIONS: tuple[Callable[[Any], Any], ...] = (

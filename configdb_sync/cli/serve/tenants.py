@@ -43,10 +43,10 @@ def serve_tenants(session: Session, **options: Any) -> None:
     Runs until SIGTERM or Ctrl-C. Omitted options are read from services.tenants in the settings file. With --auth
     keystone, the service validates tokens with the credentials in OS_* variables or the settings file.
     """
-    run_tenant_service(session, TenantServiceOptions(**options), _announce)
+    run_tenant_service(session, TenantServiceOptions(**options), _print_urls_and_token_path)
 
 
-def _announce(urls: list[str], token_path: Path | None) -> None:
+def _print_urls_and_token_path(urls: list[str], token_path: Path | None) -> None:
     admin_url, *public_urls = urls
     click.echo(f"the tenant admin API listens on {admin_url}")
     if token_path is not None:
