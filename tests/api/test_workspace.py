@@ -26,12 +26,15 @@ class FixedClock(SystemClock):
         return datetime(2030, 1, 1, tzinfo=UTC)
 
 
-def create_cloud(parent: Path, env: int) -> Path:
-    cloud = parent / f"cloud-{env}"
-    hiera = cloud / "node-12/etc/hiera"
-    hiera.mkdir(parents=True)
-    (hiera / "astute.yaml").write_text(f"uid: 12\nfqdn: n.example.com\ndeployment_id: {env}\nrole: compute\n")
-    (hiera / "globals.yaml").write_text("debug: false\n")
+def create_cloud(parent: Path, environment_id: int) -> Path:
+    """Create a directory with the tree of node 12 in the given environment, and return it."""
+    cloud = parent / f"cloud-{environment_id}"
+    hiera_dir = cloud / "node-12/etc/hiera"
+    hiera_dir.mkdir(parents=True)
+    (hiera_dir / "astute.yaml").write_text(
+        f"uid: 12\nfqdn: n.example.com\ndeployment_id: {environment_id}\nrole: compute\n"
+    )
+    (hiera_dir / "globals.yaml").write_text("debug: false\n")
     return cloud
 
 
@@ -67,7 +70,7 @@ def test_invalid_arguments_change_nothing(workspace: Workspace, tmp_path: Path, 
     assert workspace.list_environment_ids() == []
 
 
-def test_default_environment_is_the_only_one(workspace: Workspace, tmp_path: Path) -> None:
+def test_single_synced_environment_is_the_default(workspace: Workspace, tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="no environment has been synced"):
         workspace.environment()
     workspace.environment(5, create_cloud(tmp_path, 5)).sync()
@@ -99,7 +102,7 @@ def test_env_setting_selects_environment_and_plugin_settings(
         (["directory:/a", "nodes", "directory:/a"], Path("/a")),
     ],
 )
-def test_default_source_prefers_node_files(
+def test_default_source_is_the_last_one_that_read_the_nodes_files(
     workspace: Workspace, past_sources: list[str], expected_source: str | Path
 ) -> None:
     with closing(workspace.session.open_database()) as database:

@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api.embedded import connect_embedded
-from tests.cli.support import ENV, NODE, Run
+from tests.cli.support import ENV, NODE, ConfigDBCommands
 from tests.configdb.legacy import legacy_url
 
 __all__ = ["legacy_url"]
 
 
 @pytest.fixture
-def database(tmp_path: Path) -> str:
+def database_url(tmp_path: Path) -> str:
     """The URL of a ConfigDB database that has environment 7 with node 46."""
     url = f"sqlite:///{tmp_path}/configdb.sqlite"
     with connect_embedded(url) as client:
@@ -29,9 +29,10 @@ def database(tmp_path: Path) -> str:
 
 
 @pytest.fixture
-def run(database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
+def run_command(database_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ConfigDBCommands:
+    """Runs commands against the embedded ConfigDB at ``database_url``."""
     monkeypatch.delenv("CONFIGDB_SYNC_SETTINGS", raising=False)
-    return Run(tmp_path / "state", ("--configdb", "embedded", "--configdb-database", database))
+    return ConfigDBCommands(tmp_path / "state", ("--configdb", "embedded", "--configdb-database", database_url))
 
 
 @pytest.fixture

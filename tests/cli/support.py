@@ -19,23 +19,25 @@ NODE = (("nodes", "46"),)
 
 
 @dataclass(frozen=True)
-class Run:
+class ConfigDBCommands:
     """Runs commands against one ConfigDB, and re-raises their errors instead of printing them."""
 
     state: Path
-    configdb: tuple[str, ...]
+    configdb_options: tuple[str, ...]
 
     def __call__(
         self, command: str, *arguments: str, node: str | None = "46", source: str = "globals", stdin: str = ""
     ) -> Result:
         """Run a command on a node's document, or on the environment's if ``node`` is None."""
-        level = ["--level", f"nodes={node}"] if node else []
-        return self.bare(command, "--env", str(ENV), "--data-source", source, *level, *arguments, stdin=stdin)
+        level_options = ["--level", f"nodes={node}"] if node else []
+        return self.without_document(
+            command, "--env", str(ENV), "--data-source", source, *level_options, *arguments, stdin=stdin
+        )
 
-    def bare(self, command: str, *arguments: str, stdin: str = "") -> Result:
+    def without_document(self, command: str, *arguments: str, stdin: str = "") -> Result:
         """Run a command without selecting a document."""
-        line = [*command.split(), *self.configdb, "--state", str(self.state), *arguments]
-        result = CliRunner().invoke(cli, line, input=stdin)
+        words = [*command.split(), *self.configdb_options, "--state", str(self.state), *arguments]
+        result = CliRunner().invoke(cli, words, input=stdin)
         if isinstance(result.exception, ConfigDBSyncError):
             raise result.exception
         assert result.exception is None or isinstance(result.exception, SystemExit), result.exception
@@ -60,11 +62,11 @@ def get_node_results(doctor_output: Any) -> dict[str, str]:
     return {node["node"]: node["result"] for check in doctor_output["checks"] for node in check["nodes"]}
 
 
-def list_silent_nodes(doctor_json: str) -> list[str]:
+def list_unresponsive_node_ids(doctor_json: str) -> list[str]:
     """Return the IDs of the nodes that did not reply to ``doctor``."""
     return [node_id for node_id, result in get_node_results(json.loads(doctor_json)).items() if result == "no-reply"]
 
 
-def unwrap(text: str) -> str:
+def join_wrapped_lines(text: str) -> str:
     """Join wrapped lines and collapse all whitespace, so that a phrase can be found wherever the lines break."""
     return " ".join(text.split())

@@ -32,16 +32,27 @@ def test_unusable_tls_file_is_a_usage_error(
     tls_file = tmp_path / "tls.pem"
     if content is not None:
         tls_file.write_text(content)
-    file = tmp_path / "client.cfg"
-    file.touch(mode=0o600)
-    file.write_text(f"{BROKER}plugin.rabbitmq.pool.1.ssl = 1\nplugin.rabbitmq.pool.1.ssl.{option} = {tls_file}\n")
+    config_file = tmp_path / "client.cfg"
+    config_file.touch(mode=0o600)
+    config_file.write_text(
+        f"{BROKER}plugin.rabbitmq.pool.1.ssl = 1\nplugin.rabbitmq.pool.1.ssl.{option} = {tls_file}\n"
+    )
     # With these limits, the test would hang if the error were retried.
-    bus_options = ("--from", "mcollective", "--mco-config", file, "--mco-attempts", 100, "--mco-connect-limit", 3600)
+    bus_options = (
+        "--from",
+        "mcollective",
+        "--mco-config",
+        config_file,
+        "--mco-attempts",
+        100,
+        "--mco-connect-limit",
+        3600,
+    )
     result = cli("sync", "--env", 5, *bus_options, *stage)
     output = result.out + result.err
     assert result.code == ExitCode.USAGE, output
     assert "plugin.rabbitmq.pool.1.ssl" in output
-    assert str(file) in output
+    assert str(config_file) in output
     assert option == "ciphers" or str(tls_file) in output
     assert "CANARY" not in output
 

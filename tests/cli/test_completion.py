@@ -20,7 +20,7 @@ from configdb_sync.cli.main import cli as root_command
 from configdb_sync.cli.shell import COMPLETION_VARIABLE, PortableBashComplete
 from configdb_sync.errors import ConnectionLostError
 from configdb_sync.http.transport import HttpRequest
-from tests.cli.test_help import LEAVES
+from tests.cli.test_help import LEAF_COMMANDS
 from tests.support import processes
 from tests.support.command_line import CommandLine, create_command_line, snapshot
 from tests.support.trees import create_node_trees
@@ -29,7 +29,8 @@ GET_GLOBALS = ("config", "get", "--env", "5", "-r", "globals")
 
 
 @pytest.fixture(scope="module")
-def cloud(tmp_path_factory: pytest.TempPathFactory) -> Any:
+def synced_cli(tmp_path_factory: pytest.TempPathFactory) -> Any:
+    """A command line whose state has environment 5 with nodes 2 and 10, and the tenant acme."""
     directory = tmp_path_factory.mktemp("completion")
     with pytest.MonkeyPatch.context() as patch:
         cli = create_command_line(directory / "state", patch)
@@ -41,6 +42,7 @@ def cloud(tmp_path_factory: pytest.TempPathFactory) -> Any:
 
 
 def get_completions(cli: CommandLine, *words: str) -> list[str]:
+    """Return the shell completions of the last word, given the words before it."""
     *args, incomplete = words
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("CONFIGDB_SYNC_STATE", str(cli.state))
@@ -75,25 +77,25 @@ def get_completions(cli: CommandLine, *words: str) -> list[str]:
         (("history", "show", "la"), ["last"]),
     ],
 )
-def test_values_are_completed(cloud: CommandLine, words: tuple[str, ...], expected: list[str]) -> None:
-    assert sorted(get_completions(cloud, *words)) == sorted(expected)
+def test_values_are_completed(synced_cli: CommandLine, words: tuple[str, ...], expected: list[str]) -> None:
+    assert sorted(get_completions(synced_cli, *words)) == sorted(expected)
 
 
-def test_runs_are_completed(cloud: CommandLine) -> None:
-    assert get_completions(cloud, "history", "show", "req-") == [
-        cloud("status", "--format", "json").json["environments"][0]["last_run"]["id"]
+def test_run_ids_are_completed(synced_cli: CommandLine) -> None:
+    assert get_completions(synced_cli, "history", "show", "req-") == [
+        synced_cli("status", "--format", "json").json["environments"][0]["last_run"]["id"]
     ]
 
 
 def test_every_target_option_has_completion() -> None:
-    missing = [
-        (" ".join(path), name)
-        for path, command in LEAVES.items()
+    options_without_completion = [
+        (" ".join(path), flag)
+        for path, command in LEAF_COMMANDS.items()
         for parameter in command.params
-        for name in ("--env", "--node", "--role", "--level", "--data-source", "--key")
-        if name in parameter.opts and parameter._custom_shell_complete is None
+        for flag in ("--env", "--node", "--role", "--level", "--data-source", "--key")
+        if flag in parameter.opts and parameter._custom_shell_complete is None
     ]
-    assert missing == []
+    assert options_without_completion == []
 
 
 def test_missing_state_is_neither_created_nor_reported(
@@ -114,48 +116,50 @@ def test_missing_state_is_neither_created_nor_reported(
     assert capfd.readouterr() == ("", "")
 
 
-def test_completion_does_not_modify_the_state(cloud: CommandLine) -> None:
+def test_completion_does_not_modify_the_state(synced_cli: CommandLine) -> None:
     def snapshot_state() -> dict[str, Any]:
         # Even a reader changes SQLite's shared-memory files.
-        return {path: details for path, details in snapshot(cloud.state).items() if "-shm" not in path}
+        return {path: details for path, details in snapshot(synced_cli.state).items() if "-shm" not in path}
 
     before = snapshot_state()
-    get_completions(cloud, *GET_GLOBALS, "--level", "nodes=2", "--key", "")
+    get_completions(synced_cli, *GET_GLOBALS, "--level", "nodes=2", "--key", "")
     assert snapshot_state() == before
 
 
-def test_outdated_database_is_not_upgraded(cloud: CommandLine, tmp_path: Path) -> None:
+def test_outdated_database_is_not_upgraded(synced_cli: CommandLine, tmp_path: Path) -> None:
     database_path = tmp_path / "configdb.sqlite"
     with contextlib.closing(sqlite3.connect(database_path)) as database:
         database.execute("CREATE TABLE older (x)")
     before = database_path.read_bytes()
     assert (
         get_completions(
-            cloud, "config", "get", "--env", "5", "--configdb-database", f"sqlite:///{database_path}", "-r", ""
+            synced_cli, "config", "get", "--env", "5", "--configdb-database", f"sqlite:///{database_path}", "-r", ""
         )
         == []
     )
     assert database_path.read_bytes() == before
 
 
-def test_hanging_or_unavailable_configdb_yields_nothing(cloud: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hanging_or_unavailable_configdb_gives_no_completions(
+    synced_cli: CommandLine, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(completion, "_TIMEOUT_SECONDS", 0.05)
     released = threading.Event()
 
     def hang(_: HttpRequest) -> None:
         released.wait(30)
 
-    cloud.interceptor = hang
-    assert get_completions(cloud, *GET_GLOBALS, "--key", "") == []
+    synced_cli.interceptor = hang
+    assert get_completions(synced_cli, *GET_GLOBALS, "--key", "") == []
     released.set()
 
     def fail(_: HttpRequest) -> None:
         raise ConnectionLostError("x")
 
-    cloud.interceptor = fail
+    synced_cli.interceptor = fail
     monkeypatch.setattr(completion, "_TIMEOUT_SECONDS", 60)
-    assert get_completions(cloud, *GET_GLOBALS, "--key", "") == []
-    cloud.interceptor = None
+    assert get_completions(synced_cli, *GET_GLOBALS, "--key", "") == []
+    synced_cli.interceptor = None
 
 
 @pytest.mark.parametrize(
@@ -166,7 +170,7 @@ def test_hanging_or_unavailable_configdb_yields_nothing(cloud: CommandLine, monk
         ("configdb-sync 'a b", [], "a b", "nodes=10"),
     ],
 )
-def test_bash_gets_only_the_text_after_its_word_break(
+def test_bash_candidate_omits_the_typed_text_up_to_an_equals_sign(
     monkeypatch: pytest.MonkeyPatch, line: str, words: list[str], incomplete: str, candidate: str
 ) -> None:
     monkeypatch.setenv("COMP_LINE", line)
@@ -176,7 +180,7 @@ def test_bash_gets_only_the_text_after_its_word_break(
 
 
 @pytest.mark.skipif(shutil.which("bash") is None, reason="needs bash")
-def test_bash_completes_with_the_script(cloud: CommandLine, tmp_path: Path) -> None:
+def test_bash_completes_with_the_script(synced_cli: CommandLine, tmp_path: Path) -> None:
     """Load the script as documented, then call the function that it defines."""
     tool = tmp_path / "configdb-sync"
     tool.write_text(f'#!/bin/sh\nexec {" ".join(processes.build_command())} "$@"\n')
@@ -187,7 +191,7 @@ COMP_LINE="configdb-sync history show la"
 COMP_POINT=${{#COMP_LINE}}; _configdb_sync_completion configdb-sync
 echo "${{COMPREPLY[@]}}"
 """
-    environ = processes.build_environ(cloud.state) | {"PATH": f"{tmp_path}{os.pathsep}{os.environ['PATH']}"}
+    environ = processes.build_environ(synced_cli.state) | {"PATH": f"{tmp_path}{os.pathsep}{os.environ['PATH']}"}
     process = subprocess.run(
         ["bash", "--norc", "-eu", "-c", script], env=environ, capture_output=True, text=True, check=True, timeout=60
     )

@@ -9,7 +9,7 @@ import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.settings.loader import PARSERS
-from tests.cli.support import unwrap
+from tests.cli.support import join_wrapped_lines
 from tests.nailgun.conftest import create_small_nailgun
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import serve_with_login
@@ -21,15 +21,15 @@ class Check(NamedTuple):
     message: str
 
 
-def run_checks(cli: CommandLine, *arguments: object, code: ExitCode = ExitCode.OK) -> dict[str, Check]:
+def run_doctor(cli: CommandLine, *arguments: object, code: ExitCode = ExitCode.OK) -> dict[str, Check]:
     """Run ``doctor``, assert its exit code, and return its checks by name."""
     result = cli("doctor", *arguments, "--format", "json")
     assert result.code == code, result.out + result.err
     return {check["name"]: Check(check["result"], check["message"]) for check in result.json["checks"]}
 
 
-def test_default_settings_pass(cli: CommandLine) -> None:
-    checks = run_checks(cli)
+def test_default_settings_pass_all_checks(cli: CommandLine) -> None:
+    checks = run_doctor(cli)
     assert {name: result for name, (result, _) in checks.items()} == {
         "state directory": "ok",
         "database": "ok",
@@ -65,10 +65,10 @@ def test_text_fits_80_columns(cli: CommandLine) -> None:
 
 def test_no_secret_is_shown(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OS_AUTH_URL", "http://user:CANARY@127.0.0.1:9/v3")
-    invalid_url = cli("doctor")
-    assert invalid_url.code == ExitCode.USAGE
-    assert "OS_AUTH_URL" in invalid_url.err
-    assert "CANARY" not in invalid_url.out + invalid_url.err
+    invalid_url_result = cli("doctor")
+    assert invalid_url_result.code == ExitCode.USAGE
+    assert "OS_AUTH_URL" in invalid_url_result.err
+    assert "CANARY" not in invalid_url_result.out + invalid_url_result.err
     monkeypatch.setenv("OS_AUTH_URL", "http://127.0.0.1:9/v3")
     monkeypatch.setenv("OS_PASSWORD", "CANARY")
     monkeypatch.setenv("OS_USERNAME", "admin")
@@ -80,7 +80,7 @@ def test_no_secret_is_shown(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -
     assert "u:***@127.0.0.1" in result.out
 
 
-def test_invalid_database_url_fails_only_its_check(cli: CommandLine) -> None:
+def test_invalid_configdb_database_url_does_not_fail_the_state_database_check(cli: CommandLine) -> None:
     result = cli("doctor", "--configdb-database", "postgresql://u:CANARY@one:5432,two:543x:1/x")
     assert result.code == ExitCode.USAGE
     assert "CANARY" not in result.out + result.err
@@ -94,7 +94,7 @@ def test_failed_checks_have_hints_and_do_not_stop_the_others(cli: CommandLine, m
     result = cli("doctor", "--nailgun", "http://127.0.0.1:9")
     assert result.code == ExitCode.CONFIGDB  # from Keystone, the first failure
     assert "FAIL  Keystone" in result.out
-    assert "check OS_AUTH_URL" in unwrap(result.out)
+    assert "check OS_AUTH_URL" in join_wrapped_lines(result.out)
     assert "ok    ConfigDB" in result.out
     assert "FAIL  Nailgun" in result.out
     assert "--nailgun" in result.out
@@ -104,8 +104,8 @@ def test_failed_checks_have_hints_and_do_not_stop_the_others(cli: CommandLine, m
 def test_unused_keystone_is_skipped(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
     """The plugin always names the master's Keystone, and an embedded ConfigDB needs no user."""
     monkeypatch.setenv("OS_AUTH_URL", "http://127.0.0.1:9/v3")
-    assert run_checks(cli)["Keystone"].result == "skipped"
-    checks = run_checks(cli, "--configdb", "catalog", code=ExitCode.USAGE)
+    assert run_doctor(cli)["Keystone"].result == "skipped"
+    checks = run_doctor(cli, "--configdb", "catalog", code=ExitCode.USAGE)
     assert checks["Keystone"] == Check("failed", "the Keystone login is missing username and password")
 
 
@@ -113,14 +113,14 @@ def test_environment_is_looked_up_in_configdb_and_nailgun(cli: CommandLine, tmp_
     nailgun = create_small_nailgun()
     nailgun.get_node("2")["online"] = False
     with serve_with_login(nailgun) as url:
-        checks = run_checks(cli, "--env", 5, "--nailgun", url)
+        checks = run_doctor(cli, "--env", 5, "--nailgun", url)
         assert "no environment 5 yet" in checks["ConfigDB"].message
         assert "Fuel 9.0" in checks["Nailgun"].message
         assert "2 of 3 nodes" in checks["Nailgun"].message
         nodes_dir = create_node_trees(tmp_path / "trees", "1")
         assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
-        assert "the levels nodes" in run_checks(cli, "--env", 5, "--nailgun", url)["ConfigDB"].message
-        assert run_checks(cli, "--env", 6, "--nailgun", url, code=ExitCode.ENVIRONMENT)["Nailgun"].result == "failed"
+        assert "the levels nodes" in run_doctor(cli, "--env", 5, "--nailgun", url)["ConfigDB"].message
+        assert run_doctor(cli, "--env", 6, "--nailgun", url, code=ExitCode.ENVIRONMENT)["Nailgun"].result == "failed"
 
 
 def test_state_directory_with_open_permissions_fails(cli: CommandLine) -> None:
@@ -128,4 +128,4 @@ def test_state_directory_with_open_permissions_fails(cli: CommandLine) -> None:
     result = cli("doctor")
     assert result.code == ExitCode.USAGE
     assert "FAIL  state directory" in result.out
-    assert "chmod 0700" in unwrap(result.out)
+    assert "chmod 0700" in join_wrapped_lines(result.out)

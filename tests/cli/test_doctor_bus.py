@@ -66,7 +66,7 @@ def doctor(cli: CommandLine, laboratory: Laboratory, tmp_path: Path) -> Doctor:
 
 
 @dataclass(frozen=True)
-class FastClock(SystemClock):
+class OffsetClock(SystemClock):
     """A clock that is some seconds ahead."""
 
     seconds: float = 0
@@ -86,7 +86,7 @@ def run_simulated_nodes(
     trees = {name: Tree({} if name == undeployed_id else build_sample_tree(name, 5)) for name in node_ids}
     nodes = SimulatedNodes(trees, laboratory.build_settings().signer, parse_faults(faults.split()))
     stop, ready = threading.Event(), threading.Event()
-    simulator = Simulator(laboratory.build_settings(), nodes, FastClock(seconds=clock_offset))
+    simulator = Simulator(laboratory.build_settings(), nodes, OffsetClock(seconds=clock_offset))
     thread = threading.Thread(target=simulator.run, args=(stop.is_set, ready.set))
     thread.start()
     try:
@@ -101,23 +101,23 @@ def run_simulated_nodes(
 def test_working_broker_and_nodes_pass(doctor: Doctor) -> None:
     for node in doctor.laboratory.nodes.values():
         (node.hiera / "astute.yaml").write_text("uid: 1\n")
-    before = [sorted(path.name for path in node.hiera.iterdir()) for node in doctor.laboratory.nodes.values()]
+    files_before = [sorted(path.name for path in node.hiera.iterdir()) for node in doctor.laboratory.nodes.values()]
     checks = doctor()
     port = doctor.laboratory.broker.stomp_port
     assert checks["broker"].startswith(f"ok: 127.0.0.1:{port} (without TLS)")
     assert checks["nodes"] == "ok: 4 replied, the required agents work, 4 settings files"
-    after = [sorted(path.name for path in node.hiera.iterdir()) for node in doctor.laboratory.nodes.values()]
-    assert before == after
+    files_after = [sorted(path.name for path in node.hiera.iterdir()) for node in doctor.laboratory.nodes.values()]
+    assert files_before == files_after
 
 
 def test_tls_requires_the_right_ca(doctor: Doctor, tmp_path: Path) -> None:
     broker = doctor.laboratory.broker
     certificate, key = broker.authority.sign("doctor")
-    tls: dict[str, Any] = {"port": broker.tls_port, "ssl": 1, "ssl_cert": certificate, "ssl_key": key}
-    checks = doctor(**tls, ssl_ca=broker.authority.certificate)
+    tls_options: dict[str, Any] = {"port": broker.tls_port, "ssl": 1, "ssl_cert": certificate, "ssl_key": key}
+    checks = doctor(**tls_options, ssl_ca=broker.authority.certificate)
     assert f"127.0.0.1:{broker.tls_port} (TLS verified)" in checks["broker"]
     other_ca = create_authority(tmp_path, "other").certificate
-    checks = doctor(**tls, ssl_ca=other_ca, code=ExitCode.NODES)
+    checks = doctor(**tls_options, ssl_ca=other_ca, code=ExitCode.NODES)
     assert checks["broker"].startswith("failed: ")
     assert "verified" in checks["broker"]
     assert checks["nodes"].startswith("skipped")
@@ -149,7 +149,7 @@ def test_missing_mco_config_fails_if_it_was_set_explicitly(cli: CommandLine, tmp
 
 
 def test_failing_nodes_are_named(doctor: Doctor) -> None:
-    """Nailgun lists the expected nodes: other nodes on the bus are ignored, and silent ones count as failures."""
+    """Nailgun lists the expected nodes: other nodes on the bus are ignored, and those that do not reply have failed."""
     nailgun = create_small_nailgun(5)
     for number, node in zip(("71", "72", "73"), nailgun.nodes, strict=True):
         node["id"] = int(number)

@@ -18,7 +18,7 @@ from tests.support.simulator.tree import Tree, build_sample_tree
 from tests.support.trees import create_node_trees
 
 
-def connect_nodes(monkeypatch: pytest.MonkeyPatch, *node_ids: str) -> None:
+def install_simulated_bus(monkeypatch: pytest.MonkeyPatch, *node_ids: str) -> None:
     """Put simulated nodes on the bus, behind a broker that passes its check."""
     trees = {node_id: Tree(build_sample_tree(node_id, 5)) for node_id in node_ids}
     bus = DirectRpc(SimulatedNodes(trees, SIGNER, parse_faults([])))
@@ -28,15 +28,15 @@ def connect_nodes(monkeypatch: pytest.MonkeyPatch, *node_ids: str) -> None:
 
 
 def test_every_replying_node_is_listed(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
-    connect_nodes(monkeypatch, "10", "9", "master")
+    install_simulated_bus(monkeypatch, "10", "9", "master")
     result = cli("doctor")
     assert result.code == ExitCode.OK, result.out
     node_lines = result.out.partition("Nodes:\n")[2].splitlines()
     assert [line.split() for line in node_lines[:2]] == [["ok", "9,", "10"], ["not", "checked", "master"]]
 
 
-def test_selected_nodes_must_reply(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
-    connect_nodes(monkeypatch, "9", "10", "master")
+def test_selected_node_that_does_not_reply_fails_the_check(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
+    install_simulated_bus(monkeypatch, "9", "10", "master")
     assert cli("doctor", "--node", "9, 10").code == ExitCode.OK
     assert cli("doctor", "--node", "master").code == ExitCode.OK
     result = cli("doctor", "--node", "9,3", "--node", "4", "--mco-timeout", 60, "--format", "json")
@@ -57,12 +57,12 @@ def test_nodes_are_selected_by_name_or_role(
     cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, selection: str
 ) -> None:
     assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "3", "9")).code == ExitCode.OK
-    connect_nodes(monkeypatch, "9")
+    install_simulated_bus(monkeypatch, "9")
     result = cli("doctor", selection, "--format", "json")
     assert (result.code, get_node_results(result.json)) == (ExitCode.PARTIAL, {"3": "no-reply", "9": "ok"})
 
 
 @pytest.mark.parametrize("node_ids", [(), ("master",)])
 def test_bus_without_nodes_fails(cli: CommandLine, monkeypatch: pytest.MonkeyPatch, node_ids: tuple[str, ...]) -> None:
-    connect_nodes(monkeypatch, *node_ids)
+    install_simulated_bus(monkeypatch, *node_ids)
     assert cli("doctor").code == ExitCode.NODES

@@ -28,7 +28,7 @@ without_server_history = pytest.mark.parametrize("document", ["tuning-box", "imi
 
 
 @dataclass(frozen=True)
-class Document:
+class DocumentCommands:
     """Runs commands on one document. ``client`` is the connection of another tool to the same server."""
 
     command_line: CommandLine
@@ -74,20 +74,20 @@ def create_document(client: ConfigDBClient) -> int:
 
 
 @pytest.fixture(params=["embedded", "tuning-box", "imitated"])
-def document(request: pytest.FixtureRequest, cli: CommandLine, tmp_path: Path) -> Iterator[Document]:
+def document(request: pytest.FixtureRequest, cli: CommandLine, tmp_path: Path) -> Iterator[DocumentCommands]:
     """A document on the embedded server, on tuning-box 0.1.0, or on a server that imitates tuning-box's master."""
     if request.param == "tuning-box":
         url = request.getfixturevalue("legacy_url")
         with connect(url) as client:
-            yield Document(cli, ("--configdb", url), client, create_document(client))
+            yield DocumentCommands(cli, ("--configdb", url), client, create_document(client))
         return
     cli.mimics_tuning_box = request.param == "imitated"
     database_url = f"sqlite:///{tmp_path}/configdb.sqlite"
     with connect_embedded(database_url) as client:
-        yield Document(cli, ("--configdb-database", database_url), client, create_document(client))
+        yield DocumentCommands(cli, ("--configdb-database", database_url), client, create_document(client))
 
 
-def test_versions_record_author_time_run_and_reason(document: Document) -> None:
+def test_versions_record_author_time_run_and_reason(document: DocumentCommands) -> None:
     assert "has no overrides" in document.run("history list").out
     document.write_three_versions()
     _, *rows = document.run("history list").out.splitlines()
@@ -101,7 +101,7 @@ def test_versions_record_author_time_run_and_reason(document: Document) -> None:
     assert len(document.list_versions("--values")) == 1
 
 
-def test_diff_compares_versions_and_masks_secrets(document: Document) -> None:
+def test_diff_compares_versions_and_masks_secrets(document: DocumentCommands) -> None:
     document.write_three_versions()
     output = document.run("diff", "--exit-code", code=ExitCode.DRIFT).out
     assert "version 2 to 3" in output
@@ -114,7 +114,7 @@ def test_diff_compares_versions_and_masks_secrets(document: Document) -> None:
     document.run("diff", "--old", "3", "--exit-code")
 
 
-def test_undo_and_restore_add_versions(document: Document) -> None:
+def test_undo_and_restore_add_versions(document: DocumentCommands) -> None:
     document.write_three_versions()
     result = document.run("history undo", "last")
     assert "reverted: debug." in result.out
@@ -129,20 +129,20 @@ def test_undo_and_restore_add_versions(document: Document) -> None:
     assert [version["number"] for version in document.list_versions()] == [6, 5, 4, 3, 2, 1]
 
 
-def test_undo_of_first_version_empties_the_document(document: Document) -> None:
+def test_undo_of_first_version_empties_the_document(document: DocumentCommands) -> None:
     assert "no versions" in document.run("history undo", "last", code=ExitCode.USAGE).err
     document.override("debug", "-t", "int", "-v", "1")
     document.run("history undo", "last")
     assert document.read_overrides() == {}
 
 
-def test_undo_of_values_warns_that_a_sync_replaces_them(document: Document) -> None:
+def test_undo_of_values_warns_that_a_sync_replaces_them(document: DocumentCommands) -> None:
     document.run("config set", "-k", "debug", "-t", "bool", "-v", "true")
     assert "next sync overwrites" in document.run("history undo", "last", "--values").err
     assert document.client.get_values(ENV, NODE, document.definition_id) == VALUES
 
 
-def test_unknown_version_error_lists_available_versions(document: Document) -> None:
+def test_unknown_version_error_lists_available_versions(document: DocumentCommands) -> None:
     document.write_three_versions()
     for command in ("history undo --to 99", "diff --old 99"):
         error = document.run(command, code=ExitCode.USAGE).err
@@ -151,7 +151,7 @@ def test_unknown_version_error_lists_available_versions(document: Document) -> N
 
 
 @without_server_history
-def test_external_change_becomes_a_version(document: Document) -> None:
+def test_external_change_becomes_a_version(document: DocumentCommands) -> None:
     document.write_three_versions()
     our_overrides = document.read_overrides()
     document.client.put_overrides(ENV, NODE, document.definition_id, {"theirs": 1})
@@ -167,7 +167,7 @@ def test_external_change_becomes_a_version(document: Document) -> None:
 
 
 @without_server_history
-def test_only_the_configured_number_of_versions_is_kept(document: Document) -> None:
+def test_only_the_configured_number_of_versions_is_kept(document: DocumentCommands) -> None:
     for number in range(5):
         document.override("debug", "-t", "int", "-v", str(number), "--keep-versions", "3")
     assert [version["number"] for version in document.list_versions()] == [5, 4, 3]
@@ -175,7 +175,9 @@ def test_only_the_configured_number_of_versions_is_kept(document: Document) -> N
 
 
 @without_server_history
-def test_existing_content_and_loaded_dump_are_versions(document: Document, cli: CommandLine, tmp_path: Path) -> None:
+def test_existing_content_and_loaded_dump_are_recorded_as_versions(
+    document: DocumentCommands, cli: CommandLine, tmp_path: Path
+) -> None:
     assert document.list_comments("--values") == [EXTERNAL_CHANGE_COMMENT]
     levels = () if document.client.get_capabilities().supports_level_listing else ("--level", "nodes=46")
     result = cli("admin", "dump", *document.server_options, "--env", ENV, *levels, tmp_path / "dump")
@@ -196,6 +198,7 @@ def nodes_dir(cli: CommandLine, tmp_path: Path) -> Path:
 
 
 def list_version_fields(cli: CommandLine, field: str, node_id: str, data_source: str, *options: str) -> list[Any]:
+    """Return one field of each version of a node's document, the newest first."""
     result = cli("history", "list", "-r", data_source, "--level", f"nodes={node_id}", *options, "-f", "json")
     assert result.code == ExitCode.OK, result.err
     return [version[field] for version in result.json["versions"]]
@@ -205,7 +208,7 @@ def get_last_run_id(cli: CommandLine) -> str:
     return str(cli("history", "show", "last", "--format", "json").json["id"])
 
 
-def test_uploads_are_versions_of_their_run(cli: CommandLine, nodes_dir: Path) -> None:
+def test_upload_creates_a_version_with_the_run_id(cli: CommandLine, nodes_dir: Path) -> None:
     first_run_id = get_last_run_id(cli)
     assert list_version_fields(cli, "run", "2", "astute", "--values") == [first_run_id]
     astute = nodes_dir / "node-1/etc/fuel/cluster/5/astute.yaml"
@@ -244,7 +247,7 @@ def test_history_of_the_records_data_source_is_rejected(cli: CommandLine) -> Non
 
 
 @pytest.mark.parametrize("document", ["embedded"], indirect=True)
-def test_embedded_server_needs_no_local_versions(document: Document, cli: CommandLine) -> None:
+def test_no_local_versions_are_stored_with_the_embedded_server(document: DocumentCommands, cli: CommandLine) -> None:
     document.override("debug", "-t", "int", "-v", "1")
     with closing(sqlite3.connect(cli.state / "configdb-sync.sqlite")) as connection:
         assert connection.execute("SELECT COUNT(*) FROM document_versions").fetchone() == (0,)

@@ -50,7 +50,7 @@ def key_file(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def encrypted(cli: CommandLine, key_file: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
+def encrypted_cli(cli: CommandLine, key_file: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
     """An installation whose settings name a new key file."""
     keyring.create_key_file(key_file)
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
@@ -58,6 +58,7 @@ def encrypted(cli: CommandLine, key_file: Path, monkeypatch: pytest.MonkeyPatch)
 
 
 def run_ok(cli: CommandLine, *arguments: object, stdin: str = "") -> str:
+    """Run a command, assert that it succeeds, and return its standard output."""
     result = cli(*arguments, stdin=stdin)
     assert result.code == ExitCode.OK, result.out + result.err
     return result.out
@@ -65,9 +66,9 @@ def run_ok(cli: CommandLine, *arguments: object, stdin: str = "") -> str:
 
 def find_unencrypted_columns(state: Path) -> list[str]:
     """Return the table and column of each stored value that is not encrypted."""
-    unencrypted = []
-    for name, tables in ENCRYPTED_COLUMNS.items():
-        with closing(sqlite3.connect(state / name)) as connection:
+    unencrypted_columns = []
+    for file_name, tables in ENCRYPTED_COLUMNS.items():
+        with closing(sqlite3.connect(state / file_name)) as connection:
             for table, columns in tables.items():
                 for column in columns:
                     for (value,) in connection.execute(f"SELECT {column} FROM {table} WHERE {column} IS NOT NULL"):
@@ -75,38 +76,38 @@ def find_unencrypted_columns(state: Path) -> list[str]:
                             value.startswith(TEXT_PREFIX) if isinstance(value, str) else keyring.is_encrypted(value)
                         )
                         if not is_encrypted:
-                            unencrypted.append(f"{table}.{column}")
-    return unencrypted
+                            unencrypted_columns.append(f"{table}.{column}")
+    return unencrypted_columns
 
 
 def run_override_lifecycle(cli: CommandLine, nodes_dir: Path) -> None:
     """Upload the nodes, override a secret, sync it to a node, and remove the override again."""
-    sync = ("sync", "--env", 5, "--from", nodes_dir)
-    original = snapshot_contents(nodes_dir)
-    run_ok(cli, *sync)
+    sync_command = ("sync", "--env", 5, "--from", nodes_dir)
+    original_contents = snapshot_contents(nodes_dir)
+    run_ok(cli, *sync_command)
     run_ok(cli, *SET_SECRET, stdin=CANARY)
     assert cli("watch", "--env", 5, "--from", nodes_dir).code == ExitCode.DRIFT
-    run_ok(cli, *sync)
+    run_ok(cli, *sync_command)
     assert CANARY.encode() in b"".join(path.read_bytes() for path in nodes_dir.rglob("*.yaml"))
     assert run_ok(cli, "config", "get", *SECRET_KEY).strip() == CANARY
     run_ok(cli, "config", "rm-override", *SECRET_KEY)
-    run_ok(cli, *sync)
-    assert snapshot_contents(nodes_dir) == original
-    assert "0 documents uploaded, 0 files written" in run_ok(cli, *sync, "--stage", "main")
+    run_ok(cli, *sync_command)
+    assert snapshot_contents(nodes_dir) == original_contents
+    assert "0 documents uploaded, 0 files written" in run_ok(cli, *sync_command, "--stage", "main")
     run_ok(cli, "history", "list", *DOCUMENT)
     run_ok(cli, "history", "list", "--env", 5)
 
 
-def test_override_lifecycle_stores_nothing_in_clear_text(encrypted: CommandLine, nodes_dir: Path) -> None:
-    run_override_lifecycle(encrypted, nodes_dir)
-    assert find_unencrypted_columns(encrypted.state) == []
-    with closing(sqlite3.connect(encrypted.state / "configdb-sync.sqlite")) as connection:
+def test_override_lifecycle_stores_nothing_in_clear_text(encrypted_cli: CommandLine, nodes_dir: Path) -> None:
+    run_override_lifecycle(encrypted_cli, nodes_dir)
+    assert find_unencrypted_columns(encrypted_cli.state) == []
+    with closing(sqlite3.connect(encrypted_cli.state / "configdb-sync.sqlite")) as connection:
         assert connection.execute("SELECT count(*) FROM finding_changes").fetchone() == (1,)
-    for path in encrypted.state.rglob("*"):
+    for path in encrypted_cli.state.rglob("*"):
         assert not path.is_file() or CANARY.encode() not in path.read_bytes()
-    assert "encrypts" in run_ok(encrypted, "admin", "encryption", "list-keys")
-    assert "in clear" not in run_ok(encrypted, "admin", "encryption", "list-keys")
-    assert "(encrypted)" in run_ok(encrypted, "doctor")
+    assert "encrypts" in run_ok(encrypted_cli, "admin", "encryption", "list-keys")
+    assert "in clear" not in run_ok(encrypted_cli, "admin", "encryption", "list-keys")
+    assert "(encrypted)" in run_ok(encrypted_cli, "doctor")
 
 
 @pytest.mark.parametrize("mimics_tuning_box", [False, True], ids=["embedded", "without-versions"])
@@ -125,10 +126,10 @@ def test_rules_and_their_history_are_encrypted(
     keyring.create_key_file(key_file)
     if not convert:
         monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
-    sync = ("sync", "--env", 5, "--from", nodes_dir)
-    run_ok(cli, *sync)
+    sync_command = ("sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, *sync_command)
     run_ok(cli, "override", "set", "--from-file", "motd=-", "--new-key", "--env", 5, "--all", stdin=CANARY)
-    run_ok(cli, *sync)
+    run_ok(cli, *sync_command)
     run_ok(cli, "override", "unset", "motd", "--env", 5, "--all")
     if convert:
         assert find_unencrypted_columns(cli.state)
@@ -139,25 +140,25 @@ def test_rules_and_their_history_are_encrypted(
         assert "Encrypted" not in run_ok(cli, "admin", "encryption", "convert")
 
     run_ok(cli, "history", "undo", "last", "--env", 5)
-    run_ok(cli, *sync)
+    run_ok(cli, *sync_command)
     assert CANARY.encode() in b"".join(path.read_bytes() for path in nodes_dir.rglob("*.yaml"))
     assert find_unencrypted_columns(cli.state) == []
     assert [path for path in cli.state.rglob("*") if path.is_file() and CANARY.encode() in path.read_bytes()] == []
 
 
-def test_local_version_history_is_encrypted(encrypted: CommandLine, nodes_dir: Path) -> None:
-    encrypted.mimics_tuning_box = True
-    run_ok(encrypted, "sync", "--env", 5, "--from", nodes_dir)
+def test_local_version_history_is_encrypted(encrypted_cli: CommandLine, nodes_dir: Path) -> None:
+    encrypted_cli.mimics_tuning_box = True
+    run_ok(encrypted_cli, "sync", "--env", 5, "--from", nodes_dir)
     for value in ("a", "b", "a"):
-        run_ok(encrypted, *SET_SECRET, stdin=value)
-    assert find_unencrypted_columns(encrypted.state) == []
-    with closing(sqlite3.connect(encrypted.state / "configdb-sync.sqlite")) as connection:
+        run_ok(encrypted_cli, *SET_SECRET, stdin=value)
+    assert find_unencrypted_columns(encrypted_cli.state) == []
+    with closing(sqlite3.connect(encrypted_cli.state / "configdb-sync.sqlite")) as connection:
         assert connection.execute("SELECT count(*) FROM document_versions").fetchone()[0] > 3
         addresses = [address for (address,) in connection.execute("SELECT address FROM document_blobs")]
     assert addresses
     # The prefix marks a keyed hash. A plain hash would let a reader confirm a guessed content.
     assert all(address.startswith("k") for address in addresses)
-    assert "3" in run_ok(encrypted, "history", "list", *DOCUMENT)
+    assert "3" in run_ok(encrypted_cli, "history", "list", *DOCUMENT)
 
 
 @pytest.mark.parametrize(
@@ -182,58 +183,62 @@ def test_interrupted_conversion_can_be_resumed(
     assert "in clear" not in run_ok(cli, "admin", "encryption", "list-keys")
 
 
-def test_key_rotation_while_the_server_runs(encrypted: CommandLine, key_file: Path, nodes_dir: Path) -> None:
-    run_ok(encrypted, "sync", "--env", 5, "--from", nodes_dir)
+def test_running_server_keeps_working_during_key_rotation(
+    encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path
+) -> None:
+    run_ok(encrypted_cli, "sync", "--env", 5, "--from", nodes_dir)
     old_key_id = keyring.read_key_file(key_file)[0].id
-    environ = processes.build_environ(encrypted.state, CONFIGDB_SYNC_KEY_FILE=str(key_file))
+    environ = processes.build_environ(encrypted_cli.state, CONFIGDB_SYNC_KEY_FILE=str(key_file))
     with run_configdb_server(environ=environ) as (url, _process):
-        headers = {"Authorization": f"Bearer {(encrypted.state / 'configdb.token').read_text()}"}
+        headers = {"Authorization": f"Bearer {(encrypted_cli.state / 'configdb.token').read_text()}"}
 
         def send(method: str, **body: object) -> requests.Response:
             path = "/environments/5/nodes/2/resources/globals/overrides"
             return requests.request(method, url + path, headers=headers, timeout=20, **body)  # type: ignore[arg-type]
 
         assert send("PUT", json={"a": 1}).status_code == 204
-        run_ok(encrypted, "admin", "encryption", "add-key")
+        run_ok(encrypted_cli, "admin", "encryption", "add-key")
         assert send("PUT", json={"a": 2}).status_code == 204
-        result = encrypted("admin", "encryption", "drop-key", old_key_id)
+        result = encrypted_cli("admin", "encryption", "drop-key", old_key_id)
         assert result.code == ExitCode.USAGE
         assert "encryption convert" in result.err
-        run_ok(encrypted, "admin", "encryption", "convert")
+        run_ok(encrypted_cli, "admin", "encryption", "convert")
         assert send("GET").json() == {"a": 2}
-        run_ok(encrypted, "admin", "encryption", "drop-key", old_key_id)
+        run_ok(encrypted_cli, "admin", "encryption", "drop-key", old_key_id)
         assert send("PUT", json={"a": 3}).status_code == 204
         assert send("GET").json() == {"a": 3}
-    assert old_key_id not in run_ok(encrypted, "admin", "encryption", "list-keys")
-    assert find_unencrypted_columns(encrypted.state) == []
+    assert old_key_id not in run_ok(encrypted_cli, "admin", "encryption", "list-keys")
+    assert find_unencrypted_columns(encrypted_cli.state) == []
 
 
 def test_commands_name_the_missing_key(
-    encrypted: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    run_ok(encrypted, "sync", "--env", 5, "--from", nodes_dir)
+    run_ok(encrypted_cli, "sync", "--env", 5, "--from", nodes_dir)
     key_id = keyring.read_key_file(key_file)[0].id
     keyring.create_key_file(tmp_path / "other")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(tmp_path / "other"))
     commands: list[tuple[object, ...]] = [("sync", "--env", 5, "--from", nodes_dir), ("history", "list", "--env", 5)]
     commands += [("config", "get", *DOCUMENT), ("status", "--env", 5), ("admin", "encryption", "convert")]
     for command in commands:
-        result = encrypted(*command)
+        result = encrypted_cli(*command)
         assert result.code == ExitCode.USAGE
         assert key_id in result.err
         assert f"{tmp_path}/other" in result.err
-    assert f"with key {key_id}, which is not in the key file" in run_ok(encrypted, "admin", "encryption", "list-keys")
+    assert f"with key {key_id}, which is not in the key file" in run_ok(
+        encrypted_cli, "admin", "encryption", "list-keys"
+    )
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(tmp_path / "lost"))
-    assert "encryption create-key" in encrypted("history", "list", "--env", 5).err
+    assert "encryption create-key" in encrypted_cli("history", "list", "--env", 5).err
     monkeypatch.delenv("CONFIGDB_SYNC_KEY_FILE")
-    assert key_id in encrypted("history", "list", "--env", 5).err
+    assert key_id in encrypted_cli("history", "list", "--env", 5).err
 
 
 def test_backup_stays_encrypted_and_contains_no_key(
-    encrypted: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    run_override_lifecycle(encrypted, nodes_dir)
-    run_ok(encrypted, "admin", "backup", tmp_path / "a.tgz")
+    run_override_lifecycle(encrypted_cli, nodes_dir)
+    run_ok(encrypted_cli, "admin", "backup", tmp_path / "a.tgz")
     new_master = create_command_line(tmp_path / "other", monkeypatch)
     result = new_master("admin", "restore", tmp_path / "a.tgz")
     assert result.code == ExitCode.USAGE
@@ -261,10 +266,10 @@ def test_restore_encrypts_a_clear_text_backup(
 
 
 def test_a_dump_is_encrypted_on_request(
-    encrypted: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    run_ok(encrypted, "sync", "--env", 5, "--from", nodes_dir)
-    run_ok(encrypted, "admin", "dump", "--env", 5, "--encrypt", tmp_path / "dump")
+    run_ok(encrypted_cli, "sync", "--env", 5, "--from", nodes_dir)
+    run_ok(encrypted_cli, "admin", "dump", "--env", 5, "--encrypt", tmp_path / "dump")
     assert all(keyring.is_encrypted(path.read_bytes()) for path in (tmp_path / "dump").iterdir())
     new_master = create_command_line(tmp_path / "other", monkeypatch)
     result = new_master("admin", "load", tmp_path / "dump")
@@ -273,7 +278,7 @@ def test_a_dump_is_encrypted_on_request(
     run_ok(new_master, "admin", "load", "--key-file", key_file, tmp_path / "dump")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
     assert run_ok(new_master, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2") == run_ok(
-        encrypted, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2"
+        encrypted_cli, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2"
     )
 
 
@@ -287,29 +292,29 @@ def test_commands_require_a_key_file(cli: CommandLine) -> None:
 
 def test_create_key_prints_the_id_and_next_steps(cli: CommandLine, tmp_path: Path) -> None:
     command = ("admin", "encryption", "create-key", tmp_path / "keys")
-    creation = cli(*command, with_state=False)
-    assert creation.code == ExitCode.OK, creation.err
+    first_result = cli(*command, with_state=False)
+    assert first_result.code == ExitCode.OK, first_result.err
     (key,) = keyring.read_key_file(tmp_path / "keys")
-    assert key.id in creation.out
-    assert "encryption convert" in creation.out
-    assert key.text.decode() not in creation.out
-    repetition = cli(*command, with_state=False)
-    assert repetition.code == ExitCode.USAGE
-    assert "exists" in repetition.err
+    assert key.id in first_result.out
+    assert "encryption convert" in first_result.out
+    assert key.text.decode() not in first_result.out
+    second_result = cli(*command, with_state=False)
+    assert second_result.code == ExitCode.USAGE
+    assert "exists" in second_result.err
 
 
 def test_key_is_not_dropped_while_a_database_is_locked(
-    encrypted: CommandLine, key_file: Path, monkeypatch: pytest.MonkeyPatch
+    encrypted_cli: CommandLine, key_file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     old_key = keyring.read_key_file(key_file)[0]
-    run_ok(encrypted, "history", "list")
-    run_ok(encrypted, "admin", "encryption", "add-key")
-    run_ok(encrypted, "admin", "encryption", "convert")
+    run_ok(encrypted_cli, "history", "list")
+    run_ok(encrypted_cli, "admin", "encryption", "add-key")
+    run_ok(encrypted_cli, "admin", "encryption", "convert")
     monkeypatch.setattr("configdb_sync.store.engine._BUSY_SECONDS", 0.1)
-    with closing(sqlite3.connect(encrypted.state / "configdb-sync.sqlite", isolation_level=None)) as connection:
+    with closing(sqlite3.connect(encrypted_cli.state / "configdb-sync.sqlite", isolation_level=None)) as connection:
         connection.execute("BEGIN IMMEDIATE")
-        result = encrypted("admin", "encryption", "drop-key", old_key.id)
+        result = encrypted_cli("admin", "encryption", "drop-key", old_key.id)
     assert result.code == ExitCode.USAGE
     assert "database" in result.err
     assert len(keyring.read_key_file(key_file)) == 2
-    run_ok(encrypted, "admin", "encryption", "drop-key", old_key.id)
+    run_ok(encrypted_cli, "admin", "encryption", "drop-key", old_key.id)

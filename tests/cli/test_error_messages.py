@@ -382,7 +382,7 @@ def synced_cli(directory: Path) -> Iterator[CommandLine]:
         yield cli
 
 
-def run(cli: CommandLine, directory: Path, line: str) -> Result:
+def run_command_line(cli: CommandLine, directory: Path, line: str) -> Result:
     """Run a case's command line. In the output, the directory is replaced with ``TMP``."""
     words = shlex.split(line.replace("TMP", str(directory)))
     if "--state" in words:
@@ -396,11 +396,11 @@ def run(cli: CommandLine, directory: Path, line: str) -> Result:
     return Result(result.code, result.out.replace(str(directory), "TMP"), result.err.replace(str(directory), "TMP"))
 
 
-def assert_error(result: Result, code: ExitCode, parts: tuple[str, ...]) -> None:
-    """Assert that an error has these parts, no secret, and the usual format."""
+def assert_error(result: Result, code: ExitCode, expected_texts: tuple[str, ...]) -> None:
+    """Assert that an error has the exit code, the expected texts, the usual format, and no secret."""
     output = result.out + result.err
     assert result.code == code, output
-    assert [part for part in parts if part not in output] == [], output
+    assert [text for text in expected_texts if text not in output] == [], output
     assert CANARY not in output
     assert code in {PARTIAL, ENVIRONMENT} or re.match(
         "configdb-sync: .*\n$|Usage: (.*\n)*\nError: .*\n$", result.err
@@ -414,7 +414,7 @@ def test_error_names_subject_value_and_fix(
     synced_cli: CommandLine, directory: Path, line: str, code: ExitCode, subject: str, value: str, hint: str
 ) -> None:
     synced_cli.pop_writes()
-    assert_error(run(synced_cli, directory, line), code, (subject, value, hint))
+    assert_error(run_command_line(synced_cli, directory, line), code, (subject, value, hint))
     assert synced_cli.pop_writes() == []
 
 
@@ -433,7 +433,7 @@ def test_rejected_login_suggests_checking_the_token(
 
     synced_cli.interceptor = reject
     try:
-        assert_error(run(synced_cli, directory, "config get --env 1 -r globals"), code, parts)
+        assert_error(run_command_line(synced_cli, directory, "config get --env 1 -r globals"), code, parts)
     finally:
         synced_cli.interceptor = None
 
@@ -460,7 +460,7 @@ def test_likely_typo_is_rejected(
     synced_cli.pop_writes()
     for flag in ("", *sorted(other_flags)):
         assert_error(
-            run(synced_cli, directory, f"config override --env 1 {options} {VALUE_TRUE} {flag}"),
+            run_command_line(synced_cli, directory, f"config override --env 1 {options} {VALUE_TRUE} {flag}"),
             USAGE,
             (subject, hint, bypass_flag),
         )
@@ -470,10 +470,10 @@ def test_likely_typo_is_rejected(
 def test_likely_typo_is_accepted_with_its_flag(cli: CommandLine, directory: Path) -> None:
     assert cli("sync", "--env", 1, "--from", directory / "cloud").code == ExitCode.OK
     for options, bypass_flag, *_ in LIKELY_TYPOS:
-        result = run(cli, directory, f"config override --env 1 {options} {VALUE_TRUE} {bypass_flag}")
+        result = run_command_line(cli, directory, f"config override --env 1 {options} {VALUE_TRUE} {bypass_flag}")
         assert result.code == ExitCode.OK, result.err
 
 
-def test_phase_reads_as_english() -> None:
+def test_error_text_says_while_writing_but_omits_the_connect_phase() -> None:
     assert str(BusError("cannot connect", phase="connect")) == "cannot connect"
     assert str(NodeFileError("disk full", node="1", phase="write")) == "node 1, while writing: disk full"

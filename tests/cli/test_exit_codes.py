@@ -12,7 +12,7 @@ from configdb_sync.configdb.dump import LoadConflictError
 from configdb_sync.errors import ConcurrentChangeError, ConnectionLostError
 from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.tenants.errors import ResourceBusyError
-from tests.cli.test_help import LEAVES
+from tests.cli.test_help import LEAF_COMMANDS
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, create_command_line
 from tests.support.trees import create_node_trees
 
@@ -56,12 +56,13 @@ EXEMPT_COMMANDS = {
 ACCEPT_NEW_ENVIRONMENT = {"plan", "sync", "admin hiera-backend remove"}
 
 
-def get_flags(path: tuple[str, ...]) -> set[str]:
-    return {name for parameter in LEAVES[path].params for name in parameter.opts}
+def get_flags(command_path: tuple[str, ...]) -> set[str]:
+    return {flag for parameter in LEAF_COMMANDS[command_path].params for flag in parameter.opts}
 
 
 @pytest.fixture(scope="module")
-def cloud(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
+def synced_cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
+    """A command line whose state has environment 5. Its parent directory has the ``TREES`` and ``FILE`` arguments."""
     directory = tmp_path_factory.mktemp("codes")
     with pytest.MonkeyPatch.context() as patch:
         cli = create_command_line(directory / "state", patch)
@@ -72,11 +73,11 @@ def cloud(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
         yield cli
 
 
-def run_command(cloud: CommandLine, name: str, *arguments: object) -> tuple[int, str]:
+def run_command(synced_cli: CommandLine, name: str, *arguments: object) -> tuple[int, str]:
     """Run a command of ``COMMANDS``, and return its exit code and the last line of its standard error."""
-    directory = cloud.state.parent
+    directory = synced_cli.state.parent
     words = [str(directory / word) if word in {TREES, "FILE", "DIRECTORY"} else word for word in COMMANDS[name]]
-    result = cloud(*name.split(), *words, *arguments)
+    result = synced_cli(*name.split(), *words, *arguments)
     return result.code, result.err.splitlines()[-1] if result.err else ""
 
 
@@ -84,31 +85,31 @@ def refuse_connection(_: HttpRequest) -> HttpResponse | None:
     raise ConnectionLostError("embedded: Connection refused")
 
 
-def test_every_command_on_configdb_is_in_the_table() -> None:
-    names = {" ".join(path) for path in LEAVES if {"--env", "--configdb"} <= get_flags(path)}
+def test_every_command_that_uses_configdb_is_tested_or_exempt() -> None:
+    names = {" ".join(path) for path in LEAF_COMMANDS if {"--env", "--configdb"} <= get_flags(path)}
     assert names == COMMANDS.keys() | EXEMPT_COMMANDS
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_common_mistakes_have_consistent_exit_codes(cloud: CommandLine, name: str) -> None:
-    env = ("--env", 5)
-    missing = cloud.state.parent / "none"
-    for invalid_options in ((*env, "--xyzzy"), ("--env", "five")):
-        code, _ = run_command(cloud, name, *invalid_options)
+def test_common_mistakes_have_consistent_exit_codes(synced_cli: CommandLine, name: str) -> None:
+    env_options = ("--env", 5)
+    missing_file = synced_cli.state.parent / "none"
+    for invalid_options in ((*env_options, "--xyzzy"), ("--env", "five")):
+        code, _ = run_command(synced_cli, name, *invalid_options)
         assert code == ExitCode.USAGE
-    code, message = run_command(cloud, name, *env, "--settings", missing)
+    code, message = run_command(synced_cli, name, *env_options, "--settings", missing_file)
     assert code == ExitCode.USAGE
-    assert str(missing) in message
-    code, message = run_command(cloud, name, *env, "--configdb", "ftp://x")
+    assert str(missing_file) in message
+    code, message = run_command(synced_cli, name, *env_options, "--configdb", "ftp://x")
     assert code == ExitCode.USAGE
     assert "--configdb" in message
     if name not in ACCEPT_NEW_ENVIRONMENT:
-        code, message = run_command(cloud, name, "--env", 99)
+        code, message = run_command(synced_cli, name, "--env", 99)
         assert code == ExitCode.USAGE
         assert "environment 99" in message
-    cloud.interceptor = refuse_connection
-    code, message = run_command(cloud, name, *env)
-    cloud.interceptor = None
+    synced_cli.interceptor = refuse_connection
+    code, message = run_command(synced_cli, name, *env_options)
+    synced_cli.interceptor = None
     assert code == ExitCode.CONFIGDB, message
     assert "Connection refused" in message
 
@@ -143,20 +144,20 @@ UNKNOWN_NAME_COMMANDS = [
 
 
 @pytest.mark.parametrize("words", UNKNOWN_NAME_COMMANDS, ids=" ".join)
-def test_unknown_name_is_a_usage_error_that_quotes_it(cloud: CommandLine, words: tuple[str, ...]) -> None:
-    result = cloud(*words)
+def test_unknown_name_is_a_usage_error_that_quotes_it(synced_cli: CommandLine, words: tuple[str, ...]) -> None:
+    result = synced_cli(*words)
     assert result.code == ExitCode.USAGE
     message = result.err.splitlines()[-1]
     assert "none" in message or "77" in message
 
 
 @pytest.mark.parametrize("command", ["plan", "sync"])
-def test_plan_and_sync_reject_an_unknown_node(cloud: CommandLine, command: str) -> None:
-    cloud.pop_writes()
-    code, message = run_command(cloud, command, "--env", 5, "--node", "1,77")
+def test_plan_and_sync_reject_an_unknown_node(synced_cli: CommandLine, command: str) -> None:
+    synced_cli.pop_writes()
+    code, message = run_command(synced_cli, command, "--env", 5, "--node", "1,77")
     assert code == ExitCode.USAGE
     assert "77" in message
-    assert cloud.pop_writes() == []
+    assert synced_cli.pop_writes() == []
 
 
 def test_conflicts_are_not_reported_as_an_outage() -> None:
@@ -165,8 +166,8 @@ def test_conflicts_are_not_reported_as_an_outage() -> None:
     assert get_exit_code(ResourceBusyError("a run is in progress", hint="wait")) is ExitCode.BUSY
 
 
-def test_retention_must_be_a_finite_number(cloud: CommandLine) -> None:
-    result = cloud("tenant", "delete", "admin", "--retention", "nan")
+def test_retention_must_be_a_finite_number(synced_cli: CommandLine) -> None:
+    result = synced_cli("tenant", "delete", "admin", "--retention", "nan")
     assert (result.code, "--retention" in result.err) == (ExitCode.USAGE, True)
 
 
@@ -181,10 +182,10 @@ def test_retention_must_be_a_finite_number(cloud: CommandLine) -> None:
         "serve tenants --usage-log",
     ],
 )
-def test_dash_is_not_taken_for_a_file_name(
-    cloud: CommandLine, command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_dash_is_rejected_as_an_output_file_name(
+    synced_cli: CommandLine, command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    result = cloud(*command.split(), "-")
+    result = synced_cli(*command.split(), "-")
     assert (result.code, "not supported" in result.err) == (ExitCode.USAGE, True)
     assert not (tmp_path / "-").exists()

@@ -29,8 +29,8 @@ HEADINGS = [
 MAX_SHORT_HELP_LENGTH = 60
 
 
-ALL = dict(walk_commands())
-LEAVES = {path: command for path, command in ALL.items() if not isinstance(command, click.Group)}
+ALL_COMMANDS = dict(walk_commands())
+LEAF_COMMANDS = {path: command for path, command in ALL_COMMANDS.items() if not isinstance(command, click.Group)}
 
 
 def get_help(*path: str) -> str:
@@ -44,7 +44,7 @@ def get_short_help(command: click.Command) -> str:
 
 
 def test_command_tables_match_the_commands() -> None:
-    for group in (cli, *ALL.values()):
+    for group in (cli, *ALL_COMMANDS.values()):
         if isinstance(group, LazyGroup):
             short_helps = {name: text for entries in group.table.values() for name, (_, text) in entries.items()}
             assert short_helps == {command.name: get_short_help(command) for command in group.load_commands().values()}
@@ -65,22 +65,22 @@ def test_there_are_at_most_18_top_level_commands() -> None:
         ("set `page_url`, then run `configdb-sync sync`", "set `page_url`, then run `configdb-sync sync`"),
     ],
 )
-def test_parameter_names_become_the_running_commands_options(hint: str, expected: str) -> None:
+def test_parameter_names_are_replaced_with_the_options_of_the_running_command(hint: str, expected: str) -> None:
     assert replace_parameter_names(hint) == hint
-    with click.Context(LEAVES["admin", "load"]):
+    with click.Context(LEAF_COMMANDS["admin", "load"]):
         assert replace_parameter_names(hint) == expected
 
 
-@pytest.mark.parametrize("path", ALL, ids=" ".join)
+@pytest.mark.parametrize("path", ALL_COMMANDS, ids=" ".join)
 def test_short_help_is_a_sentence(path: tuple[str, ...]) -> None:
-    text = get_short_help(ALL[path])
+    text = get_short_help(ALL_COMMANDS[path])
     assert len(text) <= MAX_SHORT_HELP_LENGTH
     assert text.endswith(".")
     assert text[0].isupper()
     assert text in get_help(*path[:-1])
 
 
-@pytest.mark.parametrize("path", LEAVES, ids=" ".join)
+@pytest.mark.parametrize("path", LEAF_COMMANDS, ids=" ".join)
 def test_headings_are_in_order(path: tuple[str, ...]) -> None:
     headings = [line.rstrip(":") for line in get_help(*path).splitlines() if line.endswith(":") and line[0].isalpha()]
     assert headings == [heading for heading in HEADINGS if heading in headings]
@@ -88,9 +88,9 @@ def test_headings_are_in_order(path: tuple[str, ...]) -> None:
     assert "General" in headings
 
 
-@pytest.mark.parametrize("path", LEAVES, ids=" ".join)
+@pytest.mark.parametrize("path", LEAF_COMMANDS, ids=" ".join)
 def test_example_is_a_valid_command_line(path: tuple[str, ...]) -> None:
-    command = LEAVES[path]
+    command = LEAF_COMMANDS[path]
     assert isinstance(command, DocumentedCommand)
     name, *words = shlex.split(command.example)
     assert name == "configdb-sync"
@@ -100,9 +100,9 @@ def test_example_is_a_valid_command_line(path: tuple[str, ...]) -> None:
     assert command.example in get_help(*path)
 
 
-@pytest.mark.parametrize("path", LEAVES, ids=" ".join)
+@pytest.mark.parametrize("path", LEAF_COMMANDS, ids=" ".join)
 def test_every_option_has_help(path: tuple[str, ...]) -> None:
-    options = [option for option in LEAVES[path].params if isinstance(option, click.Option)]
+    options = [option for option in LEAF_COMMANDS[path].params if isinstance(option, click.Option)]
     assert [option.opts for option in options if not option.help] == []
 
 
@@ -114,7 +114,7 @@ def test_every_setting_has_an_option() -> None:
 
 
 def test_stage_choices_match_the_stages() -> None:
-    (option,) = [parameter for parameter in LEAVES["sync",].params if parameter.name == "stage"]
+    (option,) = [parameter for parameter in LEAF_COMMANDS["sync",].params if parameter.name == "stage"]
     assert isinstance(option.type, click.Choice)
     assert list(option.type.choices) == [stage.value for stage in Stage]
 

@@ -84,9 +84,10 @@ def cli(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
 
 
 def remove_backend(
-    cli: CommandLine, patch: pytest.MonkeyPatch, nailgun: FakeNailgun | None, *arguments: object
+    cli: CommandLine, monkeypatch: pytest.MonkeyPatch, nailgun: FakeNailgun | None, *arguments: object
 ) -> Result:
-    patch.setattr(Session, "connect_nailgun", lambda session, **_: nailgun)
+    """Run ``admin hiera-backend remove`` on environment 5 with this Nailgun, or with none."""
+    monkeypatch.setattr(Session, "connect_nailgun", lambda session, **_: nailgun)
     return cli("admin", "hiera-backend", "remove", "--env", 5, "--mco-timeout", 1, *arguments)
 
 
@@ -97,7 +98,7 @@ def get_node_results(result: Result) -> dict[str, str]:
 JSON = ("--format", "json")
 
 
-def test_default_covers_replying_nodes_and_those_in_nailgun(
+def test_backend_is_removed_by_default_from_replying_nodes_and_those_in_nailgun(
     cli: CommandLine, bus: FakeBus, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     without_nailgun = remove_backend(cli, monkeypatch, None, *JSON)

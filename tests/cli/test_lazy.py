@@ -35,24 +35,25 @@ print(*sys.modules, file=sys.stderr)
 
 
 def list_imported_modules(*arguments: str, call: str = "main(sys.argv[1:])") -> set[str]:
+    """Run ``call`` in a new interpreter with these arguments, and return the names of the modules that it imported."""
     command = [sys.executable, "-c", SCRIPT.format(call=call), *arguments]
     process = subprocess.run(command, capture_output=True, text=True, check=True)
     return set(process.stderr.split())
 
 
-def filter_modules(modules: Iterable[str], packages: Iterable[str]) -> set[str]:
+def select_modules_in_packages(modules: Iterable[str], packages: Iterable[str]) -> set[str]:
     prefixes = tuple(f"{package}." for package in packages)
     return {module for module in modules if f"{module}.".startswith(prefixes)}
 
 
 @pytest.mark.parametrize("arguments", ["--version", "--help", "nonsense", "admin --help", "serve --help"])
 def test_top_level_commands_do_not_import_the_api(arguments: str) -> None:
-    assert not filter_modules(list_imported_modules(*arguments.split()), API_MODULES + OPTIONAL_LIBRARIES)
+    assert not select_modules_in_packages(list_imported_modules(*arguments.split()), API_MODULES + OPTIONAL_LIBRARIES)
 
 
 def test_completing_command_names_does_not_import_the_api() -> None:
     call = "assert 'sync' in [item.value for item in cli.shell_complete(cli.context_class(cli), 's')]"
-    assert not filter_modules(list_imported_modules(call=call), API_MODULES + OPTIONAL_LIBRARIES)
+    assert not select_modules_in_packages(list_imported_modules(call=call), API_MODULES + OPTIONAL_LIBRARIES)
 
 
 def test_single_value_commands_do_not_import_optional_libraries(cli: CommandLine, tmp_path: Path) -> None:
@@ -61,4 +62,4 @@ def test_single_value_commands_do_not_import_optional_libraries(cli: CommandLine
         modules = list_imported_modules(*arguments, "--env", "5", "--state", str(cli.state))
         assert "sqlalchemy.dialects.sqlite" in modules, "the command did not get as far as the database"
         unneeded_packages = (*OPTIONAL_LIBRARIES, "configdb_sync.tenant_service", "configdb_sync.backup")
-        assert not filter_modules(modules, unneeded_packages), arguments
+        assert not select_modules_in_packages(modules, unneeded_packages), arguments

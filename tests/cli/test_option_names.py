@@ -6,11 +6,11 @@ from collections import defaultdict
 
 import click
 
-from tests.cli.test_help import LEAVES
+from tests.cli.test_help import LEAF_COMMANDS
 
 OPTIONS = [
     (" ".join(path), parameter)
-    for path, command in LEAVES.items()
+    for path, command in LEAF_COMMANDS.items()
     for parameter in command.params
     if isinstance(parameter, click.Option)
 ]
@@ -46,14 +46,14 @@ def test_option_takes_the_same_kind_of_value_everywhere() -> None:
     } == OPTIONS_WITH_SEVERAL_METAVARS
 
 
-def test_each_kind_of_value_has_its_usual_options() -> None:
+def test_each_metavar_is_used_only_by_the_listed_options() -> None:
     flags_by_metavar = defaultdict(set)
     for _, option in OPTIONS:
         flags_by_metavar[get_metavar(option)].add(option.opts[0])
     assert {metavar: flags_by_metavar[metavar] for metavar in OPTIONS_BY_METAVAR} == OPTIONS_BY_METAVAR
 
 
-def test_short_flag_has_one_long_flag() -> None:
+def test_each_short_flag_stands_for_the_same_long_flag_in_every_command() -> None:
     long_flags_by_short = defaultdict(set)
     for _, option in OPTIONS:
         for name in option.opts:

@@ -16,7 +16,7 @@ from configdb_sync.cli.schema import build_schema
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.configdb import typed
-from tests.cli.test_help import LEAVES
+from tests.cli.test_help import LEAF_COMMANDS
 from tests.support import outputs
 from tests.support.command_line import CommandLine, Result, create_command_line
 from tests.support.trees import create_node_trees
@@ -59,11 +59,11 @@ TESTED_ELSEWHERE = {"tenant usage"}
 
 
 def get_formats(command: click.Command) -> tuple[str, ...]:
-    types = [parameter.type for parameter in command.params if "--format" in parameter.opts]
-    return tuple(types[0].choices) if types and isinstance(types[0], click.Choice) else ()
+    option_types = [parameter.type for parameter in command.params if "--format" in parameter.opts]
+    return tuple(option_types[0].choices) if option_types and isinstance(option_types[0], click.Choice) else ()
 
 
-FORMATS = {" ".join(path): formats for path, command in LEAVES.items() if (formats := get_formats(command))}
+FORMATS = {" ".join(path): formats for path, command in LEAF_COMMANDS.items() if (formats := get_formats(command))}
 
 
 @pytest.fixture(scope="module")
@@ -88,7 +88,8 @@ def synced_cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine
         yield cli
 
 
-def run(synced_cli: CommandLine, command: str, *options: str) -> Result:
+def run_ok(synced_cli: CommandLine, command: str, *options: str) -> Result:
+    """Fill in a command's ``{directory}`` and ``{run_id}``, run it, and assert that it did not fail."""
     run_id = (
         synced_cli("status", "-f", "json").json["environments"][0]["last_run"]["id"] if "{run_id}" in command else ""
     )
@@ -105,12 +106,12 @@ def test_shipped_schema_is_current() -> None:
 
 
 def test_every_command_with_a_format_has_a_schema_and_is_tested() -> None:
-    def get_names(commands: list[str]) -> set[str]:
+    def get_tested_names(commands: list[str]) -> set[str]:
         return {outputs.get_command_name(command.split()) for command in commands} | TESTED_ELSEWHERE
 
     assert FORMATS.keys() <= outputs.get_schema()["$defs"].keys()
-    assert FORMATS.keys() == get_names(VALUE_COMMANDS + OBJECT_COMMANDS + LIST_COMMANDS)
-    assert {name for name, formats in FORMATS.items() if "csv" in formats} == get_names(LIST_COMMANDS)
+    assert FORMATS.keys() == get_tested_names(VALUE_COMMANDS + OBJECT_COMMANDS + LIST_COMMANDS)
+    assert {name for name, formats in FORMATS.items() if "csv" in formats} == get_tested_names(LIST_COMMANDS)
 
 
 def test_every_format_option_defaults_to_text_and_offers_json() -> None:
@@ -119,26 +120,26 @@ def test_every_format_option_defaults_to_text_and_offers_json() -> None:
 
 @pytest.mark.parametrize("command", LIST_COMMANDS)
 def test_table_fits_80_columns_with_one_line_per_row(synced_cli: CommandLine, command: str) -> None:
-    lines = run(synced_cli, command, "-f", "table").out.splitlines()
-    assert len(lines) == len(list(csv.reader(run(synced_cli, command, "-f", "csv").out.splitlines()))) > 1
+    lines = run_ok(synced_cli, command, "-f", "table").out.splitlines()
+    assert len(lines) == len(list(csv.reader(run_ok(synced_cli, command, "-f", "csv").out.splitlines()))) > 1
     assert [line for line in lines if len(line) > 80] == []
 
 
 def test_shortened_values_are_complete_in_other_formats(synced_cli: CommandLine) -> None:
-    assert LONG_TEXT not in run(synced_cli, "override list").out
+    assert LONG_TEXT not in run_ok(synced_cli, "override list").out
     for options in (("-f", "json"), ("-f", "csv"), ("-c", "reason")):
-        assert LONG_TEXT in run(synced_cli, "override list", *options).out
+        assert LONG_TEXT in run_ok(synced_cli, "override list", *options).out
 
 
 def test_history_show_accepts_every_id_in_the_history_table(synced_cli: CommandLine) -> None:
-    for row in run(synced_cli, "history list").out.splitlines()[1:]:
-        run(synced_cli, "history show", row.split()[0])
+    for row in run_ok(synced_cli, "history list").out.splitlines()[1:]:
+        run_ok(synced_cli, "history show", row.split()[0])
 
 
 @pytest.mark.parametrize("command", LIST_COMMANDS + OBJECT_COMMANDS)
 def test_json_matches_a_strict_schema(synced_cli: CommandLine, command: str) -> None:
     # ``CommandLine`` already validates all JSON output. This shows that the schema also rejects wrong output.
-    output = run(synced_cli, command, "-f", "json").json
+    output = run_ok(synced_cli, command, "-f", "json").json
     assert output["version"] == OUTPUT_VERSION
     if not command.startswith("lookup"):  # Without --explain, it prints any value.
         validator = outputs.get_validator(outputs.get_command_name(command.split()))
@@ -148,4 +149,6 @@ def test_json_matches_a_strict_schema(synced_cli: CommandLine, command: str) -> 
 
 @pytest.mark.parametrize("command", [*VALUE_COMMANDS, "history list", "override list"])
 def test_yaml_equals_json(synced_cli: CommandLine, command: str) -> None:
-    assert typed.load_yaml(run(synced_cli, command, "-f", "yaml").out) == run(synced_cli, command, "-f", "json").json
+    assert (
+        typed.load_yaml(run_ok(synced_cli, command, "-f", "yaml").out) == run_ok(synced_cli, command, "-f", "json").json
+    )

@@ -30,13 +30,14 @@ def cloud(cli: CommandLine, tmp_path: Path) -> Iterator[Cloud]:
         yield cloud
 
 
-def run(cloud: Cloud, command: str, *, stdin: str = "", code: ExitCode = ExitCode.OK) -> str:
+def run_override(cloud: Cloud, command: str, *, stdin: str = "", code: ExitCode = ExitCode.OK) -> str:
+    """Run an ``override`` subcommand, assert its exit code, and return its standard output and error."""
     result = cloud.cli("override", *shlex.split(command), stdin=stdin)
     assert result.code == code, result.out + result.err
     return result.out + result.err
 
 
-def list_rows(cloud: Cloud, *options: str) -> Any:
+def list_overrides(cloud: Cloud, *options: str) -> Any:
     return cloud.cli("override", "list", "-f", "json", *options).json["overrides"]
 
 
@@ -51,15 +52,15 @@ def list_rows(cloud: Cloud, *options: str) -> Any:
     ],
 )
 def test_set_and_unset_with_sync(cloud: Cloud, scope: str, workers_per_node: list[int]) -> None:
-    assert "workers: 2 -> 4" in run(cloud, f"set workers=4 {scope} --sync")
+    assert "workers: 2 -> 4" in run_override(cloud, f"set workers=4 {scope} --sync")
     assert cloud.read_key("workers") == workers_per_node
-    assert "workers: 4 -> 2" in run(cloud, f"unset workers {scope} --sync --reason done")
+    assert "workers: 4 -> 2" in run_override(cloud, f"unset workers {scope} --sync --reason done")
     assert cloud.read_key("workers") == [2, 2]
 
 
 def test_set_converts_types_removes_keys_and_adds_new_ones(cloud: Cloud) -> None:
-    run(cloud, "set release=1.10 'hosts=[a, b]' --remove nova.port --new-key --node 1")
-    run(cloud, "set workers=auto --change-type --data-source globals --node 1 --sync")
+    run_override(cloud, "set release=1.10 'hosts=[a, b]' --remove nova.port --new-key --node 1")
+    run_override(cloud, "set workers=auto --change-type --data-source globals --node 1 --sync")
     assert (cloud.read(1)["release"], cloud.read(1)["nova"]) == ("1.10", {"db_password": "old"})
     assert cloud.read(1, "override/node") == {"hosts": ["a", "b"]}
     assert cloud.read(1, "globals") == {"workers": "auto"}
@@ -97,24 +98,24 @@ def test_set_converts_types_removes_keys_and_adds_new_ones(cloud: Cloud) -> None
     ],
 )
 def test_usage_errors_change_nothing(cloud: Cloud, command: str, hint: str) -> None:
-    output = run(cloud, command, stdin="<masked 12ab34cd>", code=ExitCode.USAGE)
+    output = run_override(cloud, command, stdin="<masked 12ab34cd>", code=ExitCode.USAGE)
     assert hint in output
     assert "CANARY" not in output
     assert not cloud.command_line.pop_writes()
 
 
 def test_dry_run_shows_the_effect_and_changes_nothing(cloud: Cloud) -> None:
-    run(cloud, "set debug=true --node 1")
+    run_override(cloud, "set debug=true --node 1")
     cloud.put_overrides(2, "astute", {"workers": 8})
     cloud.command_line.pop_writes()
-    assert "nova.port: 1 -> 2" in run(cloud, "set nova.port=2 --all --dry-run")
-    assert "globals task must run" in run(cloud, "unset debug --node 1 --dry-run")
-    assert "workers = 8" in run(cloud, "adopt --dry-run")
+    assert "nova.port: 1 -> 2" in run_override(cloud, "set nova.port=2 --all --dry-run")
+    assert "globals task must run" in run_override(cloud, "unset debug --node 1 --dry-run")
+    assert "workers = 8" in run_override(cloud, "adopt --dry-run")
     assert not cloud.command_line.pop_writes()
 
 
 def test_value_from_a_file_is_literal_and_always_masked(cloud: Cloud) -> None:
-    output = run(cloud, "set --from-file release=- --node 1 --sync", stdin="[CANARY\n")
+    output = run_override(cloud, "set --from-file release=- --node 1 --sync", stdin="[CANARY\n")
     assert cloud.read(1)["release"] == "[CANARY"
     for command in (
         "list",
@@ -124,31 +125,31 @@ def test_value_from_a_file_is_literal_and_always_masked(cloud: Cloud) -> None:
         "set release=2 --node 1",
         "unset release --node 1",
     ):
-        output += run(cloud, command)
+        output += run_override(cloud, command)
     assert "CANARY" not in output
 
 
-def test_temporary_rule_covers_the_permanent_one_until_it_expires(cloud: Cloud) -> None:
-    run(cloud, "set workers=3 --all")
-    assert "replaces workers = 3" in run(cloud, "set workers=4 --all")
-    assert "covers workers = 4" in run(cloud, "set workers=8 --all --for 8h --reason 'load test'")
+def test_temporary_rule_takes_precedence_over_the_permanent_one_until_it_expires(cloud: Cloud) -> None:
+    run_override(cloud, "set workers=3 --all")
+    assert "replaces workers = 3" in run_override(cloud, "set workers=4 --all")
+    assert "covers workers = 4" in run_override(cloud, "set workers=8 --all --for 8h --reason 'load test'")
     assert "load test" in cloud.cli("sync").out
     assert cloud.read_key("workers") == [8, 8]
-    assert not list_rows(cloud, "--expiring", "7h")
-    (row,) = list_rows(cloud, "--expiring", "9h")
+    assert not list_overrides(cloud, "--expiring", "7h")
+    (row,) = list_overrides(cloud, "--expiring", "9h")
     assert (row["reason"], row["expires_at"], row["expired"]) == ("load test", "2026-01-01T08:00:00Z", False)
     cloud.clock.advance(8 * 3600)
     cloud.sync()
     assert cloud.read_key("workers") == [4, 4]
-    assert "expired" in run(cloud, "list")
+    assert "expired" in run_override(cloud, "list")
 
 
-def test_takeover_from_a_file_is_reported(cloud: Cloud, tmp_path: Path) -> None:
-    run(cloud, "set workers=3 --all")
+def test_replacing_a_rule_that_a_file_manages_is_reported(cloud: Cloud, tmp_path: Path) -> None:
+    run_override(cloud, "set workers=3 --all")
     file = tmp_path / "tuning.yaml"
     file.write_text(cloud.cli("override", "export").out)
-    run(cloud, f"apply {file}")
-    assert "taken over from the file" in run(cloud, "set workers=4 --all")
+    run_override(cloud, f"apply {file}")
+    assert "taken over from the file" in run_override(cloud, "set workers=4 --all")
 
 
 @pytest.mark.parametrize(
@@ -162,9 +163,9 @@ def test_takeover_from_a_file_is_reported(cloud: Cloud, tmp_path: Path) -> None:
 )
 def test_ineffective_rule_shows_its_state_but_no_changes_or_sync_hint(cloud: Cloud, command: str, state: str) -> None:
     cloud.put_overrides(2, "astute", {"workers": 8})
-    assert SYNC_HINT in run(cloud, "set workers=4 --node 1")
+    assert SYNC_HINT in run_override(cloud, "set workers=4 --node 1")
     cloud.sync()
-    output = run(cloud, command)
+    output = run_override(cloud, command)
     assert state in output
     assert "->" not in output
     assert SYNC_HINT not in output
@@ -174,19 +175,22 @@ def test_failure_to_write_the_nodes_documents_is_a_partial_failure(
     cloud: Cloud, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(OverrideStorage, "write_rendering", Mock(side_effect=ConfigDBError("unavailable")))
-    assert "unavailable" in run(cloud, "set workers=4 --all", code=ExitCode.PARTIAL)
+    assert "unavailable" in run_override(cloud, "set workers=4 --all", code=ExitCode.PARTIAL)
 
 
 @pytest.mark.usefixtures("terminal")
 def test_list_shows_rules_and_raw_overrides(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"nova": {"db_password": "CANARY"}})
-    run(cloud, f"set nova.port=2 --all --reason '\x1b[2J{'long ' * 30}'")
-    rule, raw = list_rows(cloud)
-    assert [(state["state"], state["nodes"]) for state in rule["states"]] == [("pending", ["1"]), ("blocked", ["2"])]
-    assert (raw["kind"], raw["level"], raw["data_source"]) == ("raw", "/nodes/2/", "astute")
-    assert [row["kind"] for row in list_rows(cloud, "--role", "controller")] == ["rule"]
-    assert [line.split()[0] for line in run(cloud, "list").splitlines()] == ["key", "nova.port", "nova"]
-    text = run(cloud, "list") + run(cloud, "list --details")
+    run_override(cloud, f"set nova.port=2 --all --reason '\x1b[2J{'long ' * 30}'")
+    rule_row, raw_row = list_overrides(cloud)
+    assert [(state["state"], state["nodes"]) for state in rule_row["states"]] == [
+        ("pending", ["1"]),
+        ("blocked", ["2"]),
+    ]
+    assert (raw_row["kind"], raw_row["level"], raw_row["data_source"]) == ("raw", "/nodes/2/", "astute")
+    assert [row["kind"] for row in list_overrides(cloud, "--role", "controller")] == ["rule"]
+    assert [line.split()[0] for line in run_override(cloud, "list").splitlines()] == ["key", "nova.port", "nova"]
+    text = run_override(cloud, "list") + run_override(cloud, "list --details")
     assert "blocked by" in text
     assert "(raw)" in text
     assert "\\u001b" in text
@@ -195,15 +199,17 @@ def test_list_shows_rules_and_raw_overrides(cloud: Cloud) -> None:
 
 
 @pytest.mark.parametrize(("reply", "code", "kind"), [("y\n", ExitCode.OK, "rule"), ("\n", ExitCode.PARTIAL, "raw")])
-def test_adopt_asks_first(cloud: Cloud, monkeypatch: pytest.MonkeyPatch, reply: str, code: ExitCode, kind: str) -> None:
+def test_adopt_changes_overrides_only_after_confirmation(
+    cloud: Cloud, monkeypatch: pytest.MonkeyPatch, reply: str, code: ExitCode, kind: str
+) -> None:
     monkeypatch.setattr("configdb_sync.cli.override._is_interactive", lambda: True)
     cloud.put_overrides(2, "astute", {"nova": {"db_password": "CANARY", "port": 1}})
-    output = run(cloud, "adopt", stdin=reply, code=code)
+    output = run_override(cloud, "adopt", stdin=reply, code=code)
     assert "nova.db_password" in output
     assert "CANARY" not in output
-    assert [row["kind"] for row in list_rows(cloud)] == [kind]
+    assert [row["kind"] for row in list_overrides(cloud)] == [kind]
 
 
-def test_adopt_reports_what_stays_raw(cloud: Cloud) -> None:
+def test_adopt_reports_overrides_that_cannot_become_rules(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"fqdn": "other"})
-    assert "Stays raw: fqdn" in run(cloud, "adopt --yes", code=ExitCode.PARTIAL)
+    assert "Stays raw: fqdn" in run_override(cloud, "adopt --yes", code=ExitCode.PARTIAL)

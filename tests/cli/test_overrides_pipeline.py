@@ -31,7 +31,7 @@ def load_pipeline() -> dict[str, Any]:
     return pipeline  # type: ignore[no-any-return]
 
 
-def evaluate_condition(condition: str, variables: dict[str, str]) -> bool:
+def is_condition_true(condition: str, variables: dict[str, str]) -> bool:
     """Evaluate the subset of GitLab's ``rules:if`` syntax that the document uses."""
 
     def expand(text: str) -> str:
@@ -55,7 +55,7 @@ class Runner:
 
     def __call__(self, trigger: str, branch: str = "main") -> dict[str, JobResult]:
         """Return the exit code and the output of each job that runs for this trigger and branch."""
-        content = load_pipeline()
+        pipeline = load_pipeline()
         checkout = self.directory / "checkout"
         shutil.rmtree(checkout, ignore_errors=True)
         self.git("clone", "--quiet", "cloud.git", "checkout")
@@ -65,18 +65,19 @@ class Runner:
         ci_variables = {"CI_PIPELINE_SOURCE": trigger, "CI_COMMIT_BRANCH": branch, "CI_DEFAULT_BRANCH": "main"}
         ci_variables |= {"CI_COMMIT_SHA": self.git("-C", "checkout", "rev-parse", "HEAD")}
         ci_variables |= {"CONFIGDB_TOKEN": str(self.directory / "variable")}
-        variables = content.pop("variables") | {"CONFIGDB_SYNC_CONFIGDB": self.url}
+        variables = pipeline.pop("variables") | {"CONFIGDB_SYNC_CONFIGDB": self.url}
         ci_variables |= {name: ci_variables.get(text.removeprefix("$"), text) for name, text in variables.items()}
-        setup_script = content.pop("default")["before_script"]
+        setup_script = pipeline.pop("default")["before_script"]
         results = {}
-        for name, job in content.items():
-            if any(evaluate_condition(rule["if"], ci_variables) for rule in job["rules"]):
-                code, output = self._shell("\n".join([*setup_script, *job["script"]]), ci_variables)
-                is_allowed = code == job.get("allow_failure", {}).get("exit_codes")
-                results[name] = JobResult(0 if is_allowed else code, output)
+        for name, job in pipeline.items():
+            if any(is_condition_true(rule["if"], ci_variables) for rule in job["rules"]):
+                code, output = self._run_script("\n".join([*setup_script, *job["script"]]), ci_variables)
+                is_allowed_failure = code == job.get("allow_failure", {}).get("exit_codes")
+                results[name] = JobResult(0 if is_allowed_failure else code, output)
         return results
 
-    def _shell(self, script: str, variables: dict[str, str]) -> tuple[int, str]:
+    def _run_script(self, script: str, variables: dict[str, str]) -> tuple[int, str]:
+        """Run a script in the checkout with an empty state directory, and return its exit code and output."""
         state = self.directory / "runner-has-no-state"
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         process = subprocess.run(

@@ -22,7 +22,7 @@ FILE = "etc/fuel/cluster/5/astute.yaml"
 
 
 @pytest.fixture
-def master(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def master_root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The root directory of a master that has the plugin installed."""
     directory = tmp_path / "master/var/www/nailgun/plugins/configdb-sync-0.1"
     directory.mkdir(parents=True)
@@ -31,10 +31,10 @@ def master(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "master"
 
 
-def write_plugin_settings(master: Path, **section: Any) -> None:
+def write_plugin_settings(master_root: Path, **section: Any) -> None:
     data = {"configdb-sync": {"configdb": "embedded", **section, "metadata": {"enabled": True}}}
-    (master / FILE).parent.mkdir(parents=True, exist_ok=True)
-    (master / FILE).write_text(yaml.safe_dump(data))
+    (master_root / FILE).parent.mkdir(parents=True, exist_ok=True)
+    (master_root / FILE).write_text(yaml.safe_dump(data))
 
 
 class Setting(NamedTuple):
@@ -43,17 +43,18 @@ class Setting(NamedTuple):
 
 
 def get_settings(cli: CommandLine, *arguments: object) -> dict[str, Setting]:
+    """Return the settings that ``doctor`` reports for environment 5, by name."""
     result = cli("doctor", "--env", 5, "--format", "json", *arguments)
     return {row["name"]: Setting(row["value"], row["origin"]) for row in result.json["settings"]}
 
 
 def test_plugin_settings_are_shown_with_their_origin(
-    cli: CommandLine, master: Path, monkeypatch: pytest.MonkeyPatch
+    cli: CommandLine, master_root: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    write_plugin_settings(master, tenant="from-ui", parallel="7", username="lcm", password="CANARY")
+    write_plugin_settings(master_root, tenant="from-ui", parallel="7", username="lcm", password="CANARY")
     monkeypatch.setenv("CONFIGDB_SYNC_TENANT", "from-variable")
     settings = get_settings(cli)
-    origin = f"{master / FILE} (configdb-sync)"
+    origin = f"{master_root / FILE} (configdb-sync)"
     assert settings["tenant"] == ("from-variable", "CONFIGDB_SYNC_TENANT")
     assert settings["parallel"] == ("7", origin)
     assert settings["OS_USERNAME"] == ("lcm", origin)
@@ -62,9 +63,9 @@ def test_plugin_settings_are_shown_with_their_origin(
 
 
 def test_newer_ui_settings_apply_in_a_shell_but_not_during_a_deployment(
-    cli: CommandLine, master: Path, tmp_path: Path
+    cli: CommandLine, master_root: Path, tmp_path: Path
 ) -> None:
-    write_plugin_settings(master, tenant="deployed")
+    write_plugin_settings(master_root, tenant="deployed")
     nodes_dir = create_node_trees(tmp_path / "trees", "1")
     nailgun = create_small_nailgun()
     nailgun.nodes = nailgun.nodes[:1]
@@ -73,8 +74,8 @@ def test_newer_ui_settings_apply_in_a_shell_but_not_during_a_deployment(
         options = ("--nailgun", url, "--env", 5, "--from", nodes_dir)
         assert get_settings(cli, "--nailgun", url)["tenant"] == ("changed-in-ui", f"Nailgun {url} (configdb-sync)")
         assert cli("sync", *options, "--stage", "main").code == 0
-    dump = cli("admin", "dump", "--env", 5, tmp_path / "dump")
-    assert dump.code == 0, dump.err
+    dump_result = cli("admin", "dump", "--env", 5, tmp_path / "dump")
+    assert dump_result.code == 0, dump_result.err
     text = "".join(path.read_text() for path in (tmp_path / "dump").rglob("*") if path.is_file())
     assert "deployed/5" in text
     assert "changed-in-ui/5" not in text
@@ -88,25 +89,25 @@ def build_attributes(**values: str) -> dict[str, Any]:
     return {"editable": {"configdb-sync": {"metadata": metadata}}}
 
 
-def test_environment_file_applies_if_nailgun_is_unavailable(cli: CommandLine, master: Path) -> None:
-    write_plugin_settings(master, tenant="deployed")
+def test_environment_file_applies_if_nailgun_is_unavailable(cli: CommandLine, master_root: Path) -> None:
+    write_plugin_settings(master_root, tenant="deployed")
     assert get_settings(cli, "--nailgun", "http://127.0.0.1:9")["tenant"].value == "deployed"
 
 
-def test_environment_file_applies_if_nailgun_lacks_the_plugin(cli: CommandLine, master: Path) -> None:
-    write_plugin_settings(master, tenant="deployed")
+def test_environment_file_applies_if_nailgun_lacks_the_plugin(cli: CommandLine, master_root: Path) -> None:
+    write_plugin_settings(master_root, tenant="deployed")
     nailgun: Nailgun = create_small_nailgun()
     with serve_with_login(nailgun) as url:
         assert get_settings(cli, "--nailgun", url)["tenant"].value == "deployed"
 
 
-def test_defaults_apply_if_the_plugin_is_not_enabled(cli: CommandLine, master: Path) -> None:
+def test_defaults_apply_if_the_plugin_is_not_enabled(cli: CommandLine, master_root: Path) -> None:
     settings = get_settings(cli)
     assert settings["configdb"] == ("embedded", "default")
 
 
 def test_deployment_without_an_environment_file_uses_the_plugins_defaults(
-    cli: CommandLine, master: Path, tmp_path: Path
+    cli: CommandLine, master_root: Path, tmp_path: Path
 ) -> None:
     result = cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1"), "--stage", "main")
     assert result.code == ExitCode.USAGE

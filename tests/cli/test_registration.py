@@ -43,12 +43,14 @@ def keystone(private_keystone: peer.Keystone, cli: CommandLine, monkeypatch: pyt
 
 
 def register(cli: CommandLine, *arguments: object, url: str = URL, password: str = "CANARY-1\n") -> Result:
+    """Run ``admin keystone register`` with the password on standard input, and assert that no secret is printed."""
     result = cli("admin", "keystone", "register", "--url", url, *arguments, stdin=password)
     assert "CANARY" not in result.out + result.err
     return result
 
 
 def get_endpoint_urls(keystone: peer.Keystone) -> dict[tuple[str, str], str]:
+    """Return the URLs of the ``config`` service by interface and region."""
     (service,) = keystone.request("GET", "/services?type=config")["services"]
     endpoints = keystone.request("GET", f"/endpoints?service_id={service['id']}")["endpoints"]
     return {(endpoint["interface"], endpoint["region_id"]): endpoint["url"] for endpoint in endpoints}
@@ -61,15 +63,17 @@ def test_registration_is_idempotent(cli: CommandLine, keystone: peer.Keystone) -
         "user configdb: created",
         "role admin of configdb on project admin: granted",
         "service configdb of type config: created",
-        *(f"{kind} endpoint {URL} in RegionOne: created" for kind in ("public", "internal", "admin")),
+        *(f"{interface} endpoint {URL} in RegionOne: created" for interface in ("public", "internal", "admin")),
         "Resources changed: 6",
     ]
-    assert get_endpoint_urls(keystone) == {(kind, "RegionOne"): URL for kind in ("public", "internal", "admin")}
-    before = list_resources(keystone)
+    assert get_endpoint_urls(keystone) == {
+        (interface, "RegionOne"): URL for interface in ("public", "internal", "admin")
+    }
+    resources_before = list_resources(keystone)
     result = register(cli, *USER)
     assert result.out.count("unchanged") == 6
     assert result.out.endswith("Nothing was changed.\n")
-    assert list_resources(keystone) == before
+    assert list_resources(keystone) == resources_before
     # The new user can log in and find ConfigDB.
     login = keystone.environ | {"OS_USERNAME": "configdb", "OS_PASSWORD": "CANARY-1", "OS_INTERFACE": "internal"}
     with connect("catalog", environ=login) as client:

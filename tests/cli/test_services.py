@@ -43,7 +43,7 @@ esac
 """
 
 
-class Machine:
+class FakeMachine:
     """A machine with a fake systemd and a settings file."""
 
     def __init__(self, directory: Path, cli: CommandLine) -> None:
@@ -55,11 +55,11 @@ class Machine:
         (directory / "bin").mkdir()
         (directory / "bin/systemctl").write_text(SYSTEMCTL.format(directory=directory))
         (directory / "bin/systemctl").chmod(0o755)
-        self.file = directory / "settings.yaml"
-        self.file.touch(mode=0o600)
+        self.settings_file = directory / "settings.yaml"
+        self.settings_file.touch(mode=0o600)
 
     def write_settings(self, text: str) -> None:
-        self.file.write_text(f"state: {self.command_line.state}\n{text}")
+        self.settings_file.write_text(f"state: {self.command_line.state}\n{text}")
 
     def pop_calls(self) -> list[str]:
         """Return the systemctl calls that changed something since the last time this was called."""
@@ -74,18 +74,18 @@ class Machine:
 
 
 @pytest.fixture
-def machine(tmp_path: Path, cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> Machine:
-    fake_machine = Machine(tmp_path / "m", cli)
+def machine(tmp_path: Path, cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> FakeMachine:
+    fake_machine = FakeMachine(tmp_path / "m", cli)
     monkeypatch.setenv("PATH", f"{fake_machine.directory / 'bin'}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setattr(systemd, "SYSTEMD", Systemd(fake_machine.directory))
-    monkeypatch.setattr("configdb_sync.settings.loader.DEFAULT_FILE", fake_machine.file)
+    monkeypatch.setattr("configdb_sync.settings.loader.DEFAULT_FILE", fake_machine.settings_file)
     # Services do not inherit the shell's variables, so these must be ignored.
     monkeypatch.setenv("CONFIGDB_SYNC_STATE", "/nonexistent")
     monkeypatch.setenv("CONFIGDB_SYNC_CONFIGDB_DATABASE", "nonsense")
     return fake_machine
 
 
-def run(command: str, code: ExitCode = ExitCode.OK) -> str:
+def run_services(command: str, code: ExitCode = ExitCode.OK) -> str:
     """Run an ``admin services`` command. ``CommandLine`` cannot, because these commands have no ``--state``."""
     out = io.StringIO()
     with contextlib.redirect_stdout(out), contextlib.redirect_stderr(out), pytest.raises(SystemExit) as exit_info:
@@ -94,37 +94,37 @@ def run(command: str, code: ExitCode = ExitCode.OK) -> str:
     return out.getvalue()
 
 
-def test_services_are_off_by_default(machine: Machine) -> None:
+def test_services_are_off_by_default(machine: FakeMachine) -> None:
     machine.write_settings("")
-    assert run("apply") == "configdb: off\ntenants: off\nwatch: off\n"
+    assert run_services("apply") == "configdb: off\ntenants: off\nwatch: off\n"
     assert machine.pop_calls() == []
-    assert run("status").count("off in the settings, not running, up to date") == 3
+    assert run_services("status").count("off in the settings, not running, up to date") == 3
 
 
-def test_enable_change_and_disable_are_idempotent(machine: Machine) -> None:
+def test_enable_change_and_disable_are_idempotent(machine: FakeMachine) -> None:
     machine.write_settings("services: {configdb: {enabled: true}}\n")
-    assert "out of date" in run("status", ExitCode.PARTIAL)
-    assert "configdb: drop-in written" in run("apply")  # because the state directory is not the default
+    assert "out of date" in run_services("status", ExitCode.PARTIAL)
+    assert "configdb: drop-in written" in run_services("apply")  # because the state directory is not the default
     assert f'ReadWritePaths="{machine.command_line.state}"' in machine.read_drop_in(CONFIGDB)
     assert machine.pop_calls() == ["daemon-reload", f"enable {CONFIGDB}", f"start {CONFIGDB}"]
     for _ in range(2):
-        assert run("apply") == "configdb: up to date\ntenants: off\nwatch: off\n"
+        assert run_services("apply") == "configdb: up to date\ntenants: off\nwatch: off\n"
     assert machine.pop_calls() == []
     # Changing one of the service's settings restarts it once. Unrelated settings do not.
     machine.write_settings("services: {configdb: {enabled: true, workers: 3}}\n")
-    assert "restarted" in run("apply")
+    assert "restarted" in run_services("apply")
     machine.write_settings("parallel: 9\nservices: {configdb: {enabled: true, workers: 3}}\nlogin: {password: x}\n")
-    assert "up to date" in run("apply")
+    assert "up to date" in run_services("apply")
     assert machine.pop_calls() == [f"restart {CONFIGDB}"]
     machine.write_settings("services: {configdb: {enabled: false, workers: 3}}\n")
-    assert "disabled, stopped" in run("apply")
+    assert "disabled, stopped" in run_services("apply")
     assert machine.pop_calls() == ["daemon-reload", f"disable {CONFIGDB}", f"stop {CONFIGDB}"]
     assert machine.read_drop_in(CONFIGDB) == ""
-    assert "configdb: off" in run("apply")
+    assert "configdb: off" in run_services("apply")
     assert machine.pop_calls() == []
 
 
-def test_new_password_or_certificate_restarts_the_service(machine: Machine, tmp_path: Path) -> None:
+def test_new_password_or_certificate_restarts_the_service(machine: FakeMachine, tmp_path: Path) -> None:
     certificate, key = tmp_path / "cert.pem", tmp_path / "key.pem"
     certificate.write_text("1")
     key.write_text("CANARY-key")
@@ -134,16 +134,16 @@ services:
 login: {{auth_url: "http://127.0.0.1:5000", username: lcm, password: CANARY-%s}}
 """
     machine.write_settings(settings_template % "one")
-    run("apply")
+    run_services("apply")
     assert '"/srv/usage"' in machine.read_drop_in(TENANTS)
     machine.pop_calls()
     machine.write_settings(settings_template % "two")
-    run("apply")
+    run_services("apply")
     assert machine.pop_calls() == [f"restart {TENANTS}"]
     certificate.write_text("2")
-    run("apply")
+    run_services("apply")
     assert machine.pop_calls() == [f"restart {TENANTS}"]
-    run("apply")
+    run_services("apply")
     assert machine.pop_calls() == []
     # The stored fingerprint does not reveal the settings.
     fingerprint_file = machine.command_line.state / "services.json"
@@ -151,32 +151,32 @@ login: {{auth_url: "http://127.0.0.1:5000", username: lcm, password: CANARY-%s}}
     assert "CANARY" not in fingerprint_file.read_text() + machine.read_drop_in(TENANTS)
 
 
-def test_postgresql_urls_do_not_become_writable_directories(machine: Machine) -> None:
+def test_postgresql_urls_do_not_become_writable_directories(machine: FakeMachine) -> None:
     machine.write_settings(
         "database: postgresql://lcm@one:5432,two:5432/lcm\n"
         "configdb_database: postgresql://lcm@one:5432,two:5432/configdb\n"
         "services: {configdb: {enabled: true}, tenants: {enabled: true}}\n"
     )
-    assert "configdb: " in run("apply")
+    assert "configdb: " in run_services("apply")
     assert "one" not in machine.read_drop_in(CONFIGDB) + machine.read_drop_in(TENANTS)
 
 
-def test_failing_service_is_reported_and_does_not_stop_the_others(machine: Machine) -> None:
+def test_failing_service_is_reported_and_does_not_stop_the_others(machine: FakeMachine) -> None:
     (machine.directory / "broken" / CONFIGDB).touch()
     machine.write_settings("services: {configdb: {enabled: true}, tenants: {enabled: true}}\n")
-    output = run("apply", ExitCode.PARTIAL)
+    output = run_services("apply", ExitCode.PARTIAL)
     assert f"Job for {CONFIGDB} failed" in output
     assert f"journalctl -u {CONFIGDB}" in output
     assert f"start {TENANTS}" in machine.pop_calls()
-    assert "failed, out of date" in run("status", ExitCode.PARTIAL)
+    assert "failed, out of date" in run_services("status", ExitCode.PARTIAL)
     (machine.directory / "broken" / CONFIGDB).unlink()
-    assert "configdb: started" in run("apply")
+    assert "configdb: started" in run_services("apply")
     assert machine.pop_calls() == [f"start {CONFIGDB}"]
     # Disabling a service that has failed or keeps restarting stops it and clears the failure.
     (machine.directory / "active" / CONFIGDB).rename(machine.directory / "failed" / CONFIGDB)
     (machine.directory / "active" / TENANTS).rename(machine.directory / "activating" / TENANTS)
     machine.write_settings("")
-    run("apply")
+    run_services("apply")
     calls = machine.pop_calls()
     for unit in (CONFIGDB, TENANTS):
         assert [line for line in calls if line.endswith(unit)] == [
@@ -184,7 +184,7 @@ def test_failing_service_is_reported_and_does_not_stop_the_others(machine: Machi
             f"stop {unit}",
             f"reset-failed {unit}",
         ]
-    assert run("apply") == "configdb: off\ntenants: off\nwatch: off\n"
+    assert run_services("apply") == "configdb: off\ntenants: off\nwatch: off\n"
     assert machine.pop_calls() == []
 
 
@@ -202,53 +202,53 @@ def test_failing_service_is_reported_and_does_not_stop_the_others(machine: Machi
         ("services: {tenants: {enabled: 'yes'}}", "services.tenants.enabled"),
     ],
 )
-def test_invalid_settings_change_nothing(machine: Machine, text: str, expected: str) -> None:
+def test_invalid_settings_change_nothing(machine: FakeMachine, text: str, expected: str) -> None:
     machine.write_settings(f"{text}\n")
-    assert expected in run("apply", ExitCode.USAGE)
+    assert expected in run_services("apply", ExitCode.USAGE)
     assert machine.pop_calls() == []
 
 
-def test_documented_example_works(machine: Machine) -> None:
+def test_documented_example_works(machine: FakeMachine) -> None:
     text = (Path(__file__).resolve().parents[2] / "docs/how-to/services.md").read_text(encoding="utf-8")
     (example,) = re.findall(r"^```yaml\n(services:\n.*?)^```$", text, flags=re.MULTILINE | re.DOTALL)
     machine.write_settings(example)
-    assert run("apply").count("started") == 2
+    assert run_services("apply").count("started") == 2
     assert machine.read_drop_in(TENANTS) == machine.read_drop_in(CONFIGDB), "the default log directory needs no drop-in"
 
 
-def test_missing_unit_or_systemd_is_reported(machine: Machine) -> None:
+def test_missing_unit_or_systemd_is_reported(machine: FakeMachine) -> None:
     (machine.directory / "installed" / TENANTS).unlink()
     machine.write_settings("services: {tenants: {enabled: true}}\n")
-    assert "is not installed" in run("apply", ExitCode.PARTIAL)
+    assert "is not installed" in run_services("apply", ExitCode.PARTIAL)
     (machine.directory / "run/systemd/system").rmdir()
-    assert "systemd is not running" in run("apply", ExitCode.USAGE)
+    assert "systemd is not running" in run_services("apply", ExitCode.USAGE)
 
 
-def test_watch_is_controlled_through_its_timer(machine: Machine) -> None:
+def test_watch_is_controlled_through_its_timer(machine: FakeMachine) -> None:
     machine.write_settings("services: {watch: {enabled: true}}\n")
-    assert "watch: drop-in written, enabled, started" in run("apply")
+    assert "watch: drop-in written, enabled, started" in run_services("apply")
     assert machine.pop_calls()[-2:] == [f"enable {TIMER}", f"start {TIMER}"]
     assert machine.read_drop_in(TIMER) == ""
     assert f'ReadWritePaths="{machine.command_line.state}"' in machine.read_drop_in(WATCH)
     machine.write_settings(
         "services: {watch: {enabled: true, interval: 1h, text_file: /srv/metrics/configdb_sync.prom}}\n"
     )
-    assert "restarted" in run("apply")
+    assert "restarted" in run_services("apply")
     assert "OnActiveSec=\nOnActiveSec=60\nOnUnitInactiveSec=3600\n" in machine.read_drop_in(TIMER)
     assert '"/srv/metrics"' in machine.read_drop_in(WATCH)
-    assert "watch: up to date" in run("apply")
+    assert "watch: up to date" in run_services("apply")
     machine.pop_calls()
     machine.write_settings("")
-    assert "watch: drop-in removed, disabled, stopped" in run("apply")
+    assert "watch: drop-in removed, disabled, stopped" in run_services("apply")
     assert (machine.read_drop_in(TIMER), machine.read_drop_in(WATCH)) == ("", "")
     assert machine.pop_calls() == ["daemon-reload", "daemon-reload", f"disable {TIMER}", f"stop {TIMER}"]
     for invalid_option in ("interval: soon", "last: true", "environments: 1"):
         machine.write_settings(f"services: {{watch: {{enabled: true, {invalid_option}}}}}\n")
-        run("apply", ExitCode.USAGE)
+        run_services("apply", ExitCode.USAGE)
 
 
 def test_watch_reads_its_section_only_with_the_service_flag(
-    machine: Machine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    machine: FakeMachine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("CONFIGDB_SYNC_CONFIGDB_DATABASE")
     file = tmp_path / "watch.prom"

@@ -38,7 +38,7 @@ def test_page_shows_the_levels_of_the_last_sync(cli: CommandLine, tmp_path: Path
     assert "cluster=c1,nodes=n-2" in page.read_text().replace("/", ",").replace("&#x3D;", "=")
 
 
-def test_status_before_any_run(cli: CommandLine, tmp_path: Path) -> None:
+def test_table_and_page_say_that_there_is_no_status_before_the_first_run(cli: CommandLine, tmp_path: Path) -> None:
     page = tmp_path / "status.html"
     result = cli("status", "--html", page)
     assert (result.code, result.out) == (0, "No environment has a status yet.\n")
@@ -63,7 +63,7 @@ def test_unknown_environment_is_an_error(synced_cli: CommandLine, tmp_path: Path
     assert not (tmp_path / "status.html").exists()
 
 
-def test_page_is_private_complete_and_masked(synced_cli: CommandLine, tmp_path: Path) -> None:
+def test_page_has_mode_0600_shows_all_documents_and_masks_secrets(synced_cli: CommandLine, tmp_path: Path) -> None:
     page = tmp_path / "status.html"
     page.write_text("old")
     page.chmod(0o644)

@@ -20,7 +20,7 @@ import pytest
 from configdb_sync import Workspace
 from configdb_sync.cli.main import cli as root_command
 from configdb_sync.common.exit_codes import ExitCode
-from tests.cli.test_help import ALL
+from tests.cli.test_help import ALL_COMMANDS
 from tests.support.command_line import CommandLine, create_command_line
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -72,7 +72,9 @@ SUGGESTION = re.compile(
     """,
     re.VERBOSE,
 )
-GROUP_NAMES = "|".join(path[0] for path, command in ALL.items() if len(path) == 1 and isinstance(command, click.Group))
+GROUP_NAMES = "|".join(
+    path[0] for path, command in ALL_COMMANDS.items() if len(path) == 1 and isinstance(command, click.Group)
+)
 ABBREVIATED_SUGGESTION = re.compile(rf"`((?:{GROUP_NAMES}) [a-z][^`]*)`")
 PLACEHOLDER = re.compile(r"\{\{.*?\}\}|[#$]?\{.*?\}|\b[A-Z]+(?:=[A-Z]+)?\b")
 
@@ -119,6 +121,8 @@ SUGGESTIONS = collect_suggestions()
 
 
 def fill_placeholders(suggestion: str, **values: object) -> list[str]:
+    """Replace the placeholders in a suggested command with example values, and split it into arguments."""
+
     def get_value(match: re.Match[str]) -> str:
         for pattern, value in PLACEHOLDERS.items():
             if re.search(pattern, match[0], re.IGNORECASE):
@@ -139,7 +143,7 @@ def resolve_command(arguments: list[str]) -> tuple[click.Command, list[str]]:
 
 
 @pytest.fixture(scope="module")
-def template(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def template_dir(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A directory with a synced cloud in ``live``, and a pristine copy of that in ``template``."""
     directory = tmp_path_factory.mktemp("suggestions") / "live"
     shutil.copytree(ROOT / "examples/small-cloud", directory / "cloud", symlinks=True)
@@ -156,11 +160,12 @@ def template(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture
-def cli(template: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
+def cli(template_dir: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
     # The state refers to the cloud by its absolute path, so it is restored in the same place.
-    directory = template.with_name("live")
+    """A command line on a fresh copy of the synced cloud."""
+    directory = template_dir.with_name("live")
     shutil.rmtree(directory)
-    shutil.copytree(template, directory, symlinks=True)
+    shutil.copytree(template_dir, directory, symlinks=True)
     monkeypatch.chdir(ROOT)
     monkeypatch.setattr("configdb_sync.cli.override._is_interactive", lambda: True)
     return create_command_line(directory / "state", monkeypatch)
@@ -205,9 +210,9 @@ def test_suggestion_works_with_several_environments(cli: CommandLine, command: s
     assert cli(*shlex.split(suggestion)).code == ExitCode.OK
 
 
-@pytest.mark.parametrize("path", ALL, ids=" ".join)
+@pytest.mark.parametrize("path", ALL_COMMANDS, ids=" ".join)
 def test_help_mentions_only_existing_commands_and_options(path: tuple[str, ...]) -> None:
-    for suggestion in find_suggestions(ALL[path].help or ""):
+    for suggestion in find_suggestions(ALL_COMMANDS[path].help or ""):
         command, arguments = resolve_command(suggestion.split())
         flags = {flag for parameter in command.params for flag in parameter.opts}
         assert {argument for argument in arguments if argument.startswith("-")} <= flags

@@ -45,7 +45,7 @@ def list_rows(output: TableOutput) -> None:
     output.show(RowList(5, ROWS))
 
 
-def run(*arguments: str) -> str:
+def run_list(*arguments: str) -> str:
     result = CliRunner().invoke(list_rows, arguments, catch_exceptions=False)
     assert result.exit_code == 0, result.output
     return result.stdout
@@ -57,7 +57,7 @@ def narrow_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_default_table_has_default_columns() -> None:
-    assert run() == run("-f", "table") == 'node  key      run  nodes\n1     a."b.c"  OK   1, 2\n2     x\n'
+    assert run_list() == run_list("-f", "table") == 'node  key      run  nodes\n1     a."b.c"  OK   1, 2\n2     x\n'
 
 
 def test_only_truncatable_columns_are_shortened() -> None:
@@ -99,7 +99,7 @@ def test_rare_wide_id_does_not_split_the_other_rows() -> None:
     assert format_table(["source", "key", "value"], rows, truncate=["value"])[1].split() == rows[0]
 
 
-def test_table_that_cannot_fit_stays_a_grid(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_table_too_wide_even_when_narrowed_keeps_one_line_per_row(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "40")
     headings = ["env", "status", "last run", "outcome", "nodes", "findings"]
     rows = [["7", "ACTIVE", "2030-01-02 03:04", "OK", "3", "0"]]
@@ -129,7 +129,7 @@ def test_rare_wide_id_does_not_shorten_the_values_of_other_rows() -> None:
     assert format_table(["source", "key", "value"], rows, truncate=["value"])[1].split() == rows[0]
 
 
-def test_table_without_truncatable_columns_fits_unless_told_otherwise() -> None:
+def test_table_without_truncatable_columns_fits_unless_fit_is_false() -> None:
     rows = [["a", "ACTIVE"], ["t" * 78, "ERROR"]]
     assert max(map(len, format_table(["id", "status"], rows))) <= 80
     assert format_table(["id", "status"], rows, fit=False)[2].split() == rows[1]
@@ -149,7 +149,7 @@ def test_control_characters_in_cells_are_escaped() -> None:
 
 
 def test_csv_has_all_columns_and_escapes_formulas() -> None:
-    assert run("--format", "csv").splitlines() == [
+    assert run_list("--format", "csv").splitlines() == [
         '"node","key","value","run.outcome","nodes"',
         '"1","a.""b.c""","\'=1+1","OK","[""1"",""2""]"',
         '"2","x",-5,"","[]"',
@@ -158,15 +158,15 @@ def test_csv_has_all_columns_and_escapes_formulas() -> None:
 
 def test_chosen_columns_keep_their_order_in_every_format() -> None:
     options = ("-c", "value", "-c", "run.outcome", "-f")
-    assert run(*options, "csv") == '"value","run.outcome"\n"\'=1+1","OK"\n-5,""\n'
-    assert run(*options, "table") == run(*options, "text") == "value  run.outcome\n=1+1   OK\n-5\n"
+    assert run_list(*options, "csv") == '"value","run.outcome"\n"\'=1+1","OK"\n-5,""\n'
+    assert run_list(*options, "table") == run_list(*options, "text") == "value  run.outcome\n=1+1   OK\n-5\n"
     expected = {"version": 1, "environment": 5, "keys": [{"value": "=1+1", "run.outcome": "OK"}, {"value": -5}]}
-    assert loads(run(*options, "json")) == typed.load_yaml(run(*options, "yaml")) == expected
+    assert loads(run_list(*options, "json")) == typed.load_yaml(run_list(*options, "yaml")) == expected
 
 
 def test_json_and_yaml_encode_the_declared_type() -> None:
-    assert msgspec.json.decode(run("-f", "json"), type=RowList) == RowList(5, ROWS)
-    assert typed.load_yaml(run("-f", "yaml")) == loads(run("-f", "json"))
+    assert msgspec.json.decode(run_list("-f", "json"), type=RowList) == RowList(5, ROWS)
+    assert typed.load_yaml(run_list("-f", "yaml")) == loads(run_list("-f", "json"))
 
 
 def test_unknown_column_error_lists_valid_columns() -> None:

@@ -27,7 +27,7 @@ def source_options(cli: CommandLine, tmp_path: Path) -> tuple[object, ...]:
 
 
 @pytest.mark.parametrize("flag", ["-q", "--quiet"])
-def test_quiet_keeps_results_and_errors(
+def test_quiet_hides_progress_and_notes_but_not_results_or_errors(
     cli: CommandLine, source_options: tuple[object, ...], tmp_path: Path, flag: str
 ) -> None:
     result = cli("sync", *source_options)
@@ -90,7 +90,7 @@ def test_debug_log_lines_have_a_time_and_run_id(tmp_path: Path) -> None:
         ({"TERM": "dumb"}, False),
     ],
 )
-def test_environment_controls_color(
+def test_term_and_no_color_variables_control_color(
     cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variables: dict[str, str], *, has_color: bool
 ) -> None:
     monkeypatch.delenv("NO_COLOR", raising=False)
@@ -99,33 +99,33 @@ def test_environment_controls_color(
     assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == ExitCode.OK
     file = tmp_path / "overrides.yaml"
     file.write_text("{version: 2, name: site, environment: 5, overrides: [{all: true, key: more, value: 1}]}")
-    reader, writer = pty.openpty()
-    with os.fdopen(writer, "w", encoding="utf-8") as terminal:
+    reader_fd, writer_fd = pty.openpty()
+    with os.fdopen(writer_fd, "w", encoding="utf-8") as terminal:
         monkeypatch.setattr(sys, "stdout", terminal)
         monkeypatch.setattr(sys, "stderr", io.StringIO())
         with pytest.raises(SystemExit):
             main(["override", "apply", "--new-key", "--dry-run", str(file), "--state", str(cli.state)])
         terminal.flush()
-        printed = b""
-        while b"Dry run" not in printed:
-            assert select.select([reader], [], [], 5)[0]
-            printed += os.read(reader, 1 << 16)
-    os.close(reader)
-    assert re.search(rb"\+ more: .* -> 1", printed)
-    assert (b"\x1b[" in printed) is has_color
+        terminal_output = b""
+        while b"Dry run" not in terminal_output:
+            assert select.select([reader_fd], [], [], 5)[0]
+            terminal_output += os.read(reader_fd, 1 << 16)
+    os.close(reader_fd)
+    assert re.search(rb"\+ more: .* -> 1", terminal_output)
+    assert (b"\x1b[" in terminal_output) is has_color
 
 
 @pytest.mark.parametrize("unbuffered", [True, False])
 def test_progress_is_flushed_line_by_line(*, unbuffered: bool) -> None:
     """With PYTHONUNBUFFERED, Python's standard error is write-through instead of line-buffered."""
-    reader, writer = os.pipe()
-    duplicate = os.dup(writer)
+    reader_fd, writer_fd = os.pipe()
+    duplicate_fd = os.dup(writer_fd)
     stream = io.TextIOWrapper(
-        os.fdopen(writer, "wb", 0 if unbuffered else -1), write_through=unbuffered, line_buffering=not unbuffered
+        os.fdopen(writer_fd, "wb", 0 if unbuffered else -1), write_through=unbuffered, line_buffering=not unbuffered
     )
-    with stream, output._guard_stream(stream, duplicate, raise_errors=False) as guarded:
-        print("1 of 2 nodes done", file=guarded)
-        assert select.select([reader], [], [], 5)[0]
-        assert os.read(reader, 100) == b"1 of 2 nodes done\n"
-    os.close(reader)
-    os.close(duplicate)
+    with stream, output._guard_stream(stream, duplicate_fd, raise_errors=False) as guarded_stream:
+        print("1 of 2 nodes done", file=guarded_stream)
+        assert select.select([reader_fd], [], [], 5)[0]
+        assert os.read(reader_fd, 100) == b"1 of 2 nodes done\n"
+    os.close(reader_fd)
+    os.close(duplicate_fd)

@@ -48,7 +48,7 @@ def test_failing_report_does_not_prevent_the_exit() -> None:
     assert exit_code == 1
 
 
-def test_block_that_finishes_during_the_report_does_not_continue() -> None:
+def test_process_exits_even_if_the_block_finishes_during_the_timeout_report() -> None:
     """Otherwise a second report would be printed, with the exit code of a successful run."""
     assert run_script(body="reporting.wait()") == (TIMEOUT_EXIT_CODE, "report\n")
 

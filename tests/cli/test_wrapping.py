@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.cli.output import show_message, wrap_text
-from tests.cli.support import unwrap
+from tests.cli.support import join_wrapped_lines
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 
@@ -30,7 +30,7 @@ class Terminal(io.StringIO):
         "<masked 1a2b3c4d>",
     ],
 )
-def test_text_to_copy_is_never_split(text: str) -> None:
+def test_commands_paths_urls_and_keys_are_never_split(text: str) -> None:
     assert wrap_text(f"see {text} for more", 14) == ["see", f"    {text}", "    for more"]
 
 
@@ -46,7 +46,7 @@ def test_only_the_stream_that_is_a_terminal_is_wrapped(monkeypatch: pytest.Monke
     show_message(LONG_MESSAGE)
     show_message(LONG_MESSAGE, err=True)
     assert pipe.getvalue() == f"{LONG_MESSAGE}\n"
-    assert unwrap(terminal.getvalue()) == LONG_MESSAGE
+    assert join_wrapped_lines(terminal.getvalue()) == LONG_MESSAGE
     assert max(map(len, terminal.getvalue().splitlines())) <= 40
 
 

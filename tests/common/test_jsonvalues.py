@@ -22,7 +22,7 @@ from configdb_sync.common.jsonvalues import (
     loads,
 )
 
-LEAVES = st.one_of(
+LEAF_COMMANDS = st.one_of(
     st.none(),
     st.booleans(),
     st.integers(),
@@ -31,7 +31,7 @@ LEAVES = st.one_of(
     st.sampled_from([0, 1, 0.0, 1.0, -0.0, True, False, "", "1"]),
 )
 VALUES = st.recursive(
-    LEAVES,
+    LEAF_COMMANDS,
     lambda inner: st.one_of(st.lists(inner, max_size=3), st.dictionaries(st.text(max_size=3), inner, max_size=3)),
     max_leaves=8,
 )

@@ -23,7 +23,7 @@ from configdb_sync.mcollective.bus_settings import BrokerTLS
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
 from configdb_sync.mcollective.transport import BrokerLostError
-from tests.cli.support import get_node_results, list_silent_nodes
+from tests.cli.support import get_node_results, list_unresponsive_node_ids
 from tests.lab.certificates import create_authority
 from tests.lab.laboratory import Laboratory
 
@@ -341,7 +341,7 @@ def test_doctor_reports_the_node_that_does_not_reply(laboratory: Laboratory) -> 
         timeout=120,
     )
     assert process.returncode == 3, process.stderr
-    assert list_silent_nodes(process.stdout) == ["99"]
+    assert list_unresponsive_node_ids(process.stdout) == ["99"]
 
 
 def test_tls_settings_come_from_client_cfg(laboratory: Laboratory, tmp_path: Path) -> None:

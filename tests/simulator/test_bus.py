@@ -21,7 +21,7 @@ from configdb_sync.errors import NodeError, NodeFileError, SettingsError
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.nodes.mcollective import MCollectiveNodes
 from configdb_sync.nodes.node_files import NodeSnapshot
-from tests.cli.support import list_silent_nodes
+from tests.cli.support import list_unresponsive_node_ids
 from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
 from tests.nailgun.conftest import create_small_nailgun
@@ -241,7 +241,7 @@ def test_simulator_stops_on_sigterm_and_rejects_used_node_ids(lab: Laboratory) -
             doctor_run = run_command(
                 [sys.executable, "-m", "configdb_sync", "doctor", *DOCTOR_OPTIONS, "--mco-config", str(lab.config)]
             )
-            assert list_silent_nodes(doctor_run.stdout) == ["51"], doctor_run.stderr
+            assert list_unresponsive_node_ids(doctor_run.stdout) == ["51"], doctor_run.stderr
             second_simulator = run_command(build_simulator_command(lab, "--simulate", "3"))
             assert second_simulator.returncode == 2
             assert "IDs are already in use on this bus: 1, 2, 3" in second_simulator.stderr
@@ -259,7 +259,7 @@ def test_simulator_starts_its_own_broker_by_default(lab: Laboratory) -> None:
             assert "3 nodes are running on 127.0.0.1:" in process.stdout.readline()
             options = ("--node", "1,2,3", "--mco-timeout", "3", "--format", "json", "--mco-config", config)
             doctor_run = run_command([sys.executable, "-m", "configdb_sync", "doctor", *options])
-            assert list_silent_nodes(doctor_run.stdout) == ["2"], doctor_run.stderr
+            assert list_unresponsive_node_ids(doctor_run.stdout) == ["2"], doctor_run.stderr
         finally:
             os.kill(process.pid, signal.SIGTERM)
         assert process.wait(60) == 0

@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from configdb_sync.cli.options import SETTING_OPTIONS
-from tests.cli.test_help import LEAVES
+from tests.cli.test_help import LEAF_COMMANDS
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "script/support"))
@@ -30,8 +30,8 @@ def page() -> str:
 
 def test_page_lists_every_command_and_option(page: str) -> None:
     unescaped_page = page.replace("\\-", "-").replace("\\&", "").replace("\\f", "\n\\f")
-    assert [name for path in LEAVES if (name := f".SS {' '.join(path)}\n") not in unescaped_page] == []
-    parameters = [parameter for command in LEAVES.values() for parameter in command.params]
+    assert [name for path in LEAF_COMMANDS if (name := f".SS {' '.join(path)}\n") not in unescaped_page] == []
+    parameters = [parameter for command in LEAF_COMMANDS.values() for parameter in command.params]
     names = {name for parameter in parameters for name in parameter.opts if name.startswith("-")}
     assert [
         name for name in sorted(names) if not re.search(rf"(?:^\\fB|, ){name}(?![\w-])", unescaped_page, re.MULTILINE)
