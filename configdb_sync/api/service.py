@@ -132,9 +132,8 @@ def _select_raw_blocks(
     """
     raw_blocks = {}
     for key, submitted_block in submitted_document.items():
-        block = (
-            effective_data[key] if is_json_equal(submitted_block, masked_document.get(key, ABSENT)) else submitted_block
-        )
+        is_unedited = is_json_equal(submitted_block, masked_document.get(key, ABSENT))
+        block = effective_data[key] if is_unedited else submitted_block
         if contains_mask(dumps(block)):
             raise SettingsError(
                 f"the value of {format_key([key])} contains the placeholder of a masked secret",
