@@ -45,7 +45,7 @@ def run_benchmark(name: str, *, full: bool) -> list[Measurement] | None:
     return msgspec.json.decode(process.stdout.splitlines()[-1], type=list[Measurement])
 
 
-def format_row(label: str, measurement: Measurement, width: int) -> str:
+def format_row(label: str, measurement: Measurement, label_width: int) -> str:
     """Return the label, value and limit of a measurement as one line."""
     limit = ""
     if measurement.maximum is not None:
@@ -53,8 +53,8 @@ def format_row(label: str, measurement: Measurement, width: int) -> str:
     elif measurement.minimum is not None:
         limit = f"at least {measurement.minimum:g}"
     value = f"{measurement.value:.3g}" if abs(measurement.value) < 100 else f"{measurement.value:.0f}"
-    verdict = "" if measurement.is_within_limit else "  MISSED"
-    return f"  {label:<{width}} {value:>6} {measurement.unit:<2}  {limit}{verdict}".rstrip()
+    missed_marker = "" if measurement.is_within_limit else "  MISSED"
+    return f"  {label:<{label_width}} {value:>6} {measurement.unit:<2}  {limit}{missed_marker}".rstrip()
 
 
 def print_details(measurements: Sequence[Measurement]) -> None:
@@ -67,36 +67,39 @@ def print_details(measurements: Sequence[Measurement]) -> None:
 
 def print_summary(measurements: Sequence[Measurement]) -> None:
     """Print the summary rows that were measured, and how many limits were missed."""
-    by_row = {measurement.summary: measurement for measurement in measurements}
+    measurements_by_row = {measurement.summary: measurement for measurement in measurements}
     width = max(len(row.value) for row in Summary)
-    limited = [row for row in measurements if row.maximum is not None or row.minimum is not None]
-    met_count = sum(row.is_within_limit for row in limited)
-    print(f"\nSummary: {met_count} of {len(limited)} limits met" if limited else "\nSummary (--full adds the limits)")
+    measurements_with_limits = [m for m in measurements if m.maximum is not None or m.minimum is not None]
+    met_count = sum(measurement.is_within_limit for measurement in measurements_with_limits)
+    if measurements_with_limits:
+        print(f"\nSummary: {met_count} of {len(measurements_with_limits)} limits met")
+    else:
+        print("\nSummary (--full adds the limits)")
     for row in Summary:
-        if row in by_row:
-            print(format_row(row.value, by_row[row], width))
+        if row in measurements_by_row:
+            print(format_row(row.value, measurements_by_row[row], width))
 
 
 def main() -> int:
     """Return 1 if a benchmark failed, or if ``--check`` was passed and a limit was missed."""
-    available = list_benchmarks()
+    available_names = list_benchmarks()
     parser = argparse.ArgumentParser(prog="script/bench", description=__doc__)
-    parser.add_argument("names", nargs="*", metavar="NAME", help=f"one of: {', '.join(available)}")
+    parser.add_argument("names", nargs="*", metavar="NAME", help=f"one of: {', '.join(available_names)}")
     parser.add_argument("--full", action="store_true", help="use the sizes that the limits apply to")
     parser.add_argument("--check", action="store_true", help="like --full, and exit with 1 if a limit is missed")
     arguments = parser.parse_args()
-    if unknown_names := sorted(set(arguments.names) - set(available)):
-        parser.error(f"unknown benchmark {', '.join(unknown_names)}; choose from {', '.join(available)}")
-    names = arguments.names or available
+    if unknown_names := sorted(set(arguments.names) - set(available_names)):
+        parser.error(f"unknown benchmark {', '.join(unknown_names)}; choose from {', '.join(available_names)}")
+    names = arguments.names or available_names
     install_peers(names)
 
     measurements: list[Measurement] = []
     failed_names = []
     for name in names:
         print(name, flush=True)
-        if rows := run_benchmark(name, full=arguments.full or arguments.check):
-            print_details(rows)
-            measurements += rows
+        if new_measurements := run_benchmark(name, full=arguments.full or arguments.check):
+            print_details(new_measurements)
+            measurements += new_measurements
         else:
             failed_names.append(name)
     print_summary(measurements)

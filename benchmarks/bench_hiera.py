@@ -79,6 +79,7 @@ class _ProxyHandler(BaseHTTPRequestHandler):
 
 @contextmanager
 def _run_proxy(upstream_url: str) -> Iterator[LoggingProxy]:
+    """Run a ``LoggingProxy`` in a background thread."""
     with LoggingProxy(upstream_url) as proxy:
         threading.Thread(target=proxy.serve_forever, kwargs={"poll_interval": 0.05}).start()
         try:
@@ -139,13 +140,13 @@ class Node:
 
 def measure(full: bool) -> Iterator[Measurement]:
     """Yield the lookup times with a cold and a warm cache, and the number of requests."""
-    with tempfile.TemporaryDirectory() as name:
-        directory = Path(name)
-        trees, state = directory / "trees", directory / "state"
-        write_environment(trees, 1, ENVIRONMENT_ID, listed_nodes=200 if full else 50)
+    with tempfile.TemporaryDirectory() as temporary_dir:
+        directory = Path(temporary_dir)
+        nodes_dir, state = directory / "trees", directory / "state"
+        write_environment(nodes_dir, 1, ENVIRONMENT_ID, listed_nodes=200 if full else 50)
         with run_configdb(state) as server, _run_proxy(server.url) as proxy:
             measure_command(
-                *CLI, "sync", "--env", str(ENVIRONMENT_ID), "--from", trees, "--state", state, *server.options
+                *CLI, "sync", "--env", str(ENVIRONMENT_ID), "--from", nodes_dir, "--state", state, *server.options
             )
             node = Node(directory, Server(proxy.server_port, server.token_file))
             yield from _measure_lookups(node, proxy, _count_data_sources(server), rounds=5 if full else 3)
@@ -159,24 +160,24 @@ def _count_data_sources(server: Server) -> int:
 
 def _measure_lookups(node: Node, proxy: LoggingProxy, data_source_count: int, rounds: int) -> Iterator[Measurement]:
     """Yield the lookup times relative to the YAML backend, and the requests with a cold, warm and expired cache."""
-    file_times = []
-    times: dict[str, list[float]] = {"cold": [], "warm": []}
-    request_counts = dict.fromkeys(times, 0)
+    yaml_times = []
+    times_by_cache_state: dict[str, list[float]] = {"cold": [], "warm": []}
+    request_counts = dict.fromkeys(times_by_cache_state, 0)
     for _ in range(rounds):
         node.clear_cache()
-        file_times.append(node.time_lookups("yaml"))
-        for cache, samples in times.items():
+        yaml_times.append(node.time_lookups("yaml"))
+        for cache_state, samples in times_by_cache_state.items():
             samples.append(node.time_lookups("configdb"))
-            request_counts[cache] = max(request_counts[cache], len(proxy.pop_statuses()))
-    file_seconds = statistics.median(file_times)
-    for cache, samples in times.items():
+            request_counts[cache_state] = max(request_counts[cache_state], len(proxy.pop_statuses()))
+    yaml_seconds = statistics.median(yaml_times)
+    for cache_state, samples in times_by_cache_state.items():
         seconds = statistics.median(samples)
         yield Measurement(
-            f"{LOOKUP_COUNT} lookups, {cache} cache / files",
-            seconds / file_seconds,
+            f"{LOOKUP_COUNT} lookups, {cache_state} cache / files",
+            seconds / yaml_seconds,
             maximum=1.5,
-            detail=f"{seconds * 1000:.0f} ms and {file_seconds * 1000:.0f} ms",
-            summary=Summary.HIERA if cache == "cold" else None,
+            detail=f"{seconds * 1000:.0f} ms and {yaml_seconds * 1000:.0f} ms",
+            summary=Summary.HIERA if cache_state == "cold" else None,
         )
     yield Measurement("requests, cold cache", request_counts["cold"], "", maximum=data_source_count)
     yield Measurement("requests, warm cache", request_counts["warm"], "", maximum=0)

@@ -45,59 +45,63 @@ def measure(full: bool) -> Iterator[Measurement]:
     require(laboratory.find_missing_prerequisite())
     node_count, timeout = (1000, 60) if full else (200, 15)
     with tempfile.TemporaryDirectory() as directory, laboratory.run_laboratory() as lab:
-        trees = Path(directory)
-        write_environment(trees, TREE_COUNT, 1)
-        yield _measure_daemons(lab, trees)
+        nodes_dir = Path(directory)
+        write_environment(nodes_dir, TREE_COUNT, 1)
+        yield _measure_daemons(lab, nodes_dir)
 
-        with _run_simulator(lab, trees, node_count):
-            figures = json.loads(subprocess.check_output([*THIS_MODULE, "read", lab.config, str(node_count)]))
+        with _run_simulator(lab, nodes_dir, node_count):
+            results = json.loads(subprocess.check_output([*THIS_MODULE, "read", lab.config, str(node_count)]))
         yield Measurement(
             f"read of {node_count} nodes / round trip and transfer",
-            figures["read"] / (figures["round trip"] + figures["transfer"]),
+            results["read"] / (results["round trip"] + results["transfer"]),
             maximum=3,
-            detail=", ".join(f"{name} {figures[name]:.2f} s" for name in ("read", "round trip", "transfer")),
+            detail=", ".join(f"{name} {results[name]:.2f} s" for name in ("read", "round trip", "transfer")),
             summary=Summary.BUS,
         )
-        yield Measurement("peak memory of that read", figures["peak_mb"], "MB", maximum=150, summary=Summary.BUS_MEMORY)
+        yield Measurement("peak memory of that read", results["peak_mb"], "MB", maximum=150, summary=Summary.BUS_MEMORY)
 
         node_ids = _list_node_ids(node_count)
         silent_ids = node_ids[:: node_count // SILENT_NODE_COUNT]
         with (
-            _run_simulator(lab, trees, node_count, f"{','.join(silent_ids)}=silent"),
+            _run_simulator(lab, nodes_dir, node_count, f"{','.join(silent_ids)}=silent"),
             BusRpc(lab.build_settings()) as bus,
         ):
             nodes = MCollectiveNodes(bus, env=1, timeout=timeout)
-            seconds = time_call(lambda: _read(nodes, node_ids, expected_failures=len(silent_ids)))
+            seconds = time_call(lambda: _read_nodes(nodes, node_ids, expected_failures=len(silent_ids)))
         yield Measurement(f"read with {SILENT_NODE_COUNT} silent nodes / timeout", seconds / timeout, maximum=1.05)
 
 
-def _measure_daemons(lab: Laboratory, trees: Path) -> Measurement:
+def _measure_daemons(lab: Laboratory, nodes_dir: Path) -> Measurement:
     """Compare reading the real MCollective daemons with running a trivial command on them."""
     for node_id, node in lab.nodes.items():
         # Dereference the link to /etc/astute.yaml, which would lead to this machine's file.
         subprocess.run(
-            ["cp", "-aL", "--remove-destination", f"{trees}/node-{node_id}/etc/hiera/.", node.hiera], check=True
+            ["cp", "-aL", "--remove-destination", f"{nodes_dir}/node-{node_id}/etc/hiera/.", node.hiera], check=True
         )
     node_ids = list(lab.nodes)
     with BusRpc(lab.build_settings()) as bus:
         nodes = MCollectiveNodes(bus, env=1)
-        pairs = [
-            (time_call(lambda: _read(nodes, node_ids)), time_call(lambda: _ping(bus, node_ids))) for _ in range(11)
+        time_pairs = [
+            (time_call(lambda: _read_nodes(nodes, node_ids)), time_call(lambda: _run_noop_command(bus, node_ids)))
+            for _ in range(11)
         ]
-    read_seconds, ping_seconds = (statistics.median(times) for times in zip(*pairs, strict=True))
+    read_seconds, ping_seconds = (statistics.median(times) for times in zip(*time_pairs, strict=True))
     detail = f"{read_seconds * 1000:.0f} ms and {ping_seconds * 1000:.0f} ms"
     return Measurement("read of four daemons / round trip", read_seconds / ping_seconds, maximum=1.3, detail=detail)
 
 
-def _ping(bus: BusRpc, node_ids: list[str]) -> None:
+def _run_noop_command(bus: BusRpc, node_ids: list[str]) -> None:
+    """Run ``true`` on the nodes and wait for all replies. This is the cheapest possible round trip."""
     replies = bus.call("execute_shell_command", "execute", {"cmd": "true"}, node_ids, timeout=60)
     assert sum(1 for _ in replies) == len(node_ids)
 
 
-def _read(nodes: MCollectiveNodes, node_ids: list[str], expected_failures: int = 0) -> None:
-    """Read the nodes without keeping their files in memory."""
-    failures = sum(not isinstance(snapshot, NodeSnapshot) or bool(snapshot.errors) for snapshot in nodes.read(node_ids))
-    assert failures == expected_failures, f"{failures} nodes could not be read"
+def _read_nodes(nodes: MCollectiveNodes, node_ids: list[str], expected_failures: int = 0) -> None:
+    """Read and discard the nodes' files, and assert that exactly ``expected_failures`` nodes fail."""
+    failure_count = sum(
+        not isinstance(snapshot, NodeSnapshot) or bool(snapshot.errors) for snapshot in nodes.read(node_ids)
+    )
+    assert failure_count == expected_failures, f"{failure_count} nodes could not be read"
 
 
 def _list_node_ids(count: int) -> list[str]:
@@ -105,13 +109,14 @@ def _list_node_ids(count: int) -> list[str]:
     return [str(number) for number in range(1000, 1000 + count)]
 
 
-def _load_settings(config: str) -> BusSettings:
-    return read_config(Path(config), {}, identity="master", uid=0, limits=BusLimits())
+def _load_bus_settings(config_path: str) -> BusSettings:
+    return read_config(Path(config_path), {}, identity="master", uid=0, limits=BusLimits())
 
 
 @contextmanager
-def _run_simulator(lab: Laboratory, trees: Path, node_count: int, *faults: str) -> Iterator[None]:
-    command = [*THIS_MODULE, "simulate", str(lab.config), str(trees), str(node_count), *faults]
+def _run_simulator(lab: Laboratory, nodes_dir: Path, node_count: int, *faults: str) -> Iterator[None]:
+    """Run simulated nodes in a subprocess for the duration of the block. ``faults`` are specs such as ``7=silent``."""
+    command = [*THIS_MODULE, "simulate", str(lab.config), str(nodes_dir), str(node_count), *faults]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stdin=subprocess.PIPE) as process:
         try:
             assert process.stdout is not None
@@ -121,27 +126,28 @@ def _run_simulator(lab: Laboratory, trees: Path, node_count: int, *faults: str) 
             process.terminate()
 
 
-def _simulate_nodes(config: str, directory: str, node_count: str, *faults: str) -> None:
-    settings = _load_settings(config)
-    templates = [load_tree(path) for path in sorted(Path(directory).iterdir())]
+def _simulate_nodes(config_path: str, nodes_dir: str, node_count: str, *faults: str) -> None:
+    """Serve simulated nodes on the broker until this process is terminated. Prints ``ready`` once they listen."""
+    settings = _load_bus_settings(config_path)
+    base_trees = [load_tree(path) for path in sorted(Path(nodes_dir).iterdir())]
     node_ids = _list_node_ids(int(node_count))
-    trees = {node_id: Tree(templates[index % len(templates)]) for index, node_id in enumerate(node_ids)}
+    trees = {node_id: Tree(base_trees[index % len(base_trees)]) for index, node_id in enumerate(node_ids)}
     nodes = SimulatedNodes(trees, settings.signer, parse_faults(faults))
     Simulator(settings, nodes, SystemClock()).run(lambda: False, lambda: print("ready", flush=True))
 
 
-def _print_read_figures(config: str, node_count: str) -> None:
+def _measure_and_print_read(config_path: str, node_count: str) -> None:
     """Print the times and the peak memory as JSON. This runs in its own process so that the memory is the reader's."""
-    settings, node_ids = _load_settings(config), _list_node_ids(int(node_count))
+    settings, node_ids = _load_bus_settings(config_path), _list_node_ids(int(node_count))
     with BusRpc(settings) as bus:
         nodes = MCollectiveNodes(bus, env=1)
-        _read(nodes, node_ids)  # Warm up: the simulator compresses each reply only once.
-        figures = {"read": min(time_call(lambda: _read(nodes, node_ids)) for _ in range(ROUNDS))}
-        figures["peak_mb"] = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
-        figures["round trip"] = min(time_call(lambda: _ping(bus, node_ids)) for _ in range(ROUNDS))
+        _read_nodes(nodes, node_ids)  # Warm up: the simulator compresses each reply only once.
+        results = {"read": min(time_call(lambda: _read_nodes(nodes, node_ids)) for _ in range(ROUNDS))}
+        results["peak_mb"] = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
+        results["round trip"] = min(time_call(lambda: _run_noop_command(bus, node_ids)) for _ in range(ROUNDS))
         replies = list(_collect_replies(bus, settings, node_ids))
-        figures["transfer"] = min(_time_transfer(settings, replies) for _ in range(ROUNDS))
-    print(json.dumps(figures))
+        results["transfer"] = min(_time_transfer(settings, replies) for _ in range(ROUNDS))
+    print(json.dumps(results))
 
 
 def _collect_replies(bus: BusRpc, settings: BusSettings, node_ids: list[str]) -> Iterator[bytes]:
@@ -177,7 +183,7 @@ def _time_transfer(settings: BusSettings, messages: list[bytes]) -> float:
         return time.perf_counter() - start
 
 
-SUBPROCESS_COMMANDS: dict[str, Callable[..., None]] = {"simulate": _simulate_nodes, "read": _print_read_figures}
+SUBPROCESS_COMMANDS: dict[str, Callable[..., None]] = {"simulate": _simulate_nodes, "read": _measure_and_print_read}
 
 if __name__ == "__main__":
     if sys.argv[1:] and sys.argv[1] in SUBPROCESS_COMMANDS:

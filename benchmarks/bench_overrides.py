@@ -26,68 +26,81 @@ ROUNDS = 3
 def measure(full: bool) -> Iterator[Measurement]:
     """Yield the times, request counts and peak memory, with 20 nodes in a quick run."""
     with tempfile.TemporaryDirectory() as directory:
-        yield from _measure(Path(directory), 1000 if full else 20)
+        yield from _measure_rule_overhead(Path(directory), 1000 if full else 20)
 
 
-def _measure(directory: Path, node_count: int) -> Iterator[Measurement]:
-    baseline_cloud, cloud = directory / "baseline", directory / "rules"
-    for path in (baseline_cloud, cloud):
+def _measure_rule_overhead(directory: Path, node_count: int) -> Iterator[Measurement]:
+    """Sync two identical environments, add override rules to one, and yield the time and memory that they cost."""
+    baseline_dir, cloud_dir = directory / "baseline", directory / "rules"
+    for path in (baseline_dir, cloud_dir):
         write_environment(path / "trees", node_count, ENVIRONMENT_ID, listed_nodes=LISTED_NODES_400_KB)
-        _sync(path)
-    assignments = _choose_assignments(cloud / "trees/node-1/etc/hiera")
-    usages = {"setting 60 rules": _run(cloud, "override", "set", *assignments[:60], "--all")}
-    _run(cloud, "override", "set", *assignments[60:90], "--role", "compute")
-    _run(cloud, "override", "set", *assignments[90:], "--node", "1")
-    usages["the sync that writes them"] = _sync(cloud)
-    usages["the next sync"] = _sync(cloud)
+        _measure_sync(path)
+    assignments = _choose_assignments(cloud_dir / "trees/node-1/etc/hiera")
+    usages = {"setting 60 rules": _measure_cli(cloud_dir, "override", "set", *assignments[:60], "--all")}
+    _measure_cli(cloud_dir, "override", "set", *assignments[60:90], "--role", "compute")
+    _measure_cli(cloud_dir, "override", "set", *assignments[90:], "--node", "1")
+    usages["the sync that writes them"] = _measure_sync(cloud_dir)
+    usages["the next sync"] = _measure_sync(cloud_dir)
 
-    pairs = [(_sync(cloud), _sync(baseline_cloud)) for _ in range(ROUNDS)]
-    idle, baseline = (statistics.median(usage.seconds for usage in side) for side in zip(*pairs, strict=True))
+    usage_pairs = [(_measure_sync(cloud_dir), _measure_sync(baseline_dir)) for _ in range(ROUNDS)]
+    idle_seconds, baseline_seconds = (
+        statistics.median(usage.seconds for usage in samples) for samples in zip(*usage_pairs, strict=True)
+    )
     name = f"idle sync of {node_count} nodes, {RULE_COUNT} rules / none"
     yield Measurement(
-        name, idle / baseline, maximum=1.3, detail=f"{idle:.1f} s and {baseline:.1f} s", summary=Summary.RULES
+        name,
+        idle_seconds / baseline_seconds,
+        maximum=1.3,
+        detail=f"{idle_seconds:.1f} s and {baseline_seconds:.1f} s",
+        summary=Summary.RULES,
     )
-    yield Measurement("additional requests", _count_requests(cloud) - _count_requests(baseline_cloud), "", maximum=5)
+    yield Measurement(
+        "additional requests", _count_sync_requests(cloud_dir) - _count_sync_requests(baseline_dir), "", maximum=5
+    )
 
-    shutil.copytree(cloud / "state", directory / "bare")
+    shutil.copytree(cloud_dir / "state", directory / "bare")
     bare_client = measure_command(
         sys.executable, "-m", "benchmarks.bare_override", directory / "bare", str(ENVIRONMENT_ID)
     )
-    usages["override set --all"] = change = _run(cloud, "override", "set", "debug=true", "--all")
-    detail = f"{change.seconds:.1f} s and {bare_client.seconds:.1f} s"
+    usages["override set --all"] = override_set = _measure_cli(cloud_dir, "override", "set", "debug=true", "--all")
+    detail = f"{override_set.seconds:.1f} s and {bare_client.seconds:.1f} s"
     yield Measurement(
-        "override set --all / bare client", change.seconds / bare_client.seconds, maximum=4, detail=detail
+        "override set --all / bare client", override_set.seconds / bare_client.seconds, maximum=4, detail=detail
     )
-    idle_sync, _ = pairs[0]
-    usages |= {"override list": _run(cloud, "override", "list"), "an idle sync": idle_sync}
+    idle_sync, _ = usage_pairs[0]
+    usages |= {"override list": _measure_cli(cloud_dir, "override", "list"), "an idle sync": idle_sync}
     for name, usage in usages.items():
         yield Measurement(f"peak memory of {name}", usage.peak_mb, "MB", maximum=200, detail=str(usage))
 
 
-def _choose_assignments(hiera: Path) -> list[str]:
+def _choose_assignments(hiera_dir: Path) -> list[str]:
     """Return ``KEY=VALUE`` for nested keys, taking them from as many different blocks as possible."""
-    ranks: dict[tuple[str, ...], int] = {}
+    position_by_key: dict[tuple[str, ...], int] = {}
     for name in ("astute", "globals"):
-        for top_key, block in yaml.load((hiera / f"{name}.yaml").read_bytes(), yaml.CSafeLoader).items():
+        for top_key, block in yaml.load((hiera_dir / f"{name}.yaml").read_bytes(), yaml.CSafeLoader).items():
             leaves = iter_leaves(block, (top_key,))
             keys = [key for key, leaf in leaves if len(key) > 1 and isinstance(leaf, str) and not is_secret_path(key)]
-            ranks |= {key: rank for rank, key in enumerate(keys)}
-    return [f"{format_key(key)}=overridden" for key in sorted(ranks, key=ranks.__getitem__)[:RULE_COUNT]]
+            position_by_key |= {key: position for position, key in enumerate(keys)}
+    return [
+        f"{format_key(key)}=overridden" for key in sorted(position_by_key, key=position_by_key.__getitem__)[:RULE_COUNT]
+    ]
 
 
-def _run(cloud: Path, *arguments: str) -> Usage:
-    return measure_command(*CLI, *arguments, "--env", str(ENVIRONMENT_ID), "--state", cloud / "state")
+def _measure_cli(cloud_dir: Path, *arguments: str) -> Usage:
+    return measure_command(*CLI, *arguments, "--env", str(ENVIRONMENT_ID), "--state", cloud_dir / "state")
 
 
-def _sync(cloud: Path) -> Usage:
-    return _run(cloud, "sync", "--from", str(cloud / "trees"))
+def _measure_sync(cloud_dir: Path) -> Usage:
+    return _measure_cli(cloud_dir, "sync", "--from", str(cloud_dir / "trees"))
 
 
-def _count_requests(cloud: Path) -> int:
-    log, state = cloud / "requests", cloud / "state"
-    with run_configdb(state) as server:
-        measure_command(sys.executable, "-m", "benchmarks.recording", log, "sync", "--state", state, *server.options)
-    return len(log.read_text().splitlines())
+def _count_sync_requests(cloud_dir: Path) -> int:
+    request_log, state_dir = cloud_dir / "requests", cloud_dir / "state"
+    with run_configdb(state_dir) as server:
+        measure_command(
+            sys.executable, "-m", "benchmarks.recording", request_log, "sync", "--state", state_dir, *server.options
+        )
+    return len(request_log.read_text().splitlines())
 
 
 if __name__ == "__main__":

@@ -27,9 +27,9 @@ def measure(full: bool) -> Iterator[Measurement]:
     """Yield the parsing time of generated and real files, and the peak memory."""
     node_count = 200 if full else 40
     with tempfile.TemporaryDirectory() as directory:
-        trees, double_trees = Path(directory, "trees"), Path(directory, "double")
-        write_environment(trees, node_count, ENVIRONMENT_ID)
-        paths = _list_files(trees)
+        nodes_dir, double_nodes_dir = Path(directory, "trees"), Path(directory, "double")
+        write_environment(nodes_dir, node_count, ENVIRONMENT_ID)
+        paths = _list_yaml_files(nodes_dir)
         contents = (path.read_bytes() for path in paths)
         yield _compare_with_loader(
             f"all files of {node_count} nodes",
@@ -39,16 +39,16 @@ def measure(full: bool) -> Iterator[Measurement]:
             summary=Summary.PARSING,
         )
         astute_paths = [path for path in paths if path.name == "astute.yaml"]
-        contents = (_change_leaf(path, index, node_count) for index, path in enumerate(astute_paths))
+        contents = (_read_with_changed_leaf(path, index, node_count) for index, path in enumerate(astute_paths))
         yield _compare_with_loader(
             "astute.yaml with one changed leaf per node", contents, sample_step=node_count // 6, maximum=15
         )
 
-        peak_mb = _measure_peak_memory(trees)
+        peak_mb = _measure_peak_memory(nodes_dir)
         yield Measurement(f"peak memory, {node_count} nodes", peak_mb, "MB", maximum=100)
         if full:
-            write_environment(double_trees, 2 * node_count, ENVIRONMENT_ID)
-            double_peak_mb = _measure_peak_memory(double_trees)
+            write_environment(double_nodes_dir, 2 * node_count, ENVIRONMENT_ID)
+            double_peak_mb = _measure_peak_memory(double_nodes_dir)
             yield Measurement(f"peak memory, {2 * node_count} nodes", double_peak_mb, "MB", maximum=100)
             yield Measurement("growth of memory with twice the nodes", double_peak_mb / peak_mb, maximum=1.5)
     if data_directory := fixtures.find_data_directory():
@@ -58,16 +58,16 @@ def measure(full: bool) -> Iterator[Measurement]:
         )
 
 
-def _list_files(trees: Path) -> list[Path]:
-    return [path for path in sorted(trees.rglob("*.yaml")) if not path.is_symlink()]
+def _list_yaml_files(nodes_dir: Path) -> list[Path]:
+    return [path for path in sorted(nodes_dir.rglob("*.yaml")) if not path.is_symlink()]
 
 
-def _change_leaf(path: Path, index: int, node_count: int) -> bytes:
+def _read_with_changed_leaf(path: Path, index: int, node_count: int) -> bytes:
     """Return ``astute.yaml`` with a different value in one node's entry of ``network_metadata``."""
     text = path.read_text(encoding="utf-8")
-    entry_start = text.index(f"\n    node-{1 + index * 7 % node_count}:", text.index("\nnetwork_metadata:"))
-    tail = re.sub(r"hypervisor_id: .*", f"hypervisor_id: changed{index}", text[entry_start:], count=1)
-    return (text[:entry_start] + tail).encode()
+    node_offset = text.index(f"\n    node-{1 + index * 7 % node_count}:", text.index("\nnetwork_metadata:"))
+    changed_text = re.sub(r"hypervisor_id: .*", f"hypervisor_id: changed{index}", text[node_offset:], count=1)
+    return (text[:node_offset] + changed_text).encode()
 
 
 def _generate_variants(content: bytes) -> Iterator[bytes]:
@@ -96,13 +96,13 @@ def _compare_with_loader(
     return Measurement(name, 100 * seconds / loader_seconds, "%", maximum, detail=detail, summary=summary)
 
 
-def _measure_peak_memory(trees: Path) -> float:
-    return measure_command(sys.executable, "-m", "benchmarks.bench_parsing", "parse", trees).peak_mb
+def _measure_peak_memory(nodes_dir: Path) -> float:
+    return measure_command(sys.executable, "-m", "benchmarks.bench_parsing", "parse", nodes_dir).peak_mb
 
 
-def _parse_all(trees: Path) -> None:
+def _parse_all_files(nodes_dir: Path) -> None:
     reader = HieraReader()
-    for path in _list_files(trees):
+    for path in _list_yaml_files(nodes_dir):
         document = reader.read(path.read_bytes())
         assert document.to_json_bytes()
         assert document.digest
@@ -110,6 +110,6 @@ def _parse_all(trees: Path) -> None:
 
 if __name__ == "__main__":
     if sys.argv[1:2] == ["parse"]:
-        _parse_all(Path(sys.argv[2]))
+        _parse_all_files(Path(sys.argv[2]))
     else:
         main(measure)

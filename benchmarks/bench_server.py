@@ -25,27 +25,27 @@ LARGE_NODE_COUNT = 1000
 DOCUMENT_BYTES = {"small": 5_000, "large": 220_000}
 
 
-def build_document(size: int) -> bytes:
-    """Return about ``size`` bytes of JSON that resemble ``astute.yaml`` and compress as well as it does."""
-    generator = random.Random(size)
+def build_document(size_bytes: int) -> bytes:
+    """Return about ``size_bytes`` bytes of JSON that resemble ``astute.yaml`` and compress as well as it does."""
+    rng = random.Random(size_bytes)
     nodes: dict[str, Any] = {}
     document: dict[str, Any] = {"network_metadata": {"nodes": nodes}, "changing": COUNTER}
-    while len(json.dumps(document)) < size:
+    while len(json.dumps(document)) < size_bytes:
         uid = str(len(nodes) + 1)
         nodes[f"node-{uid}"] = {
             "fqdn": f"node-{uid}.domain.tld",
             "uid": uid,
-            "network_roles": {f"role/{role}": f"192.168.{role}.{generator.randrange(250)}" for role in range(24)},
-            "user_node_name": f"Untitled ({generator.randbytes(2).hex()})",
+            "network_roles": {f"role/{role}": f"192.168.{role}.{rng.randrange(250)}" for role in range(24)},
+            "user_node_name": f"Untitled ({rng.randbytes(2).hex()})",
             "node_roles": ["controller", "ceph-osd"],
             "swap": None,
         }
-        password = generator.randbytes(12).hex()
+        password = rng.randbytes(12).hex()
         document[f"service_{uid}"] = {"db_password": password, "debug": False, "workers": 8, "ratio": 0.75}
     return json.dumps(document, separators=(",", ":")).encode()
 
 
-class Target:
+class BenchmarkedServer:
     """A server with two environments. Environment 1 has a small and a large document on each of its nodes."""
 
     def __init__(self, server: Server) -> None:
@@ -62,37 +62,37 @@ class Target:
         for name in DOCUMENT_BYTES:
             self.upload(name)
 
-    def upload(self, name: str, environment_id: int = 1, node_count: int = NODE_COUNT) -> None:
+    def upload(self, document_name: str, environment_id: int = 1, node_count: int = NODE_COUNT) -> None:
         """Store the named document on each node."""
-        body = build_document(DOCUMENT_BYTES[name])
-        for path in self._list_paths(name, environment_id, node_count):
+        body = build_document(DOCUMENT_BYTES[document_name])
+        for path in self._list_document_paths(document_name, environment_id, node_count):
             self._session.put(self._server.url + path, data=body, timeout=60).raise_for_status()
 
-    def build_puts(self, name: str) -> Workload:
+    def build_put_workload(self, document_name: str) -> Workload:
         """Return requests that each change one key of a document."""
-        body = build_document(DOCUMENT_BYTES[name])
+        body = build_document(DOCUMENT_BYTES[document_name])
         return Workload(
             self._server.port,
             "PUT",
-            self._list_paths(name, environment_id=1, node_count=NODE_COUNT),
+            self._list_document_paths(document_name, environment_id=1, node_count=NODE_COUNT),
             self._server.headers,
             body,
         )
 
-    def build_rewrites(self) -> Workload:
+    def build_rewrite_workload(self) -> Workload:
         """Return requests that each change every top-level key of a large document."""
-        workload = self.build_puts("large")
+        workload = self.build_put_workload("large")
         body = workload.body.replace(b'"swap":null', f'"swap":"{COUNTER}"'.encode(), 1)
         return replace(workload, body=body.replace(b'"workers":8', f'"workers":"{COUNTER}"'.encode()))
 
-    def build_gets(self, name: str, environment_id: int = 1, node_count: int = NODE_COUNT) -> Workload:
+    def build_get_workload(self, document_name: str, environment_id: int = 1, node_count: int = NODE_COUNT) -> Workload:
         """Return requests for effective data."""
-        paths = [f"{path}?effective" for path in self._list_paths(name, environment_id, node_count)]
+        paths = [f"{path}?effective" for path in self._list_document_paths(document_name, environment_id, node_count)]
         return Workload(self._server.port, "GET", paths, self._server.headers)
 
-    def _list_paths(self, name: str, environment_id: int, node_count: int) -> list[str]:
+    def _list_document_paths(self, document_name: str, environment_id: int, node_count: int) -> list[str]:
         # tuning-box would redirect a request that names the definition instead of its ID.
-        suffix = f"resources/{self._definition_ids[name]}/values"
+        suffix = f"resources/{self._definition_ids[document_name]}/values"
         return [f"/environments/{environment_id}/nodes/{node_id}/{suffix}" for node_id in range(node_count)]
 
     def _post(self, path: str, body: Any) -> Any:
@@ -116,27 +116,27 @@ def measure(full: bool) -> Iterator[Measurement]:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         cluster = stack.enter_context(postgresql.run_cluster(durable=True))
         options = ("--configdb-database", cluster.create("configdb"), "--workers", "2")
-        target = Target(stack.enter_context(run_configdb(directory / "state", *options)))
-        baseline = Target(stack.enter_context(run_tuning_box(cluster.create("tuning_box"), directory)))
+        target = BenchmarkedServer(stack.enter_context(run_configdb(directory / "state", *options)))
+        baseline = BenchmarkedServer(stack.enter_context(run_tuning_box(cluster.create("tuning_box"), directory)))
         for name, size in DOCUMENT_BYTES.items():
-            for label, build, minimum, summary in (
-                ("PUT", Target.build_puts, 1.5, Summary.PUT),
-                ("effective GET", Target.build_gets, 3, Summary.GET),
+            for label, build_workload, minimum, summary in (
+                ("PUT", BenchmarkedServer.build_put_workload, 1.5, Summary.PUT),
+                ("effective GET", BenchmarkedServer.build_get_workload, 3, Summary.GET),
             ):
                 yield compare_rates(
                     f"{label} of {size // 1000} KB, rate / tuning-box",
-                    build(target, name),
-                    build(baseline, name),
+                    build_workload(target, name),
+                    build_workload(baseline, name),
                     rounds,
                     minimum=minimum,
                     summary=summary if name == "small" else None,
                 )
         label = "PUT that changes every key, rate / tuning-box"
-        yield compare_rates(label, target.build_rewrites(), baseline.build_rewrites(), rounds)
+        yield compare_rates(label, target.build_rewrite_workload(), baseline.build_rewrite_workload(), rounds)
         target.upload("small", environment_id=2, node_count=LARGE_NODE_COUNT)
         label = f"effective GET, rate with {NODE_COUNT} nodes / {LARGE_NODE_COUNT}"
-        large_gets = target.build_gets("small", environment_id=2, node_count=LARGE_NODE_COUNT)
-        yield compare_rates(label, target.build_gets("small"), large_gets, rounds, maximum=1.3)
+        large_gets = target.build_get_workload("small", environment_id=2, node_count=LARGE_NODE_COUNT)
+        yield compare_rates(label, target.build_get_workload("small"), large_gets, rounds, maximum=1.3)
 
 
 if __name__ == "__main__":

@@ -20,22 +20,22 @@ def measure(full: bool) -> Iterator[Measurement]:
     """Yield the lowest CPU time of each command over several rounds."""
     cpu_times: dict[str, list[float]] = defaultdict(list)
     with tempfile.TemporaryDirectory() as directory:
-        trees = Path(directory, "trees")
-        write_environment(trees, 20, ENVIRONMENT_ID)
+        nodes_dir = Path(directory, "trees")
+        write_environment(nodes_dir, 20, ENVIRONMENT_ID)
         # The idle sync has its own state, in which no override ever changes.
-        state, idle_state = (("--state", f"{directory}/{name}") for name in ("state", "idle"))
-        for options in (state, idle_state):
-            measure_command(*CLI, "sync", "--env", str(ENVIRONMENT_ID), "--from", trees, *options)
-        key = ("--level", "nodes=1", "--resource", "globals", "--key", "use_syslog")
+        state_options, idle_state_options = (("--state", f"{directory}/{name}") for name in ("state", "idle"))
+        for options in (state_options, idle_state_options):
+            measure_command(*CLI, "sync", "--env", str(ENVIRONMENT_ID), "--from", nodes_dir, *options)
+        key_options = ("--level", "nodes=1", "--resource", "globals", "--key", "use_syslog")
         for round_number in range(11 if full else 3):
-            value = ("--type", "bool", "--value", "true" if round_number % 2 else "false")
+            value_options = ("--type", "bool", "--value", "true" if round_number % 2 else "false")
             commands = {
                 "libraries": (sys.executable, "-c", IMPORT_LIBRARIES),
                 "--help": (*CLI, "--help"),
-                "config get": (*CLI, "config", "get", *key, *state),
-                "config override": (*CLI, "config", "override", *key, *value, *state),
-                "lookup": (*CLI, "lookup", "use_syslog", "--node", "1", *state),
-                "idle sync of 20 nodes": (*CLI, "sync", *idle_state),
+                "config get": (*CLI, "config", "get", *key_options, *state_options),
+                "config override": (*CLI, "config", "override", *key_options, *value_options, *state_options),
+                "lookup": (*CLI, "lookup", "use_syslog", "--node", "1", *state_options),
+                "idle sync of 20 nodes": (*CLI, "sync", *idle_state_options),
             }
             for name, command in commands.items():
                 cpu_times[name].append(measure_command(*command).cpu_seconds)

@@ -14,7 +14,7 @@ from benchmarks.servers import run_tenant_service
 from tests.peers import browser
 from tests.status_page.filled_environment import fill
 
-SMALL, LARGE = 10, 1000
+SMALL_NODE_COUNT, LARGE_NODE_COUNT = 10, 1000
 """Node counts, which are also the IDs of the two environments."""
 
 WARMUP_ROUNDS = 2
@@ -29,7 +29,7 @@ def measure(full: bool) -> Iterator[Measurement]:
     require(browser.get_skip_reason())
     with tempfile.TemporaryDirectory() as directory:
         state = Path(directory, "state")
-        for node_count in (SMALL, LARGE):
+        for node_count in (SMALL_NODE_COUNT, LARGE_NODE_COUNT):
             fill(state, node_count, node_count)
         with run_tenant_service(state, "--admin-rate", "0") as server:
 
@@ -55,13 +55,18 @@ def _compare_page_sizes(
     name: str, time_page: Callable[[str], float], rounds: int, maximum: float | None
 ) -> Measurement:
     """Return the median time for the large environment's page, relative to the small one's."""
-    pairs = [
-        [time_page(f"/status/environments/{node_count}") for node_count in (SMALL, LARGE)]
+    time_pairs = [
+        [time_page(f"/status/environments/{node_count}") for node_count in (SMALL_NODE_COUNT, LARGE_NODE_COUNT)]
         for _ in range(WARMUP_ROUNDS + rounds)
     ]
-    small, large = (statistics.median(times) for times in zip(*pairs[WARMUP_ROUNDS:], strict=True))
-    detail = f"{large * 1000:.1f} ms and {small * 1000:.1f} ms"
-    return Measurement(f"{name}, {LARGE} nodes / {SMALL}", large / small, maximum=maximum, detail=detail)
+    small_seconds, large_seconds = (statistics.median(times) for times in zip(*time_pairs[WARMUP_ROUNDS:], strict=True))
+    detail = f"{large_seconds * 1000:.1f} ms and {small_seconds * 1000:.1f} ms"
+    return Measurement(
+        f"{name}, {LARGE_NODE_COUNT} nodes / {SMALL_NODE_COUNT}",
+        large_seconds / small_seconds,
+        maximum=maximum,
+        detail=detail,
+    )
 
 
 if __name__ == "__main__":

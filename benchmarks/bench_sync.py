@@ -24,17 +24,22 @@ CONNECTIONS = "4"
 def measure(full: bool) -> Iterator[Measurement]:
     """Run each scenario on newly generated nodes."""
     require(postgresql.get_skip_reason() or tuning_box.get_skip_reason())
-    scenarios = {_measure_first_sync: 50, _measure_idle_sync: 50, _measure_queries: 200, _measure_tuning_box: 20}
-    for scenario, full_count in scenarios.items():
-        node_count = full_count if full else full_count // 5
+    node_count_by_scenario = {
+        _measure_first_sync: 50,
+        _measure_idle_sync: 50,
+        _measure_queries: 200,
+        _measure_tuning_box: 20,
+    }
+    for scenario, full_node_count in node_count_by_scenario.items():
+        node_count = full_node_count if full else full_node_count // 5
         with tempfile.TemporaryDirectory() as directory:
             write_environment(Path(directory, "trees"), node_count, ENVIRONMENT_ID)
             yield from scenario(Path(directory), node_count, 3 if full else 1)
 
 
-def _build_options(directory: Path, state_name: str) -> tuple[str, ...]:
-    state, trees = str(directory / state_name), str(directory / "trees")
-    return ("--env", str(ENVIRONMENT_ID), "--from", trees, "--state", state, "--parallel", CONNECTIONS)
+def _build_sync_options(directory: Path, state_name: str) -> tuple[str, ...]:
+    state_dir, nodes_dir = str(directory / state_name), str(directory / "trees")
+    return ("--env", str(ENVIRONMENT_ID), "--from", nodes_dir, "--state", state_dir, "--parallel", CONNECTIONS)
 
 
 def _record_sync(request_log: Path, *options: str) -> list[list[str]]:
@@ -43,60 +48,72 @@ def _record_sync(request_log: Path, *options: str) -> list[list[str]]:
     return [json.loads(line) for line in request_log.read_text().splitlines()]
 
 
-def _time_bare_client(trees: Path, request_log: Path, server: Server) -> float:
-    arguments = (trees, request_log, server.url, server.token_file or "/dev/null", CONNECTIONS)
+def _time_bare_client(nodes_dir: Path, request_log: Path, server: Server) -> float:
+    arguments = (nodes_dir, request_log, server.url, server.token_file or "/dev/null", CONNECTIONS)
     return measure_command(sys.executable, "-m", "benchmarks.bare_client", *arguments).seconds
 
 
 def _measure_first_sync(directory: Path, node_count: int, rounds: int) -> Iterator[Measurement]:
+    """Yield the time of a first sync, relative to a bare client that replays the same requests."""
     request_log = directory / "requests"
     with run_configdb(directory / "recording") as server:
-        _record_sync(request_log, *_build_options(directory, "recording"), *server.options)
-    pairs = []
+        _record_sync(request_log, *_build_sync_options(directory, "recording"), *server.options)
+    time_pairs = []
     for round_number in range(rounds):
         with run_configdb(directory / f"sync-{round_number}") as server:
-            usage = measure_command(*CLI, "sync", *_build_options(directory, f"sync-{round_number}"), *server.options)
+            usage = measure_command(
+                *CLI, "sync", *_build_sync_options(directory, f"sync-{round_number}"), *server.options
+            )
         with run_configdb(directory / f"bare-{round_number}") as server:
-            pairs.append((usage.seconds, _time_bare_client(directory / "trees", request_log, server)))
-    yield _compare(f"first sync of {node_count} nodes / bare client", pairs, maximum=1.5, summary=Summary.FIRST_SYNC)
+            time_pairs.append((usage.seconds, _time_bare_client(directory / "trees", request_log, server)))
+    yield _build_time_ratio(
+        f"first sync of {node_count} nodes / bare client", time_pairs, maximum=1.5, summary=Summary.FIRST_SYNC
+    )
 
 
 def _measure_idle_sync(directory: Path, node_count: int, rounds: int) -> Iterator[Measurement]:
+    """Yield the time of a sync that finds nothing to do, relative to the first sync."""
+
     def time_sync(state_name: str) -> float:
         # The report's own duration excludes the start of the interpreter.
-        output = subprocess.check_output([*CLI, "sync", *_build_options(directory, state_name), "-q", "-f", "json"])
+        output = subprocess.check_output(
+            [*CLI, "sync", *_build_sync_options(directory, state_name), "-q", "-f", "json"]
+        )
         return float(json.loads(output)["duration_seconds"])
 
-    pairs = []
+    time_pairs = []
     for round_number in range(rounds):
         first_seconds, *idle_times = (time_sync(f"state-{round_number}") for _ in range(4))
-        pairs.append((min(idle_times), first_seconds))
-    yield _compare(f"idle sync of {node_count} nodes / first sync", pairs, maximum=0.14, summary=Summary.IDLE_SYNC)
+        time_pairs.append((min(idle_times), first_seconds))
+    yield _build_time_ratio(
+        f"idle sync of {node_count} nodes / first sync", time_pairs, maximum=0.14, summary=Summary.IDLE_SYNC
+    )
 
 
 def _measure_queries(directory: Path, node_count: int, rounds: int) -> Iterator[Measurement]:
-    options = _build_options(directory, "state")
-    sync, plan = measure_command(*CLI, "sync", *options), measure_command(*CLI, "plan", *options)
+    """Yield the peak memory of ``sync_usage`` and ``plan_usage``, and the times of ``plan_usage``, ``find`` and ``diff``."""
+    options = _build_sync_options(directory, "state")
+    sync_usage, plan_usage = measure_command(*CLI, "sync", *options), measure_command(*CLI, "plan", *options)
     yield Measurement(
-        f"peak memory, first sync of {node_count} nodes", sync.peak_mb, "MB", maximum=100, detail=str(sync)
+        f"peak memory, first sync of {node_count} nodes", sync_usage.peak_mb, "MB", maximum=100, detail=str(sync_usage)
     )
-    yield Measurement(f"peak memory, plan of {node_count} nodes", plan.peak_mb, "MB", maximum=100)
+    yield Measurement(f"peak memory, plan of {node_count} nodes", plan_usage.peak_mb, "MB", maximum=100)
     loader_seconds = _estimate_loader_seconds(directory / "trees")
-    detail = f"{plan.seconds:.1f} s and {loader_seconds:.0f} s"
+    detail = f"{plan_usage.seconds:.1f} s and {loader_seconds:.0f} s"
     yield Measurement(
-        "idle plan / parsing with CSafeLoader", 100 * plan.seconds / loader_seconds, "%", maximum=8, detail=detail
+        "idle plan / parsing with CSafeLoader", 100 * plan_usage.seconds / loader_seconds, "%", maximum=8, detail=detail
     )
     for query in (("find", "*_password"), ("diff", "--key", "debug")):
         command = (*CLI, *query, "--state", str(directory / "state"))
-        pairs = [
+        time_pairs = [
             (measure_command(*command).seconds, measure_command(*CLI, "plan", *options).seconds) for _ in range(rounds)
         ]
-        yield _compare(f"{query[0]} over {node_count} nodes / idle plan", pairs, maximum=2)
+        yield _build_time_ratio(f"{query[0]} over {node_count} nodes / idle plan", time_pairs, maximum=2)
 
 
-def _estimate_loader_seconds(trees: Path) -> float:
+def _estimate_loader_seconds(nodes_dir: Path) -> float:
     """Return how long CSafeLoader would take for all files, extrapolated from a sample."""
-    paths = sorted(trees.glob("node-*/etc/hiera/**/*.yaml"))
+    paths = sorted(nodes_dir.glob("node-*/etc/hiera/**/*.yaml"))
     sample = [path.read_bytes() for path in paths[:: max(1, len(paths) // 60)]]
     seconds = time_call(lambda: [yaml.load(content, yaml.CSafeLoader) is None for content in sample])
     return seconds * sum(path.stat().st_size for path in paths) / sum(map(len, sample))
@@ -104,10 +121,10 @@ def _estimate_loader_seconds(trees: Path) -> float:
 
 def _measure_tuning_box(directory: Path, node_count: int, _rounds: int) -> Iterator[Measurement]:
     """Count and time the requests to tuning-box, which has no digests and accounts for nearly all of the time."""
-    first_log, idle_log, no_trees = directory / "first", directory / "idle", directory / "empty"
+    first_log, idle_log, empty_nodes_dir = directory / "first", directory / "idle", directory / "empty"
     with postgresql.run_cluster() as cluster:
         with run_tuning_box(cluster.create("recording"), directory) as server:
-            options = (*_build_options(directory, "recording"), *server.options)
+            options = (*_build_sync_options(directory, "recording"), *server.options)
             first_requests, idle_requests = _record_sync(first_log, *options), _record_sync(idle_log, *options)
         uploads = [(path, body) for method, path, body in first_requests if method == "PUT" and "/nodes/" in path]
         yield Measurement("requests to tuning-box, first sync", len(first_requests), "", maximum=2 * len(uploads) + 10)
@@ -125,18 +142,23 @@ def _measure_tuning_box(directory: Path, node_count: int, _rounds: int) -> Itera
             run_tuning_box(cluster.create("bare"), directory) as bare_server,
             run_tuning_box(cluster.create("sync"), directory) as server,
         ):
-            command = (*CLI, "sync", *_build_options(directory, "state"), *server.options)
+            command = (*CLI, "sync", *_build_sync_options(directory, "state"), *server.options)
             for name, request_log in (("first", first_log), ("idle", idle_log)):
-                pair = measure_command(*command).seconds, _time_bare_client(no_trees, request_log, bare_server)
-                yield _compare(f"{name} sync of {node_count} nodes to tuning-box / bare client", [pair], maximum=2)
+                time_pair = (
+                    measure_command(*command).seconds,
+                    _time_bare_client(empty_nodes_dir, request_log, bare_server),
+                )
+                yield _build_time_ratio(
+                    f"{name} sync of {node_count} nodes to tuning-box / bare client", [time_pair], maximum=2
+                )
 
 
-def _compare(
-    name: str, pairs: list[tuple[float, float]], maximum: float, summary: Summary | None = None
+def _build_time_ratio(
+    name: str, time_pairs: list[tuple[float, float]], maximum: float, summary: Summary | None = None
 ) -> Measurement:
     """Return the median ratio of ``(seconds, baseline seconds)`` pairs."""
-    ratio = statistics.median(seconds / baseline for seconds, baseline in pairs)
-    seconds, baseline = (statistics.median(times) for times in zip(*pairs, strict=True))
+    ratio = statistics.median(seconds / baseline for seconds, baseline in time_pairs)
+    seconds, baseline = (statistics.median(times) for times in zip(*time_pairs, strict=True))
     return Measurement(name, ratio, maximum=maximum, detail=f"{seconds:.2f} s and {baseline:.2f} s", summary=summary)
 
 

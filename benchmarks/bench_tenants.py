@@ -38,8 +38,8 @@ def measure(full: bool) -> Iterator[Measurement]:
     """Run every scenario on SQLite and on PostgreSQL."""
     require(postgresql.get_skip_reason())
     os.environ["CONFIGDB_SYNC_PACKAGES"] = sysconfig.get_path("purelib")
-    with tempfile.TemporaryDirectory() as name, postgresql.run_cluster(durable=True) as cluster:
-        directory = Path(name)
+    with tempfile.TemporaryDirectory() as temporary_dir, postgresql.run_cluster(durable=True) as cluster:
+        directory = Path(temporary_dir)
         (directory / "keystone").mkdir()
         launcher = str(Path(__file__).with_name("keystone_server.py"))
         databases: dict[str, Callable[[str], str]] = {
@@ -56,11 +56,11 @@ def measure(full: bool) -> Iterator[Measurement]:
                     yield replace(measurement, name=f"{backend}: {measurement.name}")
 
 
-def _serve(directory: Path, database_url: str) -> AbstractContextManager[Server]:
+def _run_unthrottled_service(directory: Path, database_url: str) -> AbstractContextManager[Server]:
     return run_tenant_service(directory / "state", "--database", database_url, "--admin-rate", "0")
 
 
-def _create_change() -> ChangeInfo:
+def _create_change_info() -> ChangeInfo:
     return ChangeInfo("bench", "localhost", "req-bench", next(_timestamps))
 
 
@@ -73,16 +73,16 @@ def _format_tenant_id(number: int) -> str:
 def _insert_tenants(database_url: str, count: int) -> None:
     metadata = '{"project_id": "' + "x" * 32 + '"}'
 
-    def insert(start: int, connection: sa.Connection) -> None:
-        numbers = range(start, min(start + 50_000, count))
+    def insert_batch(first_number: int, connection: sa.Connection) -> None:
+        numbers = range(first_number, min(first_number + 50_000, count))
         rows = [
             {"id": _format_tenant_id(number), "created": 1, "updated": 1, "metadata": metadata} for number in numbers
         ]
         connection.execute(sa.insert(tenant_schema.TENANTS), rows)
 
     with closing(Registry(open_registry(database_url))) as registry:
-        for start in range(0, count, 50_000):
-            registry.database.write(partial(insert, start))
+        for first_number in range(0, count, 50_000):
+            registry.database.write(partial(insert_batch, first_number))
 
 
 def _compare_with_keystone(
@@ -108,48 +108,64 @@ def _compare_with_keystone(
     return Measurement("GET rate / Keystone", rate / keystone_rate, minimum=3, detail=detail, summary=Summary.TENANT)
 
 
-def _time_alternately(calls: Sequence[Callable[[int], None]], count: int) -> list[tuple[float, float]]:
-    """Return the median and the 99th percentile of each call, in seconds. No argument is passed to a call twice.
+def _time_alternately(calls: Sequence[Callable[[int], None]], calls_per_round: int) -> list[tuple[float, float]]:
+    """Make the calls in turn, each time with a new number, and return their (median, 99th percentile) seconds.
 
     Other load on the machine inflates the slowest calls, so the percentile is that of the best of five rounds.
     """
-    numbers = itertools.count()
+    call_numbers = itertools.count()
 
     def run_round() -> list[tuple[float, ...]]:
-        rows = [[time_call(partial(call, number)) for call in calls] for number in itertools.islice(numbers, count)]
-        return list(zip(*rows, strict=True))
+        times_by_number = [
+            [time_call(partial(call, number)) for call in calls]
+            for number in itertools.islice(call_numbers, calls_per_round)
+        ]
+        return list(zip(*times_by_number, strict=True))
 
     run_round()  # warm-up
     return [
-        (statistics.median(itertools.chain(*rounds)), min(sorted(times)[int(count * 0.99)] for times in rounds))
+        (
+            statistics.median(itertools.chain(*rounds)),
+            min(sorted(times)[int(calls_per_round * 0.99)] for times in rounds),
+        )
         for rounds in zip(*(run_round() for _ in range(5)), strict=True)
     ]
 
 
-def _measure_scaling(directory: Path, create_database: Callable[[str], str], count: int) -> Iterator[Measurement]:
-    """Compare the latency of each request with ``count`` tenants and with a thousand."""
+def _measure_scaling(directory: Path, create_database: Callable[[str], str], large_count: int) -> Iterator[Measurement]:
+    """Compare the latency of each request with ``large_count`` tenants and with a thousand."""
     small_url, large_url = create_database("small"), create_database("large")
     _insert_tenants(small_url, SMALL_TENANT_COUNT)
-    _insert_tenants(large_url, count)
+    _insert_tenants(large_url, large_count)
     os.sync()  # otherwise the first writes would wait for the inserted rows
 
-    def send(name: str, server: Server, tenant_count: int, number: int) -> None:
+    def send_request(request_kind: str, server: Server, tenant_count: int, number: int) -> None:
         # Multiplying by a prime spreads the requests over all tenants.
         tenant, other_tenant = (_format_tenant_id(index * 7919 % tenant_count) for index in (number, number + 1))
-        targets = {
+        paths_by_kind = {
             "GET": f"/v1.0/{tenant}",
             "PUT": f"/v1.0/new-{number}",
             "list": f"/v1.0?marker={tenant}",
             "move action": build_move_url(ResourcePath(tenant), other_tenant),
         }
-        server.request("PUT" if name == "PUT" else "GET", targets[name])
+        server.request("PUT" if request_kind == "PUT" else "GET", paths_by_kind[request_kind])
 
-    with _serve(directory, small_url) as small_server, _serve(directory, large_url) as large_server:
-        for name in ("GET", "PUT", "list", "move action"):
-            calls = [partial(send, name, small_server, SMALL_TENANT_COUNT), partial(send, name, large_server, count)]
-            (small_median, small_tail), (large_median, large_tail) = _time_alternately(calls, count=200)
-            yield _compare(f"{name}, median, {count} tenants / 1000", large_median, small_median, maximum=1.5)
-            yield _compare(f"{name}, 99th percentile, {count} tenants / 1000", large_tail, small_tail, maximum=3)
+    with (
+        _run_unthrottled_service(directory, small_url) as small_server,
+        _run_unthrottled_service(directory, large_url) as large_server,
+    ):
+        for request_kind in ("GET", "PUT", "list", "move action"):
+            calls = [
+                partial(send_request, request_kind, small_server, SMALL_TENANT_COUNT),
+                partial(send_request, request_kind, large_server, large_count),
+            ]
+            (small_median, small_p99), (large_median, large_p99) = _time_alternately(calls, calls_per_round=200)
+            yield _build_time_ratio(
+                f"{request_kind}, median, {large_count} tenants / 1000", large_median, small_median, maximum=1.5
+            )
+            yield _build_time_ratio(
+                f"{request_kind}, 99th percentile, {large_count} tenants / 1000", large_p99, small_p99, maximum=3
+            )
 
 
 def _measure_moves(directory: Path, database_url: str) -> Iterator[Measurement]:
@@ -159,37 +175,37 @@ def _measure_moves(directory: Path, database_url: str) -> Iterator[Measurement]:
     with closing(Registry(open_registry(database_url))) as registry:
 
         def time_move(source: str, destination: str) -> float:
-            return time_call(partial(registry.move, _create_change(), [ResourcePath(source)], destination))
+            return time_call(partial(registry.move, _create_change_info(), [ResourcePath(source)], destination))
 
         for round_number, count in itertools.product(range(5), DATA_SOURCE_COUNTS):
             source, destination = f"source-{count}-{round_number}", f"destination-{count}-{round_number}"
             for tenant in (source, destination):
-                registry.put(_create_change(), tenant, None)
+                registry.put(_create_change_info(), tenant, None)
             environment_id = count + round_number
             data_sources = dict.fromkeys(f"data-source-{number}" for number in range(count))
-            registry.register(_create_change(), source, environment_id, data_sources)
+            registry.register(_create_change_info(), source, environment_id, data_sources)
             move_times[count] += [time_move(source, destination), time_move(destination, source)]
             # Once both tenants have the environment, a move merges the data sources.
-            registry.register(_create_change(), destination, environment_id, {"another": None})
+            registry.register(_create_change_info(), destination, environment_id, {"another": None})
             merge_times[count].append(time_move(source, destination))
     for name, times, maximum in (("move", move_times, 20), ("merge", merge_times, 35)):
-        small, large = (statistics.median(times[count]) for count in DATA_SOURCE_COUNTS)
-        yield _compare(f"{name}, 10,000 data sources / 10", large, small, maximum)
+        small_seconds, large_seconds = (statistics.median(times[count]) for count in DATA_SOURCE_COUNTS)
+        yield _build_time_ratio(f"{name}, 10,000 data sources / 10", large_seconds, small_seconds, maximum)
 
-    with _serve(directory, database_url) as server:
+    with _run_unthrottled_service(directory, database_url) as server:
 
         def get_move_action(count: int, _number: int) -> None:
             server.request("GET", build_move_url(ResourcePath(f"destination-{count}-0"), f"source-{count}-0"))
 
-        (small, _), (large, _) = _time_alternately(
-            [partial(get_move_action, count) for count in DATA_SOURCE_COUNTS], 100
+        (small_seconds, _), (large_seconds, _) = _time_alternately(
+            [partial(get_move_action, count) for count in DATA_SOURCE_COUNTS], calls_per_round=100
         )
-    yield _compare("move action, 10,000 data sources / 10", large, small, maximum=3)
+    yield _build_time_ratio("move action, 10,000 data sources / 10", large_seconds, small_seconds, maximum=3)
 
 
-def _compare(name: str, seconds: float, baseline: float, maximum: float) -> Measurement:
-    detail = f"{seconds * 1000:.2f} ms and {baseline * 1000:.2f} ms"
-    return Measurement(name, seconds / baseline, maximum=maximum, detail=detail)
+def _build_time_ratio(name: str, seconds: float, baseline_seconds: float, maximum: float) -> Measurement:
+    detail = f"{seconds * 1000:.2f} ms and {baseline_seconds * 1000:.2f} ms"
+    return Measurement(name, seconds / baseline_seconds, maximum=maximum, detail=detail)
 
 
 if __name__ == "__main__":

@@ -55,12 +55,12 @@ def measure_rates(workloads: Sequence[Workload], seconds: float, rounds: int) ->
     Raises ``RuntimeError`` if a response is not 2xx.
     """
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as executor:
-        return executor.submit(_run_rounds, workloads, seconds, rounds).result()
+        return executor.submit(_measure_rates_in_turn, workloads, seconds, rounds).result()
 
 
-def _run_rounds(workloads: Sequence[Workload], seconds: float, rounds: int) -> list[list[float]]:
+def _measure_rates_in_turn(workloads: Sequence[Workload], seconds: float, rounds: int) -> list[list[float]]:
     streams = [(workload.port, workload.generate_requests()) for workload in workloads]
-    rates_by_round = [[_run_slice(port, requests, seconds) for port, requests in streams] for _ in range(rounds)]
+    rates_by_round = [[_measure_rate(port, requests, seconds) for port, requests in streams] for _ in range(rounds)]
     return [list(rates) for rates in zip(*rates_by_round, strict=True)]
 
 
@@ -98,10 +98,10 @@ class _Connection:
         return self._remaining_bytes <= 0
 
 
-def _run_slice(port: int, requests: Iterator[bytes], seconds: float) -> float:
+def _measure_rate(port: int, requests: Iterator[bytes], seconds: float) -> float:
     """Keep ``CONNECTIONS`` requests in flight for ``seconds``, and return the responses per second."""
 
-    def connect() -> None:
+    def connect_and_send() -> None:
         connection = _Connection(port)
         connection.send(next(requests))
         selector.register(connection.socket, selectors.EVENT_READ, connection)
@@ -110,7 +110,7 @@ def _run_slice(port: int, requests: Iterator[bytes], seconds: float) -> float:
     response_count = 0
     with selectors.DefaultSelector() as selector:
         for _ in range(CONNECTIONS):
-            connect()
+            connect_and_send()
         while selector.get_map():
             events = selector.select(TIMEOUT_SECONDS)
             if not events:
@@ -127,5 +127,5 @@ def _run_slice(port: int, requests: Iterator[bytes], seconds: float) -> float:
                 selector.unregister(connection.socket)
                 connection.socket.close()
                 if has_time_left:
-                    connect()
+                    connect_and_send()
     return response_count / (time.monotonic() - start)

@@ -68,7 +68,8 @@ class Server:
 
 
 @contextmanager
-def _serve(*arguments: str | Path, environ: Mapping[str, str] | None = None) -> Iterator[int]:
+def _run_serve_command(*arguments: str | Path, environ: Mapping[str, str] | None = None) -> Iterator[int]:
+    """Run ``configdb-sync serve`` for the duration of the block, and yield the port that it listens on."""
     with subprocess.Popen([*CLI, "serve", *arguments], stdout=subprocess.PIPE, text=True, env=environ) as process:
         try:
             assert process.stdout is not None
@@ -81,17 +82,19 @@ def _serve(*arguments: str | Path, environ: Mapping[str, str] | None = None) -> 
 
 
 @contextmanager
-def run_configdb(state: Path, *options: str) -> Iterator[Server]:
+def run_configdb(state_dir: Path, *options: str) -> Iterator[Server]:
     """Run ``serve configdb`` on a state directory."""
-    with _serve("configdb", "--state", state, "--listen", "127.0.0.1:0", *options) as port:
-        yield Server(port, state / "configdb.token")
+    with _run_serve_command("configdb", "--state", state_dir, "--listen", "127.0.0.1:0", *options) as port:
+        yield Server(port, state_dir / "configdb.token")
 
 
 @contextmanager
-def run_tenant_service(state: Path, *options: str, environ: Mapping[str, str] | None = None) -> Iterator[Server]:
+def run_tenant_service(state_dir: Path, *options: str, environ: Mapping[str, str] | None = None) -> Iterator[Server]:
     """Run ``serve tenants`` on a state directory."""
-    with _serve("tenants", "--state", state, "--admin", "127.0.0.1:0", *options, environ=environ) as port:
-        yield Server(port, state / "tenants.token")
+    with _run_serve_command(
+        "tenants", "--state", state_dir, "--admin", "127.0.0.1:0", *options, environ=environ
+    ) as port:
+        yield Server(port, state_dir / "tenants.token")
 
 
 @contextmanager

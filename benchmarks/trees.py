@@ -52,45 +52,49 @@ def write_environment(
     ``listed_nodes`` is the number of nodes that the files mention, which determines their size. The default is all.
     """
     listed_nodes = listed_nodes or node_count
-    cluster_blocks = _YamlBlocks(_build_cluster(listed_nodes, environment_id))
-    nodes_yaml = _dump({"nodes": _build_node_list(listed_nodes)})
+    cluster_blocks = _YamlBlocks(_build_cluster_values(listed_nodes, environment_id))
+    nodes_yaml = _dump_yaml({"nodes": _build_node_list(listed_nodes)})
     for node_id in range(1, node_count + 1):
         _write_node(root / f"node-{node_id}", environment_id, cluster_blocks, nodes_yaml, layout)
 
 
 def build_astute_yaml(node_count: int, node_id: int, environment_id: int) -> str:
     """Return the content of ``astute.yaml`` of one node of an environment."""
-    return _YamlBlocks(_build_cluster(node_count, environment_id)).render(_build_node(node_id))
+    return _YamlBlocks(_build_cluster_values(node_count, environment_id)).render(_build_node_values(node_id))
 
 
 class _YamlBlocks:
     """The YAML text of each top-level key, so that keys shared by all nodes are dumped only once."""
 
     def __init__(self, values: Mapping[str, Any]) -> None:
-        self._blocks = {key: _dump({key: value}) for key, value in values.items()}
+        self._blocks = {key: _dump_yaml({key: value}) for key, value in values.items()}
 
     def render(self, values: Mapping[str, Any]) -> str:
-        blocks = self._blocks | {key: _dump({key: value}) for key, value in values.items()}
+        """Return a YAML document with the shared keys and ``values``, sorted by key."""
+        blocks = self._blocks | {key: _dump_yaml({key: value}) for key, value in values.items()}
         return "---\n" + "".join(blocks[key] for key in sorted(blocks))
 
 
-def _write_node(node: Path, environment_id: int, cluster_blocks: _YamlBlocks, nodes_yaml: str, layout: Layout) -> None:
-    node_id = int(node.name.removeprefix("node-"))
-    hiera = node / "etc/hiera"
-    hiera.mkdir(parents=True)
+def _write_node(
+    node_dir: Path, environment_id: int, cluster_blocks: _YamlBlocks, nodes_yaml: str, layout: Layout
+) -> None:
+    node_id = int(node_dir.name.removeprefix("node-"))
+    hiera_dir = node_dir / "etc/hiera"
+    hiera_dir.mkdir(parents=True)
     if layout == "fuel9":
-        (node / "etc/astute.yaml").write_text(cluster_blocks.render(_build_node(node_id)), encoding="utf-8")
-        (hiera / "astute.yaml").symlink_to("../astute.yaml")
+        (node_dir / "etc/astute.yaml").write_text(cluster_blocks.render(_build_node_values(node_id)), encoding="utf-8")
+        (hiera_dir / "astute.yaml").symlink_to("../astute.yaml")
     else:
-        (hiera / "cluster.yaml").write_text(cluster_blocks.render({}), encoding="utf-8")
-        (hiera / "node.yaml").write_text(_YamlBlocks(_build_node(node_id)).render({}), encoding="utf-8")
-    (hiera / "nodes.yaml").write_text(nodes_yaml, encoding="utf-8")
+        (hiera_dir / "cluster.yaml").write_text(cluster_blocks.render({}), encoding="utf-8")
+        (hiera_dir / "node.yaml").write_text(_YamlBlocks(_build_node_values(node_id)).render({}), encoding="utf-8")
+    (hiera_dir / "nodes.yaml").write_text(nodes_yaml, encoding="utf-8")
     for path, values in _generate_small_files(node_id, environment_id):
-        (hiera / path).parent.mkdir(parents=True, exist_ok=True)
-        (hiera / path).write_text(_dump(values), encoding="utf-8")
+        (hiera_dir / path).parent.mkdir(parents=True, exist_ok=True)
+        (hiera_dir / path).write_text(_dump_yaml(values), encoding="utf-8")
 
 
 def _generate_small_files(node_id: int, environment_id: int) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yield the path below ``/etc/hiera`` and the values of each of a node's smaller files."""
     yield "globals.yaml", _build_globals(node_id)
     yield "deleted_nodes.yaml", {"deleted_nodes": []}
     yield (
@@ -115,7 +119,7 @@ class _Dumper(yaml.CSafeDumper):
         return True
 
 
-def _dump(values: Mapping[str, Any]) -> str:
+def _dump_yaml(values: Mapping[str, Any]) -> str:
     return yaml.dump(dict(values), Dumper=_Dumper, default_flow_style=False, allow_unicode=True)
 
 
@@ -187,7 +191,7 @@ def _build_node_list(node_count: int) -> list[dict[str, Any]]:
     ]
 
 
-def _build_service(name: str) -> dict[str, Any]:
+def _build_service_settings(name: str) -> dict[str, Any]:
     restriction = {"condition": f"settings:additional_components.{name}.value == false", "action": "hide"}
     return {
         "db_password": _derive_password(name, "db"),
@@ -205,16 +209,25 @@ def _build_service(name: str) -> dict[str, Any]:
 
 
 def _build_repositories() -> list[dict[str, Any]]:
-    base = "http://10.20.0.2:8080"
-    ubuntu = [
-        (f"ubuntu{part}", None, "main universe multiverse", f"trusty{part}") for part in ("", "-updates", "-security")
+    base_url = "http://10.20.0.2:8080"
+    ubuntu_repos = [
+        (f"ubuntu{suffix}", None, "main universe multiverse", f"trusty{suffix}")
+        for suffix in ("", "-updates", "-security")
     ]
-    mos = [
-        (f"mos{part}", 1050, "main restricted", f"mos9.0{part}") for part in ("", "-updates", "-security", "-holdback")
+    mos_repos = [
+        (f"mos{suffix}", 1050, "main restricted", f"mos9.0{suffix}")
+        for suffix in ("", "-updates", "-security", "-holdback")
     ]
     return [
-        {"name": name, "priority": priority, "section": section, "suite": suite, "type": "deb", "uri": f"{base}/{name}"}
-        for name, priority, section, suite in (*ubuntu, *mos)
+        {
+            "name": name,
+            "priority": priority,
+            "section": section,
+            "suite": suite,
+            "type": "deb",
+            "uri": f"{base_url}/{name}",
+        }
+        for name, priority, section, suite in (*ubuntu_repos, *mos_repos)
     ]
 
 
@@ -228,9 +241,9 @@ def _build_vip(index: int) -> dict[str, Any]:
     return {"ipaddr": address, "is_user_defined": False, "namespace": "haproxy", "network_role": "mgmt/vip"}
 
 
-def _build_cluster(node_count: int, environment_id: int) -> dict[str, Any]:
+def _build_cluster_values(node_count: int, environment_id: int) -> dict[str, Any]:
     vips = ("management", "public", "vrouter", "vrouter_pub", "murano", "baremetal")
-    values: dict[str, Any] = {name: _build_service(name) for name in (*SERVICES, *MORE_SERVICES)}
+    values: dict[str, Any] = {name: _build_service_settings(name) for name in (*SERVICES, *MORE_SERVICES)}
     values |= {
         "access": {
             "email": "admin@localhost",
@@ -360,7 +373,7 @@ def _build_network_scheme(node_id: int) -> dict[str, Any]:
 
 
 def _build_volumes(node_id: int) -> list[dict[str, Any]]:
-    parts = [
+    partitions = [
         {"size": 300, "type": "boot"},
         {"file_system": "ext2", "mount": "/boot", "name": "Boot", "size": 200, "type": "raid"},
         {"size": 0, "type": "lvm_meta_pool"},
@@ -378,7 +391,7 @@ def _build_volumes(node_id: int) -> list[dict[str, Any]]:
             "name": f"vd{disk}",
             "size": 102400,
             "type": "disk",
-            "volumes": parts,
+            "volumes": partitions,
         }
         for disk in "abcd"
     ]
@@ -386,7 +399,7 @@ def _build_volumes(node_id: int) -> list[dict[str, Any]]:
     return [*disks, {"id": "os", "label": "Base System", "min_size": 52000, "type": "vg", "volumes": [root]}]
 
 
-def _build_node(node_id: int) -> dict[str, Any]:
+def _build_node_values(node_id: int) -> dict[str, Any]:
     return {
         "fqdn": _format_fqdn(node_id),
         "last_controller": "node-3",
@@ -405,7 +418,7 @@ def _build_node(node_id: int) -> dict[str, Any]:
 
 
 def _build_globals(node_id: int) -> dict[str, Any]:
-    values: dict[str, Any] = {f"{name}_hash": _build_service(name) for name in SERVICES}
+    values: dict[str, Any] = {f"{name}_hash": _build_service_settings(name) for name in SERVICES}
     return values | {
         "amqp_hosts": ",".join(f"{_format_address('management', controller)}:5673" for controller in (1, 2, 3)),
         "controller_nodes": [node for node in _build_node_list(3) if "controller" in node["role"]],

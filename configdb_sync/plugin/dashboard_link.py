@@ -18,21 +18,21 @@ def build_page_url(base_url: str, env: int) -> str:
     return f"{base_url.rstrip('/')}/status/environments/{env}"
 
 
-def update_link(client: NailgunClient, env: int, base: str | None, findings: int | None = None) -> bool:
-    """Point the dashboard link at the service at ``base``, or remove the link if ``base`` is None.
+def update_link(client: NailgunClient, env: int, base_url: str | None, finding_count: int | None = None) -> bool:
+    """Point the dashboard link at the service at ``base_url``, or remove the link if ``base_url`` is None.
 
-    ``findings`` is the number of open findings to mention in the description; None keeps the description. Returns
+    ``finding_count`` is the number of open findings to mention in the description; None keeps the description. Returns
     whether anything changed. Raises ``NailgunError``, ``AccessError`` or ``EnvironmentMismatchError``.
     """
     links = [link for link in client.list_links(env) if link.title == TITLE]
     current_link = None
     is_updated = False
-    if base is not None:
-        url = build_page_url(base, env)
+    if base_url is not None:
+        url = build_page_url(base_url, env)
         current_link = next((link for link in links if link.url == url), links[0] if links else None)
-        description = DESCRIPTION if current_link is None or findings == 0 else current_link.description
-        if findings:
-            description = f"{DESCRIPTION}. {findings} open finding{'s' if findings > 1 else ''}"
+        description = DESCRIPTION if current_link is None or finding_count == 0 else current_link.description
+        if finding_count:
+            description = f"{DESCRIPTION}. {finding_count} open finding{'s' if finding_count > 1 else ''}"
         desired_link = PluginLink(TITLE, url, description, None if current_link is None else current_link.id)
         if desired_link != current_link:
             client.put_link(env, desired_link)

@@ -68,13 +68,13 @@ class Master:
         path = self.find_environment_file(env)
         if path is None:
             return None, None
-        cluster = _read_yaml_keys(path, _ENVIRONMENT_KEYS)
-        address = parse_optional_setting(str(path), cluster, "master_ip", parse_string)
-        section = _get_mapping(path, cluster, PLUGIN_NAME)
-        if not _is_enabled(path, cluster):
-            return None, address
+        deployment_data = _read_yaml_keys(path, _ENVIRONMENT_KEYS)
+        master_ip = parse_optional_setting(str(path), deployment_data, "master_ip", parse_string)
+        section = _get_mapping(path, deployment_data, PLUGIN_NAME)
+        if not _is_plugin_enabled(path, deployment_data):
+            return None, master_ip
         metadata = _get_mapping(path, section, "metadata")
-        return PluginSection(f"{path} ({PLUGIN_NAME})", section, metadata, address), address
+        return PluginSection(f"{path} ({PLUGIN_NAME})", section, metadata, master_ip), master_ip
 
     def list_node_ids(self, env: int) -> frozenset[str] | None:
         """Return the IDs of an environment's nodes as of its latest deployment, or None if they are not on file.
@@ -85,7 +85,7 @@ class Master:
         if path is None or "nodes" not in (data := _read_yaml_keys(path, ("nodes",))):
             return None
         # A node has one row for each of its roles.
-        return frozenset(str(row["uid"]) for row in _get_rows(path, data, "nodes") if "uid" in row)
+        return frozenset(str(row["uid"]) for row in _get_list_of_mappings(path, data, "nodes") if "uid" in row)
 
     def find_hosts(self, nailgun_url: str | None) -> frozenset[str]:
         """Return the Fuel master's host names and addresses, from ``nailgun_url`` and its own configuration."""
@@ -94,29 +94,29 @@ class Master:
         # Other machines do not have this file, and only root may read it.
         with suppress(SettingsError):
             config = _read_yaml_keys(path, ("ADMIN_NETWORK", "HOSTNAME", "DNS_DOMAIN"))
-            if address := _get_mapping(path, config, "ADMIN_NETWORK").get("ipaddress"):
+            if admin_ip := _get_mapping(path, config, "ADMIN_NETWORK").get("ipaddress"):
                 hostname = config.get("HOSTNAME", "")
-                hosts += [address, hostname, f"{hostname}.{config.get('DNS_DOMAIN')}", "localhost", "127.0.0.1", "::1"]
+                hosts += [admin_ip, hostname, f"{hostname}.{config.get('DNS_DOMAIN')}", "localhost", "127.0.0.1", "::1"]
         return frozenset(str(host).lower() for host in hosts if host)
 
-    def find_plugin_directory(self, package: Path) -> Path | None:
-        """Return the directory of the installed plugin that contains ``package``, or else of the newest version."""
-        plugins = self.root / "var/www/nailgun/plugins"
-        if package.parent.parent == plugins:
-            return package.parent
-        return max(plugins.glob(f"{PLUGIN_NAME}-*"), key=_parse_version, default=None)
+    def find_plugin_directory(self, package_dir: Path) -> Path | None:
+        """Return the directory of the installed plugin that contains ``package_dir``, or else of the newest version."""
+        plugins_dir = self.root / "var/www/nailgun/plugins"
+        if package_dir.parent.parent == plugins_dir:
+            return package_dir.parent
+        return max(plugins_dir.glob(f"{PLUGIN_NAME}-*"), key=_parse_version, default=None)
 
     def read_defaults(self, directory: Path) -> PluginSection:
         """Return the defaults in a plugin directory's ``environment_config.yaml``. Raises ``SettingsError``."""
         path = directory / "environment_config.yaml"
         attributes = _get_mapping(path, _read_yaml_keys(path, ("attributes",)), "attributes")
         if not attributes:
-            raise SettingsError(f"{path} has no attributes", hint="reinstall the plugin")
+            raise SettingsError(f"{path} has no 'attributes' section", hint="reinstall the plugin")
         values = {name: _get_mapping(path, attributes, name).get("value") for name in attributes if name != "metadata"}
         return PluginSection(str(path), values, _get_mapping(path, attributes, "metadata"))
 
 
-def _is_enabled(path: Path, data: Mapping[str, Any]) -> bool:
+def _is_plugin_enabled(path: Path, data: Mapping[str, Any]) -> bool:
     """Return whether an environment's deployment data has the plugin enabled.
 
     Nailgun lists the enabled plugins in ``plugins``. The ``metadata.enabled`` flag is unreliable, because
@@ -125,16 +125,17 @@ def _is_enabled(path: Path, data: Mapping[str, Any]) -> bool:
     if data.get(PLUGIN_NAME) is None:
         return False
     if "plugins" in data:
-        return any(plugin.get("name") == PLUGIN_NAME for plugin in _get_rows(path, data, "plugins"))
+        return any(plugin.get("name") == PLUGIN_NAME for plugin in _get_list_of_mappings(path, data, "plugins"))
     metadata = _get_mapping(path, data[PLUGIN_NAME], "metadata")
     return parse_optional_setting(str(path), metadata, "enabled", parse_bool) is not False
 
 
-def _get_rows(path: Path, data: Mapping[str, Any], key: str) -> list[Mapping[str, Any]]:
+def _get_list_of_mappings(path: Path, data: Mapping[str, Any], key: str) -> list[Mapping[str, Any]]:
+    """Return ``data[key]``. Raises ``SettingsError``, naming the file ``path``, unless it is a list of mappings."""
     rows = data[key]
     if not isinstance(rows, list) or not all(isinstance(row, dict) for row in rows):
         raise SettingsError(
-            f"{path}: {key} is not a list of mappings", hint="redeploy the environment so that Fuel rewrites the file"
+            f"{path}: '{key}' is not a list of mappings", hint="redeploy the environment so that Fuel rewrites the file"
         )
     return rows
 
@@ -147,11 +148,11 @@ def _read_yaml_keys(path: Path, keys: tuple[str, ...]) -> Mapping[str, Any]:
         raise SettingsError(f"{path} cannot be read: {type(error).__name__}", hint="run as root") from None
     try:
         # The file describes every node, so try to parse only the few blocks that are needed.
-        return _ensure_mapping(yaml.load("".join(_extract_blocks(content, keys)), Loader=_YAML_LOADER))  # noqa: S506
+        return _as_mapping_or_empty(yaml.load("".join(_extract_top_level_blocks(content, keys)), Loader=_YAML_LOADER))  # noqa: S506
     except (yaml.YAMLError, ValueError):
         pass
     try:
-        return _ensure_mapping(yaml.load(content, Loader=_YAML_LOADER))  # noqa: S506
+        return _as_mapping_or_empty(yaml.load(content, Loader=_YAML_LOADER))  # noqa: S506
     except (yaml.YAMLError, ValueError) as error:
         mark = getattr(error, "problem_mark", None)
         location = f" at line {mark.line + 1}" if mark else ""
@@ -160,15 +161,17 @@ def _read_yaml_keys(path: Path, keys: tuple[str, ...]) -> Mapping[str, Any]:
         ) from None
 
 
-def _get_mapping(path: Path, parent: Mapping[str, Any], name: str) -> Mapping[str, Any]:
-    """Return the mapping stored under ``name``, or an empty one if the key is missing."""
-    mapping = parent.get(name)
+def _get_mapping(path: Path, parent: Mapping[str, Any], key: str) -> Mapping[str, Any]:
+    """Return the mapping stored under ``key``, or an empty one if the key is missing."""
+    mapping = parent.get(key)
     if mapping is not None and not isinstance(mapping, dict):
-        raise SettingsError(f"{path}: {name} is not a mapping", hint=f"write indented `name: value` lines below {name}")
+        raise SettingsError(
+            f"{path}: '{key}' is not a mapping", hint=f"write indented `name: value` lines below '{key}'"
+        )
     return mapping or {}
 
 
-def _extract_blocks(text: str, keys: tuple[str, ...]) -> list[str]:
+def _extract_top_level_blocks(text: str, keys: tuple[str, ...]) -> list[str]:
     """Return the YAML text of the given top-level keys, each with its nested lines, without parsing the rest."""
     return [
         match[0]
@@ -179,11 +182,12 @@ def _extract_blocks(text: str, keys: tuple[str, ...]) -> list[str]:
     ]
 
 
-def _ensure_mapping(value: Any) -> Mapping[str, Any]:
+def _as_mapping_or_empty(value: Any) -> Mapping[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
 def _parse_version(directory: Path) -> list[int]:
+    """Return the numbers in a plugin directory's name, such as ``[0, 10]`` for ``configdb-sync-0.10``."""
     return [int(number) for number in re.findall(r"\d+", directory.name)]
 
 
@@ -212,11 +216,11 @@ def build_layer(
     ``origin`` names the layer in errors. ``master_ip`` is the default host of Keystone and Nailgun. Raises
     ``SettingsError`` for an invalid attribute; the settings themselves are validated when the layers are read.
     """
-    read = partial(parse_optional_setting, origin)
-    verify_tls = read(attributes, "verify_tls", parsers.parse_bool)
+    parse_optional = partial(parse_optional_setting, origin)
+    verify_tls = parse_optional(attributes, "verify_tls", parsers.parse_bool)
     fields: dict[str, Any] = {
         "configdb": _parse_configdb(origin, attributes),
-        "configdb_ca": read(attributes, "ca_file", parsers.parse_string),
+        "configdb_ca": parse_optional(attributes, "ca_file", parsers.parse_string),
         "failure_policy": _parse_failure_policy(origin, attributes),
         # These have the same names as the settings, and are validated with them.
         **{name: attributes.get(name) for name in ("tenant", "parallel", "unsafe_share", "page_url")},
@@ -224,15 +228,16 @@ def build_layer(
         "writable": _parse_metadata_list(origin, metadata, "writable", parsers.parse_writable_paths),
     }
     login = {
-        variable: read(attributes, name, parsers.get_login_parser(variable.removeprefix("OS_").lower()))
+        variable: parse_optional(attributes, name, parsers.get_login_parser(variable.removeprefix("OS_").lower()))
         for name, variable in _LOGIN_VARIABLES.items()
     }
-    login["OS_INTERFACE"] = read(metadata, "interface", parsers.parse_string)
+    login["OS_INTERFACE"] = parse_optional(metadata, "interface", parsers.parse_string)
     if verify_tls is False:
         fields["configdb_insecure"] = True
         login["OS_INSECURE"] = "true"
     ports = {
-        name: read(metadata, f"{name}_port", parsers.create_int_parser(1, 65535)) for name in ("nailgun", "keystone")
+        name: parse_optional(metadata, f"{name}_port", parsers.create_int_parser(1, 65535))
+        for name in ("nailgun", "keystone")
     }
     if master_ip is not None:
         host = parse_setting(origin, "master_ip", master_ip, parsers.parse_host)
@@ -246,22 +251,26 @@ def build_layer(
 
 
 def _parse_configdb(origin: str, attributes: Mapping[str, Any]) -> str | None:
+    """Return the value of the ``configdb`` setting: the choice in the Fuel UI, or the URL if that choice is ``url``."""
     choice = parse_optional_setting(origin, attributes, "configdb", parsers.parse_string)
     if choice != "url":
         return choice
     url = parse_optional_setting(origin, attributes, "configdb_url", parsers.parse_url)
     if url is None:
-        raise SettingsError(f"{origin}: configdb is 'url', but configdb_url is empty", hint="enter ConfigDB's address")
+        raise SettingsError(
+            f"{origin}: 'configdb' is set to 'url', but 'configdb_url' is empty", hint="enter ConfigDB's address"
+        )
     return url
 
 
 def _parse_failure_policy(origin: str, attributes: Mapping[str, Any]) -> tuple[str, ...] | None:
+    """Return the kinds of failure that stop a deployment, or None if the attributes have no such checkboxes."""
     if _FAILURE_POLICY_ATTRIBUTES.keys().isdisjoint(attributes):
         return None
     failure_kinds = [
-        name
-        for field, name in _FAILURE_POLICY_ATTRIBUTES.items()
-        if parse_optional_setting(origin, attributes, field, parsers.parse_bool)
+        failure_kind
+        for attribute, failure_kind in _FAILURE_POLICY_ATTRIBUTES.items()
+        if parse_optional_setting(origin, attributes, attribute, parsers.parse_bool)
     ]
     return tuple(failure_kinds) or ("none",)
 
@@ -273,7 +282,7 @@ def _parse_metadata_list(
     if value is None or value == []:
         return ()
     if not isinstance(value, list):
-        raise SettingsError(f"{origin}: metadata.{name} is not a list", hint=f"write `{name}: [..., ...]`")
+        raise SettingsError(f"{origin}: 'metadata.{name}' is not a list", hint=f"write `{name}: [..., ...]`")
     return parse_setting(origin, f"metadata.{name}", value, parse)
 
 
@@ -282,23 +291,28 @@ NailgunSectionFetcher = Callable[[Sequence[SettingsLayer]], "PluginSection | Non
 
 
 def load_plugin_layers(
-    master: Master, package: Path, env: int, *, staged: bool, fetch_from_nailgun: NailgunSectionFetcher | None = None
+    master: Master,
+    package_dir: Path,
+    env: int,
+    *,
+    staged: bool,
+    fetch_from_nailgun: NailgunSectionFetcher | None = None,
 ) -> tuple[SettingsLayer, ...]:
     """Return the plugin's settings layers for an environment, highest priority first. Empty if the plugin is disabled.
 
     During a deployment (``staged``) the environment's file wins, because the deployment uses it. Otherwise Nailgun's
     newer settings win if Nailgun is reachable. The plugin's defaults come last. Raises ``SettingsError``.
     """
-    section, address = master.read_environment(env)
+    section, master_ip = master.read_environment(env)
     if section is None and not staged:
         return ()
-    file_layers = [] if section is None else [_build_section_layer(section, address)]
-    directory = master.find_plugin_directory(package)
-    default_layers = [] if directory is None else [_build_section_layer(master.read_defaults(directory), address)]
+    file_layers = [] if section is None else [_build_section_layer(section, master_ip)]
+    plugin_dir = master.find_plugin_directory(package_dir)
+    default_layers = [] if plugin_dir is None else [_build_section_layer(master.read_defaults(plugin_dir), master_ip)]
     nailgun_layers = []
     if fetch_from_nailgun is not None and not (staged and file_layers):
         fetched_section = fetch_from_nailgun([*file_layers, *default_layers])
-        nailgun_layers = [] if fetched_section is None else [_build_section_layer(fetched_section, address)]
+        nailgun_layers = [] if fetched_section is None else [_build_section_layer(fetched_section, master_ip)]
     return (
         (*file_layers, *nailgun_layers, *default_layers) if staged else (*nailgun_layers, *file_layers, *default_layers)
     )
@@ -326,5 +340,5 @@ def drop_nailgun_without_login(settings: Settings, layers: Sequence[SettingsLaye
     return dataclasses.replace(settings, nailgun=None, origins=origins)
 
 
-def _build_section_layer(section: PluginSection, address: str | None) -> SettingsLayer:
-    return build_layer(section.origin, section.attributes, section.metadata, section.master_ip or address)
+def _build_section_layer(section: PluginSection, master_ip: str | None) -> SettingsLayer:
+    return build_layer(section.origin, section.attributes, section.metadata, section.master_ip or master_ip)

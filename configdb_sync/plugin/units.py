@@ -34,8 +34,8 @@ def render_service_drop_in(service: str, directories: Iterable[Path]) -> str | N
 
     Raises ``ValueError`` for a path that cannot be written in a unit file.
     """
-    allowed = WRITABLE_DIRECTORIES[service]
-    extra_paths = sorted({str(path) for path in directories if not any(map(path.is_relative_to, allowed))})
+    default_directories = WRITABLE_DIRECTORIES[service]
+    extra_paths = sorted({str(path) for path in directories if not any(map(path.is_relative_to, default_directories))})
     if any(character < " " or character in '"\\' for path in extra_paths for character in path):
         raise ValueError("the path contains a control character, a quote or a backslash")
     if not extra_paths:
@@ -44,23 +44,23 @@ def render_service_drop_in(service: str, directories: Iterable[Path]) -> str | N
     return f"# Written by `configdb-sync admin services apply`.\n[Service]\nReadWritePaths={quoted_paths}\n"
 
 
-def render_timer_drop_in(seconds: float) -> str:
+def render_timer_drop_in(interval_seconds: float) -> str:
     """Return the drop-in that sets the time from the end of one run of the service to the start of the next."""
     # An empty assignment resets all inherited timers, in every systemd version.
     return (
         "# Written by `configdb-sync admin services apply`.\n"
-        f"[Timer]\nOnActiveSec=\nOnActiveSec=60\nOnUnitInactiveSec={seconds:.0f}\n"
+        f"[Timer]\nOnActiveSec=\nOnActiveSec=60\nOnUnitInactiveSec={interval_seconds:.0f}\n"
     )
 
 
-def compute_fingerprint(key: bytes, config: Mapping[str, Any], contents: Mapping[str, bytes]) -> str:
+def compute_fingerprint(secret_key: bytes, config: Mapping[str, Any], file_contents: Mapping[str, bytes]) -> str:
     """Return a digest of a service's configuration and of the contents of the files that it refers to.
 
     The digest is keyed with a secret, because a password could be guessed from a plain hash.
     """
-    files = {name: hashlib.sha256(content).hexdigest() for name, content in contents.items()}
-    body = json.dumps([config, files], sort_keys=True, default=str)
-    return hmac.new(key, body.encode("utf-8", "surrogatepass"), hashlib.sha256).hexdigest()
+    file_digests = {name: hashlib.sha256(content).hexdigest() for name, content in file_contents.items()}
+    body = json.dumps([config, file_digests], sort_keys=True, default=str)
+    return hmac.new(secret_key, body.encode("utf-8", "surrogatepass"), hashlib.sha256).hexdigest()
 
 
 @dataclass(frozen=True)

@@ -57,7 +57,7 @@ class Master:
 
     def run(self, *arguments: str) -> str:
         """Run a command and return its output. Raises ``CheckError``, without the output: it may hold passwords."""
-        name = " ".join(arguments[:2])
+        command_name = " ".join(arguments[:2])
         try:
             process = subprocess.run(
                 [*self.ssh, shlex.join(arguments)],
@@ -72,17 +72,19 @@ class Master:
         except OSError as error:
             raise CheckError(f"cannot run {self.ssh[0]}: {error.strerror}; check --ssh") from None
         except subprocess.TimeoutExpired:
-            raise CheckError(f"`{name}` did not finish on the master in {COMMAND_SECONDS} s") from None
+            raise CheckError(f"`{command_name}` did not finish on the master in {COMMAND_SECONDS} s") from None
         if process.returncode:
-            raise CheckError(f"`{name}` exited with {process.returncode} on the master: {process.stderr.strip()}")
+            raise CheckError(
+                f"`{command_name}` exited with {process.returncode} on the master: {process.stderr.strip()}"
+            )
         return process.stdout
 
     def read_files(self, node: JSONObject) -> dict[str, JSONObject]:
         """Return a node's parsed Hiera files, by path below ``/etc/hiera``."""
         command = shlex.join(["ruby", "-ryaml", "-rjson", "-e", "; ".join(_DUMP_FILES.strip().splitlines())])
         # mco takes only one line as an argument. Without a method it would read the nodes from its standard input.
-        target = ("--json", "--disc-method", "mc", "-I", str(node["id"]))
-        output = self.run("mco", "rpc", *target, "execute_shell_command", "execute", f"cmd={command}")
+        target_options = ("--json", "--disc-method", "mc", "-I", str(node["id"]))
+        output = self.run("mco", "rpc", *target_options, "execute_shell_command", "execute", f"cmd={command}")
         try:
             (reply,) = json.loads(output)
             return dict(json.loads(reply["data"]["stdout"]))
@@ -91,8 +93,15 @@ class Master:
 
     def read_effective_data(self, node: JSONObject, data_source: str) -> JSONObject:
         """Return the effective data of one of a node's data sources in ConfigDB."""
-        address = ("--env", str(node["cluster"]), "--level", f"nodes={node['id']}", "--data-source", data_source)
-        return dict(json.loads(self.run(PLUGIN, "config", "get", *address, "--format", "json")))
+        document_options = (
+            "--env",
+            str(node["cluster"]),
+            "--level",
+            f"nodes={node['id']}",
+            "--data-source",
+            data_source,
+        )
+        return dict(json.loads(self.run(PLUGIN, "config", "get", *document_options, "--format", "json")))
 
 
 class PinnedAdapter(HTTPAdapter):
@@ -198,12 +207,12 @@ class Nailgun:
 def get_data_source(path: str, fqdn: str) -> str:
     """Return the data source of a file below ``/etc/hiera``, according to the plugin's default list."""
     name = path.removesuffix(".yaml")
-    per_node = {
+    per_node_data_sources = {
         f"override/node/{fqdn}": "override/node",
         f"override/configuration/{fqdn}": "override/configuration/node",
         f"override/{fqdn.partition('.')[0]}": "override/hostname",
     }
-    return per_node.get(name, name)
+    return per_node_data_sources.get(name, name)
 
 
 def find_differing_keys(left: Mapping[str, Any], right: Mapping[str, Any]) -> list[str]:
@@ -237,21 +246,21 @@ def check_nodes_match_configdb(master: Master, nodes: Sequence[JSONObject], over
 
 
 @contextmanager
-def set_override(master: Master, node: JSONObject) -> Iterator[str]:
+def temporary_override(master: Master, node: JSONObject) -> Iterator[str]:
     """Override a key of the node in ConfigDB and yield its value. On exit, remove it from ConfigDB and the node."""
     value = f"check-{secrets.token_hex(4)}"
     click.echo(f"Overriding {OVERRIDE_KEY} on node {node['id']} ...")
-    scope = ("--env", str(node["cluster"]), "--node", str(node["id"]))
+    scope_options = ("--env", str(node["cluster"]), "--node", str(node["id"]))
     options = ("--data-source", "globals", "--new-key", "--reason", "script/acceptance")
     try:
         # The command can fail after it has stored the rule.
-        master.run(PLUGIN, "override", "set", f"{OVERRIDE_KEY}={value}", *scope, *options)
+        master.run(PLUGIN, "override", "set", f"{OVERRIDE_KEY}={value}", *scope_options, *options)
         yield value
     finally:
         click.echo("Removing the override ...")
         try:
-            master.run(PLUGIN, "override", "unset", OVERRIDE_KEY, *scope)
-            master.run(PLUGIN, "sync", *scope, "--from", "mcollective")
+            master.run(PLUGIN, "override", "unset", OVERRIDE_KEY, *scope_options)
+            master.run(PLUGIN, "sync", *scope_options, "--from", "mcollective")
         except CheckError as error:
             # Raising would hide an earlier failure. If there was none, the last comparison finds what is left.
             error.show()
@@ -296,7 +305,7 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
         nailgun.enable_plugin(env)
     nodes = nailgun.deploy(env, timeout)
     check_nodes_match_configdb(master, nodes, {})
-    with set_override(master, nodes[-1]) as value:
+    with temporary_override(master, nodes[-1]) as value:
         check_nodes_match_configdb(master, nailgun.deploy(env, timeout), {nodes[-1]["id"]: value})
     check_nodes_match_configdb(master, nodes, {})
     click.echo("PASSED")

@@ -29,14 +29,14 @@ class BillError(Exception):
 
 
 @dataclass(frozen=True)
-class BillEntry:
-    """A bundled component. ``kind`` and ``qualifiers`` are the type and the qualifiers of its package URL."""
+class BundledComponent:
+    """A bundled component. ``package_type`` and ``qualifiers`` are the type and the qualifiers of its package URL."""
 
     name: str
     version: str | None
     license: str
-    texts: tuple[Path, ...]
-    kind: str = "generic"
+    license_files: tuple[Path, ...]
+    package_type: str = "generic"
     qualifiers: Mapping[str, str] = field(default_factory=dict)
 
     @property
@@ -50,43 +50,52 @@ def write(root: Path, runtime_packages: Iterable[Mapping[str, Any]] = ()) -> Non
 
     ``runtime_packages`` are the conda records of the packages in ``runtime/``. Raises ``BillError``.
     """
-    wheels = (entry for info in sorted(root.glob("vendor/*/*.dist-info")) for entry in describe_wheel(info))
-    entries = {
-        (entry.name, entry.version): entry for entry in (*wheels, *map(describe_conda_package, runtime_packages))
+    wheel_components = (
+        component
+        for dist_info in sorted(root.glob("vendor/*/*.dist-info"))
+        for component in iter_wheel_components(dist_info)
+    )
+    components = {
+        (component.name, component.version): component
+        for component in (*wheel_components, *map(build_conda_component, runtime_packages))
     }
-    for entry in entries.values():
-        if not entry.texts:
-            raise BillError(f"{entry.name} {entry.version or ''} lacks the text of its license, {entry.license}")
-        directory = root / LICENSE_DIRECTORY / entry.directory
+    for component in components.values():
+        if not component.license_files:
+            raise BillError(
+                f"{component.name} {component.version or ''} lacks the text of its license, {component.license}"
+            )
+        directory = root / LICENSE_DIRECTORY / component.directory
         directory.mkdir(parents=True)
-        for text in entry.texts:
-            shutil.copyfile(text, directory / text.name)
-    version = re.search(r"^version: '(.+)'$", (root / "metadata.yaml").read_text(encoding="utf-8"), flags=re.MULTILINE)
-    assert version
-    plugin = BillEntry("configdb-sync", version[1], "Apache-2.0", ())
-    (root / BILL).write_text(_render_cyclonedx(plugin, entries.values()), encoding="utf-8")
+        for license_file in component.license_files:
+            shutil.copyfile(license_file, directory / license_file.name)
+    version_match = re.search(
+        r"^version: '(.+)'$", (root / "metadata.yaml").read_text(encoding="utf-8"), flags=re.MULTILINE
+    )
+    assert version_match
+    plugin = BundledComponent("configdb-sync", version_match[1], "Apache-2.0", ())
+    (root / BILL).write_text(_render_cyclonedx(plugin, components.values()), encoding="utf-8")
 
 
-def describe_wheel(dist_info: Path) -> Iterator[BillEntry]:
-    """Yield the entry for an unpacked wheel, and those for the native libraries in it. Raises ``BillError``."""
+def iter_wheel_components(dist_info: Path) -> Iterator[BundledComponent]:
+    """Yield a component for an unpacked wheel, and one for each of the native libraries in it. Raises ``BillError``."""
     metadata = PathDistribution(dist_info).metadata
     classifiers = [line.rpartition(" :: ")[2] for line in metadata.get_all("Classifier", []) if "License ::" in line]
     declarations = [*metadata.get_all("License-Expression", []), *metadata.get_all("License", []), *classifiers]
     license_names = [text for text in declarations if text and "\n" not in text]
     if not license_names:
         raise BillError(f"{metadata['Name']} declares no license")
-    texts = tuple(
+    license_files = tuple(
         path for path in sorted(dist_info.rglob("*")) if path.is_file() and _LICENSE_FILE_NAME.search(path.name)
     )
     name = re.sub(r"[-_.]+", "-", metadata["Name"]).lower()
-    yield BillEntry(name, metadata["Version"], license_names[0], texts, "pypi")
+    yield BundledComponent(name, metadata["Version"], license_names[0], license_files, "pypi")
     versions = dict(_read_sbom_versions(dist_info / "sboms"))
-    yield from _describe_shared_objects(
+    yield from _iter_native_components(
         dist_info.parent.glob(f"{dist_info.name.partition('-')[0]}.libs/*.so*"), versions
     )
     for library in NATIVE_LIBRARIES:
         if name in library.get("wheels", ()):
-            yield _describe_library(library, versions.get(library.get("package", "")))
+            yield _build_native_component(library, versions.get(library.get("package", "")))
 
 
 def _read_sbom_versions(directory: Path) -> Iterator[tuple[str, str]]:
@@ -97,8 +106,8 @@ def _read_sbom_versions(directory: Path) -> Iterator[tuple[str, str]]:
                 yield component["name"], component["version"]
 
 
-def _describe_shared_objects(paths: Iterable[Path], versions: Mapping[str, str]) -> Iterator[BillEntry]:
-    """Yield the entries for files such as ``libpq-e9b5c9ac.so.5.18``. ``versions`` maps source packages to versions."""
+def _iter_native_components(paths: Iterable[Path], versions: Mapping[str, str]) -> Iterator[BundledComponent]:
+    """Yield the libraries in files like ``libpq-e9b5c9ac.so.5.18``. ``versions`` maps source packages to versions."""
     paths_by_library: dict[str, list[Path]] = {}
     for path in sorted(paths):
         name = re.sub(r"-[0-9a-f]{8}$", "", path.name.partition(".so")[0])
@@ -112,36 +121,38 @@ def _describe_shared_objects(paths: Iterable[Path], versions: Mapping[str, str])
             embedded_version = next((match[1].decode() for match in matches if match), None)
             file_version = files[0].name.partition(".so")[2].strip(".")
             version = versions.get(library.get("package", "")) or embedded_version or file_version or None
-            yield _describe_library(library, version)
+            yield _build_native_component(library, version)
 
 
-def describe_conda_package(record: Mapping[str, Any]) -> BillEntry:
-    """Return the entry for an installed conda package, given its record. Raises ``BillError``."""
+def build_conda_component(record: Mapping[str, Any]) -> BundledComponent:
+    """Return the component for an installed conda package, given its record. Raises ``BillError``."""
     name = record["name"]
     if not record.get("license"):
         raise BillError(f"{name} declares no license")
     if name in REPLACED_TEXTS:
-        texts = [NATIVE_TEXTS / REPLACED_TEXTS[name]]
+        license_files = [NATIVE_TEXTS / REPLACED_TEXTS[name]]
     else:
-        texts = [path for path in Path(record["extracted_package_dir"], "info/licenses").rglob("*") if path.is_file()]
+        license_files = [
+            path for path in Path(record["extracted_package_dir"], "info/licenses").rglob("*") if path.is_file()
+        ]
     if name == "python":
-        texts.append(NATIVE_TEXTS / "cpython.txt")  # adds the notices of the code that CPython incorporates
+        license_files.append(NATIVE_TEXTS / "cpython.txt")  # adds the notices of the code that CPython incorporates
     qualifiers = {
         "build": record["build"],
         "channel": conda_packages.CHANNEL,
         "subdir": record["subdir"],
         "checksum": f"sha256:{record['sha256']}",
     }
-    return BillEntry(name, record["version"], record["license"], tuple(texts), "conda", qualifiers)
+    return BundledComponent(name, record["version"], record["license"], tuple(license_files), "conda", qualifiers)
 
 
-def _describe_library(library: Mapping[str, Any], version: str | None) -> BillEntry:
-    return BillEntry(
+def _build_native_component(library: Mapping[str, Any], version: str | None) -> BundledComponent:
+    return BundledComponent(
         library["name"], version, library["license"], tuple(NATIVE_TEXTS / name for name in library["texts"])
     )
 
 
-def _render_cyclonedx(plugin: BillEntry, entries: Iterable[BillEntry]) -> str:
+def _render_cyclonedx(plugin: BundledComponent, components: Iterable[BundledComponent]) -> str:
     # These are build tools, which are installed on demand.
     from cyclonedx.contrib.license.factories import LicenseFactory
     from cyclonedx.model.bom import Bom
@@ -150,18 +161,20 @@ def _render_cyclonedx(plugin: BillEntry, entries: Iterable[BillEntry]) -> str:
     from cyclonedx.schema import OutputFormat, SchemaVersion
     from packageurl import PackageURL
 
-    def create_component(entry: BillEntry, kind: ComponentType = ComponentType.LIBRARY) -> Component:
-        url = PackageURL(entry.kind, None, entry.name, entry.version, dict(entry.qualifiers))
+    def convert_to_cyclonedx(
+        component: BundledComponent, component_type: ComponentType = ComponentType.LIBRARY
+    ) -> Component:
+        url = PackageURL(component.package_type, None, component.name, component.version, dict(component.qualifiers))
         return Component(
-            name=entry.name,
-            version=entry.version,
-            type=kind,
+            name=component.name,
+            version=component.version,
+            type=component_type,
             bom_ref=str(url),
             purl=url,
-            licenses=[LicenseFactory().make_from_string(entry.license)],
+            licenses=[LicenseFactory().make_from_string(component.license)],
         )
 
-    bom = Bom(components=map(create_component, entries))
-    bom.metadata.component = root_component = create_component(plugin, ComponentType.APPLICATION)
+    bom = Bom(components=map(convert_to_cyclonedx, components))
+    bom.metadata.component = root_component = convert_to_cyclonedx(plugin, ComponentType.APPLICATION)
     bom.register_dependency(root_component, bom.components)
     return str(make_outputter(bom, OutputFormat.JSON, SchemaVersion.V1_6).output_as_string(indent=2))

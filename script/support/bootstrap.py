@@ -43,7 +43,7 @@ def log(text: str) -> None:
     print(text, file=sys.stderr, flush=True)
 
 
-def run(command: Sequence[str | Path], *, quiet: bool = False) -> bool:
+def try_command(command: Sequence[str | Path], *, quiet: bool = False) -> bool:
     """Run a command with its output on standard error, and return whether it succeeded."""
     environ = {name: value for name, value in os.environ.items() if name not in IGNORED_PIP_VARIABLES}
     environ |= {"PIP_NO_INPUT": "1", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
@@ -57,17 +57,17 @@ def get_base_python() -> str:
     return str(getattr(sys, "_base_executable", None) or sys.executable)
 
 
-def hash_inputs(*parts: str | Path) -> str:
+def hash_inputs(*inputs: str | Path) -> str:
     hasher = hashlib.sha256()
-    for part in parts:
-        hasher.update(part.read_bytes() if isinstance(part, Path) else part.encode())
+    for text_or_path in inputs:
+        hasher.update(text_or_path.read_bytes() if isinstance(text_or_path, Path) else text_or_path.encode())
         hasher.update(b"\0")
     return hasher.hexdigest()
 
 
-def compute_stamps(kind: str) -> dict[str, str]:
+def compute_stamps(venv_kind: str) -> dict[str, str]:
     """Return the digests of an environment's inputs: interpreter and path, lock files, and ``pyproject.toml``."""
-    kinds = ("run",) if kind == "run" else ("run", "dev")
+    kinds = ("run",) if venv_kind == "run" else ("run", "dev")
     return {
         "base": hash_inputs(os.path.realpath(get_base_python()), sys.version, str(ROOT)),
         **{name: hash_inputs(ROOT / LOCKS[name]) for name in kinds},
@@ -75,35 +75,37 @@ def compute_stamps(kind: str) -> dict[str, str]:
     }
 
 
-def is_stamp_current(name: str, value: str) -> bool:
+def is_stamp_current(name: str, digest: str) -> bool:
+    """Return whether the stamp file ``name`` in ``.venv`` holds this digest of the environment's inputs."""
     try:
-        return (VENV / f"stamp-{name}").read_text() == value
+        return (VENV / f"stamp-{name}").read_text() == digest
     except OSError:
         return False
 
 
 def write_stamps(directory: Path, digests: Mapping[str, str]) -> None:
-    for name, value in digests.items():
-        (directory / f"stamp-{name}").write_text(value)
+    """Record the digests of an environment's inputs in it, so that later calls can skip the installation."""
+    for name, digest in digests.items():
+        (directory / f"stamp-{name}").write_text(digest)
 
 
-def get_python(directory: Path) -> Path:
-    return directory / "bin/python"
+def get_python(venv_dir: Path) -> Path:
+    return venv_dir / "bin/python"
 
 
 def is_venv_usable() -> bool:
-    return get_python(VENV).exists() and run([get_python(VENV), "-c", ""], quiet=True)
+    return get_python(VENV).exists() and try_command([get_python(VENV), "-c", ""], quiet=True)
 
 
-def is_up_to_date(kind: str) -> bool:
-    return all(is_stamp_current(name, value) for name, value in compute_stamps(kind).items()) and is_venv_usable()
+def is_up_to_date(venv_kind: str) -> bool:
+    return all(is_stamp_current(name, value) for name, value in compute_stamps(venv_kind).items()) and is_venv_usable()
 
 
-def remove(directory: Path) -> None:
-    if directory.is_dir() and not directory.is_symlink():
-        shutil.rmtree(directory)
+def remove_path(path: Path) -> None:
+    if path.is_dir() and not path.is_symlink():
+        shutil.rmtree(path)
     else:
-        directory.unlink(missing_ok=True)
+        path.unlink(missing_ok=True)
 
 
 def require_writable() -> None:
@@ -120,7 +122,7 @@ def require_writable() -> None:
             ) from None
 
 
-def require_certificates(base_python: str) -> None:
+def ensure_ca_bundle(base_python: str) -> None:
     """Install the CA bundle that Debian's pip needs, or raise ``BootstrapError``."""
     if CERTIFICATES.exists() or not debian.is_system_python(base_python):
         return
@@ -134,48 +136,48 @@ def require_certificates(base_python: str) -> None:
 
 def create_venv(base_python: str, directory: Path) -> None:
     """Create an empty virtual environment, without pip if ensurepip is missing. Raises ``BootstrapError``."""
-    remove(directory)
-    venv = [base_python, "-m", "venv", "--prompt", VENV.name]
+    remove_path(directory)
+    venv_command = [base_python, "-m", "venv", "--prompt", VENV.name]
     if (
-        not run([base_python, "-c", "import ensurepip"], quiet=True)
+        not try_command([base_python, "-c", "import ensurepip"], quiet=True)
         and debian.is_system_python(base_python)
         and os.geteuid() == 0
     ):
         debian.install([f"python{sys.version_info.major}.{sys.version_info.minor}-venv"])
-    if run([base_python, "-c", "import ensurepip"], quiet=True) and run([*venv, directory]):
+    if try_command([base_python, "-c", "import ensurepip"], quiet=True) and try_command([*venv_command, directory]):
         return
-    if not run([*venv, "--without-pip", "--clear", directory]):
+    if not try_command([*venv_command, "--without-pip", "--clear", directory]):
         raise BootstrapError(f"{base_python} -m venv failed; install Python's venv module (Debian: python3-venv)")
 
 
-def find_pip(base_python: str, directory: Path) -> list[str | Path]:
+def ensure_pip(base_python: str, directory: Path) -> list[str | Path]:
     """Return the pip command for a virtual environment. Falls back to the base Python's pip, then to Debian's wheel."""
     python = get_python(directory)
-    if run([python, "-m", "pip", "--version"], quiet=True):
+    if try_command([python, "-m", "pip", "--version"], quiet=True):
         return [python, "-m", "pip"]
-    if run([base_python, "-m", "pip", "--python", python, "--version"], quiet=True):
+    if try_command([base_python, "-m", "pip", "--python", python, "--version"], quiet=True):
         return [base_python, "-m", "pip", "--python", python]
     wheel = debian.find_pip_wheel(CACHE)
     if wheel is None:
         raise BootstrapError(
             f"no pip for {base_python}; install pip or Python's ensurepip (Debian: apt-get install python3-venv)"
         )
-    if not run([python, wheel / "pip", "install", "-qq", "--no-index", wheel]):
+    if not try_command([python, wheel / "pip", "install", "-qq", "--no-index", wheel]):
         raise BootstrapError(f"cannot install {wheel}")
     return [python, "-m", "pip"]
 
 
 def run_pip_install(directory: Path, *arguments: str | Path) -> bool:
     """Install into a virtual environment, without dependencies, and return whether that succeeded."""
-    return run([*find_pip(get_base_python(), directory), "install", "-qq", "--no-deps", *arguments])
+    return try_command([*ensure_pip(get_base_python(), directory), "install", "-qq", "--no-deps", *arguments])
 
 
-def install_locked_packages(directory: Path, kind: str) -> None:
+def install_locked_packages(directory: Path, venv_kind: str) -> None:
     """Install the packages of a lock file into a virtual environment. Raises ``BootstrapError``."""
-    log(f"installing the packages in {LOCKS[kind]}")
+    log(f"installing the packages in {LOCKS[venv_kind]}")
     # Compiling every module would double the time, and the tests import only a fraction of them.
-    options = ["--require-hashes", *(["--no-compile"] if kind == "dev" else [])]
-    lock_files = [ROOT / LOCKS[kind]]
+    options = ["--require-hashes", *(["--no-compile"] if venv_kind == "dev" else [])]
+    lock_files = [ROOT / LOCKS[venv_kind]]
     # The locked pip reads the package index twice as fast as the one that comes with Python 3.11, so it goes first.
     if pip_entry := PIP_LOCK_ENTRY.search(lock_files[0].read_text(encoding="utf-8")):
         lock_files.insert(0, CACHE / "requirements-pip.txt")
@@ -185,10 +187,10 @@ def install_locked_packages(directory: Path, kind: str) -> None:
             raise BootstrapError("pip could not install the packages; check the network and pip's index settings")
 
 
-def install_packages(directory: Path, kind: str, *, with_dependencies: bool) -> None:
+def install_packages(directory: Path, venv_kind: str, *, with_dependencies: bool) -> None:
     """Install the project, and optionally its dependencies. Raises ``BootstrapError``."""
     if with_dependencies:
-        install_locked_packages(directory, kind)
+        install_locked_packages(directory, venv_kind)
     if not run_pip_install(directory, "--no-build-isolation", "--no-index", "--editable", ROOT):
         raise BootstrapError("pip could not install the project itself")
 
@@ -199,47 +201,47 @@ def replace_venv() -> None:
     for path in (NEW_VENV / "pyvenv.cfg", *(NEW_VENV / "bin").iterdir()):
         if path.is_file() and not path.is_symlink() and new_path in (text := path.read_bytes()):
             path.write_bytes(text.replace(new_path, final_path))
-    remove(OLD_VENV)
+    remove_path(OLD_VENV)
     if VENV.is_symlink() or VENV.exists():
         shutil.move(VENV, OLD_VENV)
     shutil.move(NEW_VENV, VENV)
-    remove(OLD_VENV)
+    remove_path(OLD_VENV)
 
 
-def bootstrap(kind: str) -> None:
+def bootstrap(venv_kind: str) -> None:
     """Bring ``.venv`` up to date for ``run`` or ``dev``. Raises ``BootstrapError``, leaving ``.venv`` unchanged."""
-    if is_up_to_date(kind):
+    if is_up_to_date(venv_kind):
         return
-    digests = compute_stamps(kind)
+    digests = compute_stamps(venv_kind)
     is_reusable = is_stamp_current("base", digests["base"]) and is_venv_usable()
     base_python = get_base_python()
-    require_certificates(base_python)
+    ensure_ca_bundle(base_python)
     installed_kinds = [name for name in LOCKS if name in digests and (VENV / f"stamp-{name}").exists()]
     if is_reusable and all(is_stamp_current(name, digests[name]) for name in installed_kinds):
-        install_packages(VENV, kind, with_dependencies=not is_stamp_current(kind, digests[kind]))
+        install_packages(VENV, venv_kind, with_dependencies=not is_stamp_current(venv_kind, digests[venv_kind]))
         write_stamps(VENV, digests)
         return
     log(f"creating .venv with {base_python} (Python {sys.version.split()[0]})")
     create_venv(base_python, NEW_VENV)
-    install_packages(NEW_VENV, kind, with_dependencies=True)
+    install_packages(NEW_VENV, venv_kind, with_dependencies=True)
     write_stamps(NEW_VENV, digests)
     replace_venv()
 
 
 def main() -> int:
-    kind = sys.argv[1] if len(sys.argv) > 1 else "run"
-    if kind not in LOCKS:
+    venv_kind = sys.argv[1] if len(sys.argv) > 1 else "run"
+    if venv_kind not in LOCKS:
         log(f"usage: {sys.argv[0]} [{'|'.join(LOCKS)}]")
         return 2
     try:
         # Running the command needs no write access once .venv exists, but the tests and linters do.
-        if kind == "run" and is_up_to_date(kind):
+        if venv_kind == "run" and is_up_to_date(venv_kind):
             return 0
         require_writable()
         CACHE.mkdir(exist_ok=True)
         with (CACHE / "bootstrap.lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
-            bootstrap(kind)
+            bootstrap(venv_kind)
     except (BootstrapError, OSError) as error:
         log(f"bootstrap: {error}")
         return 1

@@ -54,7 +54,7 @@ class PackageError(Exception):
     """The RPM cannot be built or is invalid."""
 
 
-def stage(destination: Path) -> None:
+def stage_plugin_files(destination: Path) -> None:
     """Copy the plugin's files to ``destination``, without tests, hidden files and generated files."""
     for name in DIRECTORIES:
         shutil.copytree(ROOT / name, destination / name, symlinks=True, ignore=IGNORED)
@@ -91,16 +91,16 @@ def run_fpb(action: str, directory: Path, **environ: str) -> None:
         raise PackageError("\n".join(["fuel-plugin-builder failed:", *lines[-25:]]))
 
 
-def build(output: Path) -> Path:
-    """Build and check the RPM, and return its path below ``output``. Raises ``PackageError``."""
+def build(output_dir: Path) -> Path:
+    """Build and check the RPM, and return its path below ``output_dir``. Raises ``PackageError``."""
     missing_programs = [program for program in PROGRAMS if shutil.which(program) is None]
     if missing_programs:
         raise PackageError(f"cannot find {', '.join(missing_programs)}; install rpm, createrepo-c and dpkg-dev")
-    with tempfile.TemporaryDirectory(prefix="configdb-sync-plugin-") as temporary:
+    with tempfile.TemporaryDirectory(prefix="configdb-sync-plugin-") as temporary_dir:
         # The files that the hook creates must be world-readable too.
         os.umask(0o022)
-        directory = Path(temporary) / "plugin"
-        stage(directory)
+        directory = Path(temporary_dir) / "plugin"
+        stage_plugin_files(directory)
         run_fpb("build", directory)
         rpm_files = list(directory.glob("configdb-sync-*.noarch.rpm"))
         if len(rpm_files) != 1:
@@ -108,11 +108,11 @@ def build(output: Path) -> Path:
         problems = list(check_rpm(rpm_files[0]))
         if problems:
             raise PackageError("\n".join(["the RPM is invalid:", *problems]))
-        output.mkdir(parents=True, exist_ok=True)
-        return Path(shutil.copy2(rpm_files[0], output))
+        output_dir.mkdir(parents=True, exist_ok=True)
+        return Path(shutil.copy2(rpm_files[0], output_dir))
 
 
-def query(rpm: Path, *options: str) -> list[str]:
+def query_rpm(rpm: Path, *options: str) -> list[str]:
     """Return the output lines of an rpm query on a package file."""
     command = ["rpm", "-qp", "--nosignature", *options, str(rpm)]
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout.splitlines()
@@ -120,20 +120,20 @@ def query(rpm: Path, *options: str) -> list[str]:
 
 def check_rpm(rpm: Path) -> Iterator[str]:
     """Yield the problems of a built RPM."""
-    files = query(rpm, "--list")
+    files = query_rpm(rpm, "--list")
     root = min(files, key=len, default="")
     paths = {name.removeprefix(f"{root}/") for name in files}
     yield from (f"{name} is missing" for name in REQUIRED_FILES if name not in paths)
-    yield from (f"{name} must not be packaged" for name in sorted(paths) if is_excluded(name))
-    yield from check_requirements(query(rpm, "--requires"))
-    compressor = query(rpm, "--queryformat", "%{PAYLOADCOMPRESSOR}")
+    yield from (f"{name} must not be packaged" for name in sorted(paths) if is_development_file(name))
+    yield from check_requirements(query_rpm(rpm, "--requires"))
+    compressor = query_rpm(rpm, "--queryformat", "%{PAYLOADCOMPRESSOR}")
     if compressor not in (["gzip"], ["xz"]):
         yield f"the payload is compressed by {compressor}, which CentOS 7's rpm cannot read"
-    capabilities = [line for line in query(rpm, "--provides") if not line.startswith("configdb-sync-")]
+    capabilities = [line for line in query_rpm(rpm, "--provides") if not line.startswith("configdb-sync-")]
     yield from (f"the RPM claims to provide {line}" for line in capabilities)
-    modes = query(rpm, "--queryformat", "[%{FILEMODES:octal} %{FILENAMES}\n]")
+    modes = query_rpm(rpm, "--queryformat", "[%{FILEMODES:octal} %{FILENAMES}\n]")
     yield from (f"a file has an unsafe mode: {line}" for line in modes if not has_safe_mode(int(line.split(" ")[0], 8)))
-    owners = set(query(rpm, "--queryformat", "[%{FILEUSERNAME}:%{FILEGROUPNAME}\n]"))
+    owners = set(query_rpm(rpm, "--queryformat", "[%{FILEUSERNAME}:%{FILEGROUPNAME}\n]"))
     if owners != {"root:root"}:
         print(f"warning: the packaged files belong to {', '.join(owners)}; build as root to fix this", file=sys.stderr)
 
@@ -151,7 +151,7 @@ def has_safe_mode(mode: int) -> bool:
     return stat.S_ISLNK(mode) or (mode & 0o044 == 0o044 and not mode & 0o022)
 
 
-def is_excluded(name: str) -> bool:
+def is_development_file(name: str) -> bool:
     """Return whether a path belongs to tests, caches or version control."""
     parts = name.split("/")
     return parts[0] == "tests" or bool({"__pycache__", ".git", ".venv", ".cache", ".build"} & set(parts))

@@ -28,37 +28,37 @@ EXTERNAL_CITATION = re.compile(
 """Citations of notes and trackers that aren't in the repository."""
 
 
-def check_file(name: str, content: bytes) -> Iterator[str]:
-    """Yield the problems in one file, each as ``name:line: message``."""
+def check_file(path: str, content: bytes) -> Iterator[str]:
+    """Yield the problems in one file, each as ``path:line: message``."""
     if len(content) > MAX_FILE_BYTES:
-        yield f"{name}: bigger than {MAX_FILE_BYTES} bytes"
+        yield f"{path}: bigger than {MAX_FILE_BYTES} bytes"
     try:
         text = content.decode("utf-8")
     except UnicodeDecodeError:
-        yield f"{name}: neither ASCII nor UTF-8"
+        yield f"{path}: neither ASCII nor UTF-8"
         return
     for match in (*MACHINE_PATH.finditer(text), *CONFLICT.finditer(text)):
         line_number = text.count("\n", 0, match.start()) + 1
-        yield f"{name}:{line_number}: {match[0].strip()} is a machine-specific path or a conflict marker"
+        yield f"{path}:{line_number}: {match[0].strip()} is a machine-specific path or a conflict marker"
     for match in (*PAGE.finditer(text), *EXTERNAL_CITATION.finditer(text)):
-        if not page_exists(name, match[0]):
+        if not page_exists(path, match[0]):
             line_number = text.count("\n", 0, match.start()) + 1
-            yield f"{name}:{line_number}: cites {match[0]}, which isn't in the project"
+            yield f"{path}:{line_number}: cites {match[0]}, which isn't in the project"
 
 
 def find_duplicate_classes(modules: dict[str, str]) -> Iterator[str]:
     """Yield a problem for each class name that is defined twice. ``modules`` maps paths to source code."""
-    owners: dict[str, str] = {}
-    for name, text in sorted(modules.items()):
-        for match in CLASS.finditer(text):
-            owner = owners.setdefault(match[1], name)
-            if owner != name:
-                yield f"{name}: class {match[1]} is also defined in {owner}; give one of them a more specific name"
+    paths_by_class: dict[str, str] = {}
+    for path, source in sorted(modules.items()):
+        for match in CLASS.finditer(source):
+            first_path = paths_by_class.setdefault(match[1], path)
+            if first_path != path:
+                yield f"{path}: class {match[1]} is also defined in {first_path}; give one of them a more specific name"
 
 
-def page_exists(name: str, page: str) -> bool:
-    """Return whether ``page`` exists relative to the project, the documentation or the file ``name``."""
-    directories = (*PAGE_DIRECTORIES, str(Path(name).parent))
+def page_exists(citing_path: str, page: str) -> bool:
+    """Return whether ``page`` exists relative to the project, the documentation or the file ``citing_path``."""
+    directories = (*PAGE_DIRECTORIES, str(Path(citing_path).parent))
     return page.endswith(".md") and any((ROOT / directory / page).is_file() for directory in directories)
 
 
@@ -73,17 +73,19 @@ def list_project_files() -> list[str]:
     return [name for name in names if name and (ROOT / name).is_file()]
 
 
-def is_generated(name: str) -> bool:
+def is_generated(directory_name: str) -> bool:
     """Return whether a directory with this name holds generated files."""
-    return name in {".git", ".venv", ".cache", "build", "dist", "__pycache__"} or name.endswith(("_cache", ".egg-info"))
+    return directory_name in {".git", ".venv", ".cache", "build", "dist", "__pycache__"} or directory_name.endswith(
+        ("_cache", ".egg-info")
+    )
 
 
 def main() -> int:
-    names = list_project_files()
-    problems = [problem for name in names for problem in check_file(name, (ROOT / name).read_bytes())]
-    modules = [name for name in names if name.startswith(PACKAGE) and name.endswith(".py")]
-    problems += find_duplicate_classes({name: (ROOT / name).read_text(encoding="utf-8") for name in modules})
-    print("\n".join(problems) if problems else f"{len(names)} files checked")
+    paths = list_project_files()
+    problems = [problem for path in paths for problem in check_file(path, (ROOT / path).read_bytes())]
+    module_paths = [path for path in paths if path.startswith(PACKAGE) and path.endswith(".py")]
+    problems += find_duplicate_classes({path: (ROOT / path).read_text(encoding="utf-8") for path in module_paths})
+    print("\n".join(problems) if problems else f"{len(paths)} files checked")
     return 1 if problems else 0
 
 

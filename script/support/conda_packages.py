@@ -46,7 +46,7 @@ def install(lock_file: Path, directory: Path, cache: Path, *, prefix: str | None
         "prefix": prefix,
     }
     stamp = directory / "stamp"
-    with _lock(cache / "conda.lock"):
+    with _hold_file_lock(cache / "conda.lock"):
         if not stamp.exists() or stamp.read_text(encoding="utf-8") != json.dumps(request):
             shutil.rmtree(directory, ignore_errors=True)
             _call_worker("install", request, cache)
@@ -57,7 +57,7 @@ def install(lock_file: Path, directory: Path, cache: Path, *, prefix: str | None
 def renew(lock_file: Path, cache: Path) -> None:
     """Pin the newest packages that satisfy the ``specs`` of ``lock_file``. Raises ``CondaError``."""
     specs = json.loads(lock_file.read_text(encoding="utf-8"))["specs"]
-    with _lock(cache / "conda.lock"):
+    with _hold_file_lock(cache / "conda.lock"):
         packages = _call_worker("solve", {"specs": specs}, cache)
     lock_file.write_text(json.dumps({"specs": specs, "packages": packages}, indent=2) + "\n", encoding="utf-8")
 
@@ -65,14 +65,14 @@ def renew(lock_file: Path, cache: Path) -> None:
 def install_rattler(cache: Path) -> Path:
     """Install py-rattler below ``cache`` if it is missing, and return its directory. Raises ``CondaError``."""
     try:
-        with _lock(cache / "rattler.lock"):
+        with _hold_file_lock(cache / "rattler.lock"):
             return pip_directory.install(WORKER_REQUIREMENTS, cache / "rattler")
     except pip_directory.PipError as error:
         raise CondaError(str(error)) from None
 
 
 @contextmanager
-def _lock(path: Path) -> Iterator[None]:
+def _hold_file_lock(path: Path) -> Iterator[None]:
     path.parent.mkdir(parents=True, exist_ok=True)
     with path.open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -81,20 +81,20 @@ def _lock(path: Path) -> Iterator[None]:
 
 def _call_worker(action: str, request: dict[str, Any], cache: Path) -> Any:
     """Run py-rattler in a process of its own: its threads never stop, and callers such as the tests fork."""
-    library = install_rattler(cache)
-    common = {"channel": os.environ.get(MIRROR_VARIABLE) or CHANNEL, "cache": str(cache.absolute() / "conda")}
-    result = subprocess.run(
+    rattler_dir = install_rattler(cache)
+    common_arguments = {"channel": os.environ.get(MIRROR_VARIABLE) or CHANNEL, "cache": str(cache.absolute() / "conda")}
+    process = subprocess.run(
         [sys.executable, "-B", str(WORKER), action],
-        input=json.dumps(request | common),
-        env=os.environ | {"PYTHONPATH": str(library)},
+        input=json.dumps(request | common_arguments),
+        env=os.environ | {"PYTHONPATH": str(rattler_dir)},
         check=False,
         capture_output=True,
         text=True,
     )
-    if result.returncode:
-        reason = (result.stderr.strip() or f"py-rattler exited with code {result.returncode}").splitlines()[-1]
+    if process.returncode:
+        reason = (process.stderr.strip() or f"py-rattler exited with code {process.returncode}").splitlines()[-1]
         raise CondaError(f"{reason}. Check that {CHANNEL} is reachable, or set {MIRROR_VARIABLE} to a mirror of it")
-    return json.loads(result.stdout)
+    return json.loads(process.stdout)
 
 
 def main() -> int:

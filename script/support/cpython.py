@@ -43,32 +43,32 @@ def read_minor_version() -> str:
     return read_version().rpartition(".")[0]
 
 
-def build(runtime: Path, cache: Path) -> list[dict[str, Any]]:
-    """Create ``runtime``: the interpreter, the standard library and the shared libraries that they link to.
+def build(runtime_dir: Path, cache: Path) -> list[dict[str, Any]]:
+    """Create ``runtime_dir``: the interpreter, the standard library and the shared libraries that they link to.
 
     Returns the conda records of the packages that contributed a file. Raises ``CondaError`` and ``RuntimeBuildError``.
     """
-    source = conda_packages.install(LOCK_FILE, cache / "conda/cpython", cache, prefix=PREFIX)
-    python = f"python{read_minor_version()}"
-    shutil.copytree(source / "lib" / python, runtime / "lib" / python, ignore=UNUSED_MODULES)
-    (runtime / "bin").mkdir()
-    shutil.copy2(source / "bin" / python, runtime / "bin")
-    binaries = [runtime / "bin" / python, *runtime.rglob("*.so")]
+    conda_dir = conda_packages.install(LOCK_FILE, cache / "conda/cpython", cache, prefix=PREFIX)
+    python_name = f"python{read_minor_version()}"
+    shutil.copytree(conda_dir / "lib" / python_name, runtime_dir / "lib" / python_name, ignore=UNUSED_MODULES)
+    (runtime_dir / "bin").mkdir()
+    shutil.copy2(conda_dir / "bin" / python_name, runtime_dir / "bin")
+    binaries = [runtime_dir / "bin" / python_name, *runtime_dir.rglob("*.so")]
     for binary in binaries:  # grows as libraries are added
         for name in elf_versions.read_libraries(binary.read_bytes()):
-            if (source / "lib" / name).exists() and not (runtime / "lib" / name).exists():
-                shutil.copy2(source / "lib" / name, runtime / "lib")
-                binaries.append(runtime / "lib" / name)
-    for path in runtime.rglob("*"):
+            if (conda_dir / "lib" / name).exists() and not (runtime_dir / "lib" / name).exists():
+                shutil.copy2(conda_dir / "lib" / name, runtime_dir / "lib")
+                binaries.append(runtime_dir / "lib" / name)
+    for path in runtime_dir.rglob("*"):
         path.chmod(0o755 if path.is_dir() or path in binaries else 0o644)
-    (runtime / "bin/python3").symlink_to(python)
-    _run(source / STRIP, "--strip-unneeded", *binaries)
-    _run(runtime / "bin/python3", "-I", "-B", "-c", "import ssl, sqlite3, zlib")
-    records = [json.loads(path.read_bytes()) for path in sorted(source.glob("conda-meta/*.json"))]
-    return [record for record in records if any((runtime / name).is_file() for name in record["files"])]
+    (runtime_dir / "bin/python3").symlink_to(python_name)
+    _run_or_raise(conda_dir / STRIP, "--strip-unneeded", *binaries)
+    _run_or_raise(runtime_dir / "bin/python3", "-I", "-B", "-c", "import ssl, sqlite3, zlib")
+    records = [json.loads(path.read_bytes()) for path in sorted(conda_dir.glob("conda-meta/*.json"))]
+    return [record for record in records if any((runtime_dir / name).is_file() for name in record["files"])]
 
 
-def _run(program: Path, *arguments: str | Path) -> None:
+def _run_or_raise(program: Path, *arguments: str | Path) -> None:
     try:
         subprocess.run([program, *arguments], check=True, capture_output=True, text=True)
     except OSError as error:

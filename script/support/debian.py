@@ -41,7 +41,7 @@ def install(packages: Sequence[str]) -> bool:
     with policy.prevent_service_starts():
         if _run_apt(command):
             return True
-        _update([])
+        _update_package_lists([])
         return _run_apt(command)
 
 
@@ -53,14 +53,14 @@ def unpack(packages: Sequence[str], cache: Path, destination: Path) -> bool:
     if not has_apt():
         return False
     print(f"unpacking Debian packages below {destination}: {' '.join(packages)}", file=sys.stderr, flush=True)
-    options = _prepare_cache(cache)
+    apt_options = _prepare_cache(cache)
     for attempt in (1, 2):
-        resolved_names = _resolve(packages, options)
-        if resolved_names and _download(resolved_names, cache / "debs", options):
+        resolved_names = _resolve_dependencies(packages, apt_options)
+        if resolved_names and _download(resolved_names, cache / "debs", apt_options):
             break
         if attempt == 2:
             return False
-        _update(options)
+        _update_package_lists(apt_options)
     destination.mkdir(parents=True, exist_ok=True)
     return all(
         subprocess.run(["dpkg-deb", "-x", path, destination], check=False).returncode == 0
@@ -94,14 +94,14 @@ def unpack_from_release(release: str, packages: Sequence[str], cache: Path, dest
     sources = release_cache / "sources.list"
     url = find_mirror("\n".join(path.read_text(errors="replace") for path in source_files if path.is_file()))
     sources.write_text(f"deb [signed-by={KEYRING}] {url} {release} main\n")
-    options = [
+    apt_options = [
         *_prepare_cache(release_cache),
         *("-o", f"Dir::Etc::SourceList={sources}"),
         *("-o", "Dir::Etc::SourceParts=/dev/null"),
         *("-o", f"APT::Default-Release={release}"),
     ]
-    _update(options)
-    if not _download(packages, release_cache / "debs", options):
+    _update_package_lists(apt_options)
+    if not _download(packages, release_cache / "debs", apt_options):
         return False
     destination.mkdir(parents=True, exist_ok=True)
     return all(
@@ -124,6 +124,7 @@ def find_pip_wheel(cache: Path) -> Path | None:
 
 def _prepare_cache(cache: Path) -> list[str]:
     # Private lists need no root. The system's status file still determines what is installed.
+    """Create private apt directories below ``cache``, and return the options that make apt use them."""
     for directory in ("lists/partial", "archives/partial"):
         (cache / "apt" / directory).mkdir(parents=True, exist_ok=True)
     return [
@@ -134,30 +135,32 @@ def _prepare_cache(cache: Path) -> list[str]:
     ]
 
 
-def _resolve(packages: Sequence[str], options: Sequence[str]) -> list[str]:
+def _resolve_dependencies(packages: Sequence[str], apt_options: Sequence[str]) -> list[str]:
     """Return the packages that apt would install."""
-    command = ["apt-get", "-s", "-q", "--no-install-recommends", *options, "install", *packages]
+    command = ["apt-get", "-s", "-q", "--no-install-recommends", *apt_options, "install", *packages]
     process = subprocess.run(command, env=_build_environ(), capture_output=True, text=True, check=False)
     if process.returncode != 0:
         return []
     return re.findall(r"^Inst (\S+) ", process.stdout, flags=re.MULTILINE) or list(packages)
 
 
-def _download(packages: Sequence[str], directory: Path, options: Sequence[str]) -> bool:
+def _download(packages: Sequence[str], directory: Path, apt_options: Sequence[str]) -> bool:
+    """Download packages into ``directory``, and return whether that succeeded."""
     directory.mkdir(parents=True, exist_ok=True)
-    return _run_apt(["apt-get", "-q", *options, "download", *packages], directory)
+    return _run_apt(["apt-get", "-q", *apt_options, "download", *packages], directory)
 
 
-def _update(options: Sequence[str]) -> None:
+def _update_package_lists(apt_options: Sequence[str]) -> None:
     for attempt in range(UPDATE_ATTEMPTS):
         if attempt:
             time.sleep(RETRY_DELAY_SECONDS)
         # Without Error-Mode, apt reports success even if it could not fetch an index.
-        if _run_apt(["apt-get", "-q", "-o", "APT::Update::Error-Mode=any", *options, "update"]):
+        if _run_apt(["apt-get", "-q", "-o", "APT::Update::Error-Mode=any", *apt_options, "update"]):
             return
 
 
 def _run_apt(command: Sequence[str], directory: Path | None = None) -> bool:
+    """Run an apt command and return whether it succeeded. On failure, print the end of its error output."""
     if not has_apt():
         return False
     process = subprocess.run(

@@ -67,16 +67,16 @@ class DemoError(Exception):
 
 
 @dataclass(frozen=True)
-class Choice:
+class DemoOverride:
     """The boolean setting to override on a node, and its new value."""
 
     environment: str
-    node: str
+    node_id: str
     key: str
     value: bool
 
     @property
-    def text(self) -> str:
+    def value_json(self) -> str:
         return json.dumps(self.value)
 
 
@@ -106,7 +106,7 @@ class Session:
         }
         self.environ: Mapping[str, str] = inherited | overrides
 
-    def explain(self, text: str) -> None:
+    def print_paragraphs(self, text: str) -> None:
         width = min(WIDTH, self._console.width)
         for paragraph in text.strip("\n").split("\n\n"):
             self._console.print(textwrap.fill(" ".join(paragraph.split()), width), highlight=False, markup=False)
@@ -124,7 +124,7 @@ class Session:
             raise DemoError(f"the command failed with exit code {process.returncode}")
         self._console.print()
 
-    def query(self, *arguments: str) -> Any:
+    def run_for_json(self, *arguments: str) -> Any:
         """Run a command silently and return its parsed JSON output."""
         process = subprocess.run(
             arguments, cwd=self._directory, env=self.environ, check=False, stdout=subprocess.PIPE, text=True
@@ -140,17 +140,19 @@ class Session:
         path = f"PATH={shlex.quote(str(Path(sys.executable).parent))}:$PATH"
         return [f"cd {shlex.quote(str(self._directory))}", f"export {' '.join([*exports, path])}"]
 
-    def print_changes(self, before: Mapping[str, bytes]) -> None:
-        """Show the changed lines of the nodes' files since ``before``."""
-        after = read_files(self.nodes)
-        changed_paths = [name for name in sorted(before.keys() | after.keys()) if before.get(name) != after.get(name)]
-        for name in changed_paths:
-            self._console.print(f"{NODES}/{name}", style="bold", highlight=False, markup=False, soft_wrap=True)
-            for line in diff_lines(before.get(name, b""), after.get(name, b"")):
+    def print_changes(self, old_files: Mapping[str, bytes]) -> None:
+        """Show the changed lines of the nodes' files since ``old_files``."""
+        new_files = read_files(self.nodes)
+        changed_paths = [
+            path for path in sorted(old_files.keys() | new_files.keys()) if old_files.get(path) != new_files.get(path)
+        ]
+        for path in changed_paths:
+            self._console.print(f"{NODES}/{path}", style="bold", highlight=False, markup=False, soft_wrap=True)
+            for line in diff_lines(old_files.get(path, b""), new_files.get(path, b"")):
                 style = "green" if line.startswith("+") else "red"
                 self._console.print(f"  {line}", style=style, highlight=False, markup=False, soft_wrap=True)
         self._console.print(
-            f"({len(after) - len(changed_paths)} other files and links are unchanged.)\n", highlight=False
+            f"({len(new_files) - len(changed_paths)} other files and links are unchanged.)\n", highlight=False
         )
 
 
@@ -173,8 +175,8 @@ def compute_checksum(files: Mapping[str, bytes]) -> str:
     return hasher.hexdigest()
 
 
-def diff_lines(before: bytes, after: bytes) -> Iterator[str]:
-    old_lines, new_lines = (text.decode(errors="replace").splitlines() for text in (before, after))
+def diff_lines(old_content: bytes, new_content: bytes) -> Iterator[str]:
+    old_lines, new_lines = (text.decode(errors="replace").splitlines() for text in (old_content, new_content))
     for line in difflib.unified_diff(old_lines, new_lines, lineterm="", n=0):
         if line[:1] in {"+", "-"} and not line.startswith(("+++", "---")):
             yield f"{line[0]} {line[1:]}"
@@ -205,7 +207,7 @@ def read_node(session: Session, node_id: str) -> NodeSnapshot:
     return node
 
 
-def read_facts(node: NodeSnapshot) -> NodeFacts:
+def read_node_facts(node: NodeSnapshot) -> NodeFacts:
     """Return the facts in a node's base files. Raises ``DemoError`` if they are missing or invalid."""
     try:
         layout = detect_layout(node.files)
@@ -216,10 +218,10 @@ def read_facts(node: NodeSnapshot) -> NodeFacts:
         raise DemoError(f"node {node.node_id}: {error}") from error
 
 
-def choose_override(session: Session, environment: str, node_ids: list[str]) -> Choice:
+def choose_override(session: Session, environment: str, node_ids: list[str]) -> DemoOverride:
     """Choose a node in the middle of the list, and one of its boolean settings."""
-    node = node_ids[len(node_ids) // 2]
-    files = read_node(session, node).files
+    node_id = node_ids[len(node_ids) // 2]
+    files = read_node(session, node_id).files
     # Hiera reads globals first, so its keys hide those in the base files.
     paths = [path for path in ("globals.yaml", *detect_layout(files).base_files) if path in files]
     candidates = [
@@ -230,29 +232,30 @@ def choose_override(session: Session, environment: str, node_ids: list[str]) -> 
     ]
     candidates.sort(key=lambda candidate: candidate.key not in PREFERRED_KEYS)
     for key, data_source, value in candidates:
-        if _find_data_source(session, environment, node, key) == data_source:
-            return Choice(environment, node, key, not value)
-    raise DemoError(f"node {node} has no boolean setting for the demo to override")
+        if _find_data_source(session, environment, node_id, key) == data_source:
+            return DemoOverride(environment, node_id, key, not value)
+    raise DemoError(f"node {node_id} has no boolean setting for the demo to override")
 
 
-def _find_data_source(session: Session, environment: str, node: str, key: str) -> str:
-    scope = ("--env", environment, "--node", node)
-    explanation = session.query("configdb-sync", "lookup", key, *scope, "--explain", "--format", "json")
+def _find_data_source(session: Session, environment: str, node_id: str, key: str) -> str:
+    """Return the name of the data source in which ``lookup`` finds a key for a node."""
+    scope = ("--env", environment, "--node", node_id)
+    explanation = session.run_for_json("configdb-sync", "lookup", key, *scope, "--explain", "--format", "json")
     return str(explanation["data_source"])
 
 
-def show_lookup(session: Session, choice: Choice) -> None:
+def show_lookup(session: Session, override: DemoOverride) -> None:
     """Show the value that Puppet reads, using ``lookup`` and, if it is installed, Hiera."""
     session.run_command(
-        "configdb-sync", "lookup", choice.key, "--env", choice.environment, "--node", choice.node, "--explain"
+        "configdb-sync", "lookup", override.key, "--env", override.environment, "--node", override.node_id, "--explain"
     )
     if shutil.which("hiera", path=session.environ["PATH"]):
-        session.explain("Hiera itself reads the same value from the node's files:")
-        node = read_node(session, choice.node)
-        facts = read_facts(node)
+        session.print_paragraphs("Hiera itself reads the same value from the node's files:")
+        node = read_node(session, override.node_id)
+        facts = read_node_facts(node)
         prepare_hiera(session.nodes.parent, node, facts)
         scope = [f"::fqdn={facts.fqdn}"] if facts.fqdn else []
-        session.run_command("env", f"RUBYOPT=-r./{ALIASES_FILE}", "hiera", "--config", HIERA_YAML, choice.key, *scope)
+        session.run_command("env", f"RUBYOPT=-r./{ALIASES_FILE}", "hiera", "--config", HIERA_YAML, override.key, *scope)
 
 
 def prepare_hiera(directory: Path, node: NodeSnapshot, facts: NodeFacts) -> None:
@@ -273,60 +276,61 @@ def prepare_hiera(directory: Path, node: NodeSnapshot, facts: NodeFacts) -> None
     (directory / ALIASES_FILE).write_text(ALIASES_SOURCE, encoding="utf-8")
 
 
-def run(session: Session, source: Path) -> None:
+def run_demo(session: Session, source: Path) -> None:
+    """Copy the nodes in ``source``, then run and narrate the five steps of the demo. Raises ``DemoError``."""
     node_ids = copy_nodes(source, session.nodes)
-    environment = str(read_facts(read_node(session, node_ids[0])).environment)
+    environment = str(read_node_facts(read_node(session, node_ids[0])).environment)
     options = ("--env", environment, "--from", NODES)
     original_files = read_files(session.nodes)
     source_name = source.relative_to(ROOT) if source.is_relative_to(ROOT) else source
-    session.explain(
+    session.print_paragraphs(
         INTRODUCTION.format(source=source_name, count=f"{len(node_ids)} nodes" if len(node_ids) > 1 else "1 node")
     )
 
     session.print_heading("1. The plan")
-    session.explain(
+    session.print_paragraphs(
         "A plan changes nothing. ConfigDB is still empty, so every file would be uploaded: each becomes a document, "
         'stored under its node and the name of the file (its "data source").'
     )
     session.run_command("configdb-sync", "plan", *options)
 
     session.print_heading("2. The first run")
-    session.explain("This uploads every file. No file on a node changes, because nothing is overridden yet.")
+    session.print_paragraphs("This uploads every file. No file on a node changes, because nothing is overridden yet.")
     session.run_command("configdb-sync", "sync", *options)
 
-    choice = choose_override(session, environment, node_ids)
-    scope = ("--env", environment, "--node", choice.node)
+    override = choose_override(session, environment, node_ids)
+    scope = ("--env", environment, "--node", override.node_id)
     session.print_heading("3. An override")
-    session.explain(
-        f"Now `{choice.key}` is set to {choice.text} for node {choice.node} only. "
+    session.print_paragraphs(
+        f"Now `{override.key}` is set to {override.value_json} for node {override.node_id} only. "
         "ConfigDB keeps the value that the node uploaded, and stores the override beside it as a rule."
     )
-    session.explain("Before that, Puppet reads:")
-    show_lookup(session, choice)
-    session.run_command("configdb-sync", "override", "set", f"{choice.key}={choice.text}", *scope)
+    session.print_paragraphs("Before that, Puppet reads:")
+    show_lookup(session, override)
+    session.run_command("configdb-sync", "override", "set", f"{override.key}={override.value_json}", *scope)
 
     session.print_heading("4. The second run writes it to the node")
-    session.explain("It writes only the files that hold the setting, and changes only this setting in them.")
+    session.print_paragraphs("It writes only the files that hold the setting, and changes only this setting in them.")
     session.run_command("configdb-sync", "sync", *options)
-    session.explain("These lines changed in the files:")
+    session.print_paragraphs("These lines changed in the files:")
     session.print_changes(original_files)
-    session.explain("Now Puppet reads the override:")
-    show_lookup(session, choice)
+    session.print_paragraphs("Now Puppet reads the override:")
+    show_lookup(session, override)
 
     session.print_heading("5. The override is removed")
-    session.run_command("configdb-sync", "override", "unset", choice.key, *scope)
-    session.explain("The third run restores the node's own value:")
+    session.run_command("configdb-sync", "override", "unset", override.key, *scope)
+    session.print_paragraphs("The third run restores the node's own value:")
     session.run_command("configdb-sync", "sync", *options)
 
     final_files = read_files(session.nodes)
-    session.explain(
+    session.print_paragraphs(
         f"Checksum of the {len(original_files)} files and links at the start: {compute_checksum(original_files)[:16]}, "
         f"and of the {len(final_files)} now: {compute_checksum(final_files)[:16]}."
     )
     if final_files != original_files:
         session.print_changes(original_files)
         raise DemoError("the files differ from what they were at the start")
-    session.explain("All files are byte for byte the same as at the start.")
+    session.print_paragraphs("All files are byte for byte the same as at the start.")
 
 
 def main() -> int:
@@ -337,12 +341,12 @@ def main() -> int:
     parser.add_argument("--keep", action="store_true", help="keep the copy, so that you can try more commands")
     arguments = parser.parse_args()
     console = Console(highlight=False, width=None if sys.stdout.isatty() else WIDTH)
-    temporary = Path(tempfile.mkdtemp(prefix="configdb-sync-demo-"))
+    temporary_dir = Path(tempfile.mkdtemp(prefix="configdb-sync-demo-"))
     try:
-        session = Session(temporary, console)
-        run(session, arguments.directory.resolve())
+        session = Session(temporary_dir, console)
+        run_demo(session, arguments.directory.resolve())
         if arguments.keep:
-            session.explain("The copy was kept. To continue with it, run:")
+            session.print_paragraphs("The copy was kept. To continue with it, run:")
             for line in session.build_shell_commands():
                 console.print(f"  {line}", markup=False, soft_wrap=True)
     except (DemoError, ConfigDBSyncError, OSError) as error:
@@ -350,7 +354,7 @@ def main() -> int:
         return 1
     finally:
         if not arguments.keep:
-            shutil.rmtree(temporary, ignore_errors=True)
+            shutil.rmtree(temporary_dir, ignore_errors=True)
     return 0
 
 

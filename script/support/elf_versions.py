@@ -43,7 +43,7 @@ def is_elf(content: bytes) -> bool:
 
 def read_versions(content: bytes) -> list[Version]:
     """Return the symbol versions that a binary needs. Raises ``InvalidElfError``."""
-    with _open(content) as elf:
+    with _open_elf(content) as elf:
         versions = [
             Version(library.name, version.name)
             for section in elf.iter_sections("SHT_GNU_verneed")
@@ -51,15 +51,15 @@ def read_versions(content: bytes) -> list[Version]:
             for version in library_versions
         ]
         # Otherwise a binary without section headers would appear to run anywhere.
-        if not versions and _list_tags(elf, "DT_VERNEED"):
+        if not versions and _list_dynamic_tags(elf, "DT_VERNEED"):
             raise InvalidElfError("cannot check its symbol versions, because its section headers were stripped")
         return versions
 
 
 def read_libraries(content: bytes) -> list[str]:
     """Return the names of the shared libraries that a binary links to. Raises ``InvalidElfError``."""
-    with _open(content) as elf:
-        return [tag.needed for tag in _list_tags(elf, "DT_NEEDED")]
+    with _open_elf(content) as elf:
+        return [tag.needed for tag in _list_dynamic_tags(elf, "DT_NEEDED")]
 
 
 def find_unsupported(versions: Iterable[Version], limits: Mapping[str, tuple[int, ...]]) -> list[Version]:
@@ -72,7 +72,7 @@ def find_unsupported(versions: Iterable[Version], limits: Mapping[str, tuple[int
 
 
 @contextmanager
-def _open(content: bytes) -> Iterator[Any]:
+def _open_elf(content: bytes) -> Iterator[Any]:
     # pyelftools is a build tool, which is installed on demand.
     from elftools.common.exceptions import ELFError
     from elftools.elf.elffile import ELFFile
@@ -83,5 +83,5 @@ def _open(content: bytes) -> Iterator[Any]:
         raise InvalidElfError(f"invalid ELF file: {error}") from None
 
 
-def _list_tags(elf: Any, tag_type: str) -> list[Any]:
+def _list_dynamic_tags(elf: Any, tag_type: str) -> list[Any]:
     return [tag for segment in elf.iter_segments("PT_DYNAMIC") for tag in segment.iter_tags(tag_type)]

@@ -36,20 +36,22 @@ def wrap_commands(directory: Path) -> Path:
     """Write wrappers for ``COMMANDS`` into a directory, and return it."""
     directory.mkdir(parents=True, exist_ok=True)
     for name, (program, *arguments) in COMMANDS.items():
-        executable = _find_original(program, directory)
-        script = directory / name
-        script.unlink(missing_ok=True)
+        executable = _find_unwrapped_program(program, directory)
+        wrapper = directory / name
+        wrapper.unlink(missing_ok=True)
         if executable is not None:
-            quoted = " ".join(f"'{argument}'" for argument in arguments)
-            script.write_text(f"#!/bin/sh\nexec '{executable}' {quoted} \"$@\"\n")
-            script.chmod(0o755)
+            quoted_arguments = " ".join(f"'{argument}'" for argument in arguments)
+            wrapper.write_text(f"#!/bin/sh\nexec '{executable}' {quoted_arguments} \"$@\"\n")
+            wrapper.chmod(0o755)
     return directory
 
 
-def _find_original(program: str, directory: Path) -> str | None:
-    """Return the path of a program, ignoring the wrappers in ``directory``."""
-    path = [entry for entry in os.environ.get("PATH", os.defpath).split(os.pathsep) if Path(entry) != directory]
-    return shutil.which(program, path=os.pathsep.join(path))
+def _find_unwrapped_program(program: str, wrapper_dir: Path) -> str | None:
+    """Return the path of a program, ignoring the wrappers in ``wrapper_dir``."""
+    search_dirs = [
+        entry for entry in os.environ.get("PATH", os.defpath).split(os.pathsep) if Path(entry) != wrapper_dir
+    ]
+    return shutil.which(program, path=os.pathsep.join(search_dirs))
 
 
 def patch_builtins() -> None:

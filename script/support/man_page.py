@@ -61,38 +61,42 @@ def _render_lines() -> Iterator[str]:
     for heading, commands in COMMANDS.items():
         yield f".SS {escape_troff(heading)}"
         for name, (_, text) in commands.items():
-            yield from _render_item(name, text)
+            yield from _render_definition(name, text)
     yield ".SH OPTIONS OF ALL COMMANDS"
     yield from _render_options(
         cli, [parameter for parameter in cli.get_params(click.Context(cli)) if isinstance(parameter, click.Option)]
     )
-    settings: dict[str, dict[str, click.Option]] = {heading: {} for heading in _SETTING_HEADINGS}
+    setting_options: dict[str, dict[str, click.Option]] = {heading: {} for heading in _SETTING_HEADINGS}
     yield ".SH COMMANDS"
     for name, command in cli.load_commands().items():
-        yield from _render_command((name,), command, settings)
+        yield from _render_command((name,), command, setting_options)
     yield ".SH SETTINGS"
     yield escape_troff("Each can also be set in the settings file or a variable. Commands only take those they use.")
-    for heading, options in settings.items():
+    for heading, options in setting_options.items():
         yield f".SS {escape_troff(heading)}"
         yield from _render_options(cli, [*options.values()])
     for heading, items in (("ENVIRONMENT", _VARIABLES), ("FILES", _FILES)):
         yield f".SH {heading}"
         for name, text in items.items():
-            yield from _render_item(name, text)
+            yield from _render_definition(name, text)
     yield from (".SH EXIT STATUS", escape_troff("The documentation explains how to handle each code."))
     for code in ExitCode:
-        yield from _render_item(str(int(code)), code.name)
+        yield from _render_definition(str(int(code)), code.name)
 
 
 def _render_command(
-    path: tuple[str, ...], command: click.Command, settings: dict[str, dict[str, click.Option]]
+    path: tuple[str, ...], command: click.Command, setting_options: dict[str, dict[str, click.Option]]
 ) -> Iterator[str]:
+    """Yield the troff lines for a command, or for all commands of a group.
+
+    Options that are settings are not rendered here. They are added to ``setting_options``, by heading and flag.
+    """
     context = click.Context(command, info_name=" ".join((PROGRAM_NAME, *path)))
     if isinstance(command, click.Group):
         for name in command.list_commands(context):
             subcommand = command.get_command(context, name)
             assert subcommand is not None
-            yield from _render_command((*path, name), subcommand, settings)
+            yield from _render_command((*path, name), subcommand, setting_options)
         return
     yield f".SS {escape_troff(' '.join(path))}"
     yield from (
@@ -105,8 +109,8 @@ def _render_command(
     for parameter in command.params:
         if not isinstance(parameter, click.Option) or not parameter.expose_value:
             continue  # --quiet and --debug are listed once, for all commands.
-        if isinstance(parameter, GroupedOption) and parameter.heading in settings:
-            settings[parameter.heading].setdefault(parameter.opts[0], parameter)
+        if isinstance(parameter, GroupedOption) and parameter.heading in setting_options:
+            setting_options[parameter.heading].setdefault(parameter.opts[0], parameter)
         else:
             command_options.append(parameter)
     yield from _render_options(command, command_options)
@@ -117,13 +121,14 @@ def _render_command(
 def _render_options(command: click.Command, options: Sequence[click.Option]) -> Iterator[str]:
     context = click.Context(command)
     for parameter in options:
-        record = parameter.get_help_record(context)
-        if record is not None:
-            yield from _render_item(*record)
+        help_record = parameter.get_help_record(context)
+        if help_record is not None:
+            yield from _render_definition(*help_record)
 
 
-def _render_item(name: str, text: str) -> Iterator[str]:
-    yield from (".TP", f"\\fB{escape_troff(name)}\\fR", escape_troff(" ".join(text.split())))
+def _render_definition(term: str, description: str) -> Iterator[str]:
+    """Yield the troff lines for a bold term with an indented description."""
+    yield from (".TP", f"\\fB{escape_troff(term)}\\fR", escape_troff(" ".join(description.split())))
 
 
 def _get_summary(command: click.Command) -> str:

@@ -101,26 +101,29 @@ def install_programs(programs: Sequence[Program], cache: Path) -> list[Path]:
 
     A program that cannot be installed only causes a warning; the tests that need it are skipped.
     """
-    missing = [program for program in programs if not program.is_installed()]
-    root = cache / "peers"
-    if missing and os.geteuid() == 0:
-        debian.install(_list_packages(missing))
-    elif to_unpack := [program for program in missing if program.relocatable and not program.find_directory(root)]:
-        debian.unpack(_list_packages(to_unpack), cache, root)
+    missing_programs = [program for program in programs if not program.is_installed()]
+    unpack_root = cache / "peers"
+    if missing_programs and os.geteuid() == 0:
+        debian.install(_list_packages(missing_programs))
+    elif to_unpack := [
+        program for program in missing_programs if program.relocatable and not program.find_directory(unpack_root)
+    ]:
+        debian.unpack(_list_packages(to_unpack), cache, unpack_root)
     directories = []
     for program in programs:
         if shutil.which(program.name):
             continue
         if system_directory := program.find_directory(Path("/")):
             directories.append(system_directory)
-        elif program.relocatable and program.find_directory(root):
-            directories.append(_write_wrappers(program, root, cache / "bin"))
+        elif program.relocatable and program.find_directory(unpack_root):
+            directories.append(_write_wrappers(program, unpack_root, cache / "bin"))
         else:
             print(f"warning: cannot install {program.name}", file=sys.stderr, flush=True)
     return list(dict.fromkeys(directories))
 
 
 def _install_mcollective(cache: Path) -> None:
+    """Install MCollective from the last Debian release that has it. Does nothing without root or apt."""
     destination = cache / "mcollective"
     is_installed = any((root / "usr/sbin/mcollectived").exists() for root in (Path("/"), destination))
     if is_installed or os.geteuid() != 0 or not debian.has_apt():

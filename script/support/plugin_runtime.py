@@ -39,7 +39,9 @@ def is_python_bundled(environ: Mapping[str, str]) -> bool:
     """Return whether the plugin gets its own Python. Raises ``BuildError`` for an unknown setting."""
     value = environ.get("CONFIGDB_SYNC_RUNTIME", "")
     if value not in {"", "none"}:
-        raise BuildError(f"CONFIGDB_SYNC_RUNTIME is {value!r}; unset it to bundle the pinned Python, or set it to none")
+        raise BuildError(
+            f"CONFIGDB_SYNC_RUNTIME is {value!r}; unset it to bundle the pinned Python, or set it to 'none'"
+        )
     return not value
 
 
@@ -50,23 +52,23 @@ def describe_python(environ: Mapping[str, str]) -> str:
     return "no Python in the plugin: the master must have one (CONFIGDB_SYNC_RUNTIME=none)"
 
 
-def bundle(root: Path, environ: Mapping[str, str], cache: Path) -> None:
+def bundle_runtime_and_libraries(root: Path, environ: Mapping[str, str], cache: Path) -> None:
     """Recreate ``runtime/``, ``vendor/``, ``licenses/`` and the bill of materials below ``root``.
 
     Raises ``BuildError``.
     """
     for name in ("runtime", "vendor", bill.LICENSE_DIRECTORY):
         shutil.rmtree(root / name, ignore_errors=True)
-    pythons = set(environ.get("CONFIGDB_SYNC_PYTHONS", PYTHONS).split())
+    python_versions = set(environ.get("CONFIGDB_SYNC_PYTHONS", PYTHONS).split())
     runtime_packages = []
     try:
         build_tools.load(cache)
         if is_python_bundled(environ):
             runtime_packages = cpython.build(root / "runtime", cache)
             check_binaries(root / "runtime", elf_versions.LIMITS)
-            pythons.add(cpython.read_minor_version())
-        for version in sorted(pythons):
-            unpack_libraries(root, version, cache)
+            python_versions.add(cpython.read_minor_version())
+        for python_version in sorted(python_versions):
+            unpack_libraries(root, python_version, cache)
         check_binaries(root / "vendor", elf_versions.LIMITS)
         bill.write(root, runtime_packages)
     except (bill.BillError, conda_packages.CondaError, cpython.RuntimeBuildError, pip_directory.PipError) as error:
@@ -87,31 +89,31 @@ def _list_files(directory: Path) -> Iterator[Path]:
     return (path for path in sorted(directory.rglob("*")) if path.is_file() and not path.is_symlink())
 
 
-def unpack_libraries(root: Path, version: str, cache: Path) -> None:
+def unpack_libraries(root: Path, python_version: str, cache: Path) -> None:
     """Unpack the wheels of ``requirements.txt`` for a Python version. Pure Python ones go to ``vendor/common``."""
-    tag = f"cp{version.replace('.', '')}"
-    directory = cache / "plugin" / tag
-    full_lock = (ROOT / "requirements.txt").read_text(encoding="utf-8")
+    abi_tag = f"cp{python_version.replace('.', '')}"
+    wheel_dir = cache / "plugin" / abi_tag
+    full_lock_text = (ROOT / "requirements.txt").read_text(encoding="utf-8")
     # A backport for some Python versions must not hide the standard module on the others.
     conditional_names = {
-        name.replace("-", "_") for name in re.findall(r"^([\w.-]+)==\S+ *;", full_lock, flags=re.MULTILINE)
+        name.replace("-", "_") for name in re.findall(r"^([\w.-]+)==\S+ *;", full_lock_text, flags=re.MULTILINE)
     }
-    lock = filter_lock(full_lock, version)
-    cached_lock = directory / "requirements.txt"
-    if not cached_lock.exists() or cached_lock.read_text(encoding="utf-8") != lock:
-        shutil.rmtree(directory, ignore_errors=True)
-        directory.mkdir(parents=True)
+    lock_text = filter_lock(full_lock_text, python_version)
+    cached_lock = wheel_dir / "requirements.txt"
+    if not cached_lock.exists() or cached_lock.read_text(encoding="utf-8") != lock_text:
+        shutil.rmtree(wheel_dir, ignore_errors=True)
+        wheel_dir.mkdir(parents=True)
         new_lock = cached_lock.with_name("requirements.new")
-        new_lock.write_text(lock, encoding="utf-8")
-        _download(new_lock, version, tag, directory)
+        new_lock.write_text(lock_text, encoding="utf-8")
+        _download_wheels(new_lock, python_version, abi_tag, wheel_dir)
         new_lock.rename(cached_lock)
-    (root / "vendor" / tag).mkdir(parents=True)
-    for wheel in sorted(directory.glob("*.whl")):
+    (root / "vendor" / abi_tag).mkdir(parents=True)
+    for wheel in sorted(wheel_dir.glob("*.whl")):
         name = wheel.name.split("-")[0]
         is_common = wheel.name.endswith("-none-any.whl") and name not in conditional_names
         if name in EXCLUDED_PACKAGES:
             continue
-        target = root / "vendor" / ("common" if is_common else tag)
+        target = root / "vendor" / ("common" if is_common else abi_tag)
         if is_common and list(target.glob(f"{name}-*.dist-info")):
             continue
         _unpack_wheel(wheel, target)
@@ -134,7 +136,7 @@ def check_binaries(directory: Path, limits: Mapping[str, tuple[int, ...]]) -> No
             )
 
 
-def filter_lock(lock: str, version: str) -> str:
+def filter_lock(lock: str, python_version: str) -> str:
     """Return the entries of a lock file that apply to a Python version, without their environment markers.
 
     pip would evaluate the markers for the interpreter that runs it, regardless of ``--python-version``.
@@ -148,33 +150,40 @@ def filter_lock(lock: str, version: str) -> str:
         condition = re.match(r"(?P<requirement>[^#;\\\n]+?) *; *(?P<marker>[^\\\n]+?)(?= *\\?(?:\n|$))", entry)
         if condition is None:
             applicable_entries.append(entry)
-        elif Marker(condition["marker"]).evaluate({"python_version": version, "python_full_version": f"{version}.99"}):
+        elif Marker(condition["marker"]).evaluate(
+            {"python_version": python_version, "python_full_version": f"{python_version}.99"}
+        ):
             applicable_entries.append(condition["requirement"] + entry[condition.end() :])
     return "\n".join(applicable_entries)
 
 
-def _download(lock: Path, version: str, tag: str, directory: Path) -> None:
+def _download_wheels(lock_file: Path, python_version: str, abi_tag: str, directory: Path) -> None:
     command = [sys.executable, "-m", "pip", "download", "-qq", "--no-deps", "--require-hashes", "--only-binary=:all:"]
-    command += ["--implementation=cp", f"--python-version={version}", f"--dest={directory}", f"--requirement={lock}"]
-    command += [f"--abi={abi}" for abi in (tag, "abi3", "none")]
+    command += [
+        "--implementation=cp",
+        f"--python-version={python_version}",
+        f"--dest={directory}",
+        f"--requirement={lock_file}",
+    ]
+    command += [f"--abi={abi}" for abi in (abi_tag, "abi3", "none")]
     command += [f"--platform={platform}" for platform in PLATFORMS]
     process = subprocess.run(command, check=False, capture_output=True, text=True)
     if process.returncode:
         reason = (process.stderr.strip() or "no reason given").splitlines()[-1]
-        raise BuildError(f"pip cannot download the libraries for Python {version}: {reason}")
+        raise BuildError(f"pip cannot download the libraries for Python {python_version}: {reason}")
 
 
 def _unpack_wheel(wheel: Path, target: Path) -> None:
-    with zipfile.ZipFile(wheel) as file:
-        for member in file.infolist():
-            directory, _, inner = member.filename.partition("/")
+    with zipfile.ZipFile(wheel) as archive:
+        for member in archive.infolist():
+            directory, _, relative_path = member.filename.partition("/")
             if directory.endswith(".data"):
                 # Scripts and headers are not needed. Libraries would have to be moved, which is not implemented.
-                if inner.split("/")[0] in {"purelib", "platlib"}:
+                if relative_path.split("/")[0] in {"purelib", "platlib"}:
                     raise BuildError(f"{wheel.name} has libraries in {directory}, which this build cannot unpack")
                 continue
             if "/tests/" not in member.filename:
-                file.extract(member, target)
+                archive.extract(member, target)
 
 
 def describe_sizes(root: Path, names: Iterable[str]) -> str:
@@ -187,7 +196,7 @@ def main() -> int:
     cache = Path(os.environ.get("CONFIGDB_SYNC_CACHE", ROOT / ".cache"))
     try:
         print(describe_python(os.environ))
-        bundle(ROOT, os.environ, cache)
+        bundle_runtime_and_libraries(ROOT, os.environ, cache)
         remove_bytecode(ROOT)
     except (BuildError, OSError) as error:
         print(f"{ERROR_PREFIX}{error}", file=sys.stderr)

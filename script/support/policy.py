@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 FILE = Path("/usr/sbin/policy-rc.d")
-_DENY = "#!/bin/sh\n# Temporary: in effect while packages for the tests are installed.\nexit 101\n"
+_DENY_SCRIPT = "#!/bin/sh\n# Temporary: in effect while packages for the tests are installed.\nexit 101\n"
 
 
 @contextlib.contextmanager
@@ -17,7 +17,7 @@ def prevent_service_starts(file: Path = FILE) -> Iterator[None]:
     # If a backup exists, an earlier run was killed, and the current file is ours.
     if file.exists() and not backup.exists():
         file.rename(backup)
-    _write(file)
+    _write_deny_policy(file)
     try:
         yield
     finally:
@@ -27,8 +27,8 @@ def prevent_service_starts(file: Path = FILE) -> Iterator[None]:
             file.unlink(missing_ok=True)
 
 
-def _write(file: Path) -> None:
+def _write_deny_policy(file: Path) -> None:
     temporary = file.with_name(f"{file.name}.new")
-    temporary.write_text(_DENY)
+    temporary.write_text(_DENY_SCRIPT)
     temporary.chmod(0o755)
     temporary.replace(file)

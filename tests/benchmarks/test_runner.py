@@ -27,6 +27,7 @@ main(measure)
 
 @pytest.fixture
 def project(tmp_path: Path) -> Path:
+    """A copy of the benchmark runner with one benchmark, ``example``, which misses its limit."""
     for directory in ("benchmarks", "script/support"):
         (tmp_path / directory).mkdir(parents=True)
     for name in ("__init__.py", "__main__.py", "measurement.py"):
@@ -50,13 +51,13 @@ def test_quick_run_has_no_limits_and_ends_with_the_summary(project: Path) -> Non
 
 
 @pytest.mark.parametrize(("option", "exit_code"), [("--full", 0), ("--check", 1)])
-def test_missed_limit_is_marked_and_fails_a_check(project: Path, option: str, exit_code: int) -> None:
+def test_missed_limit_is_marked_and_fails_only_with_check(project: Path, option: str, exit_code: int) -> None:
     process = run_bench(project, "example", option)
     assert process.returncode == exit_code
     assert process.stdout.endswith("MISSED\n")
 
 
-def test_failing_benchmark_fails_the_run_but_not_the_others(project: Path) -> None:
+def test_failing_benchmark_exits_with_1_and_does_not_stop_the_others(project: Path) -> None:
     (project / "benchmarks/bench_broken.py").write_text("raise SystemExit(3)")
     process = run_bench(project)
     assert process.returncode == 1

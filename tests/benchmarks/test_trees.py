@@ -24,18 +24,22 @@ def test_generation_is_deterministic() -> None:
 
 
 @pytest.mark.parametrize("layout", ["fuel9", "fuel10"])
-def test_every_file_is_readable_and_names_its_node(tmp_path: Path, layout: Layout) -> None:
+def test_generated_files_parse_without_warnings_and_identify_the_node(tmp_path: Path, layout: Layout) -> None:
     write_environment(tmp_path, node_count=3, environment_id=5, layout=layout)
     reader = HieraReader()
-    facts: dict[str, object] = {}
+    top_level_values: dict[str, object] = {}
     files = sorted((tmp_path / "node-2/etc/hiera").rglob("*.yaml"))
     assert len(files) >= 12
     for path in files:
         document = reader.read(path.read_bytes())
         assert document.warnings == ()
         if "/" not in str(path.relative_to(tmp_path / "node-2/etc/hiera")):
-            facts |= document.values
-    assert (facts["uid"], facts["deployment_id"], facts["fqdn"]) == ("2", 5, "node-2.domain.tld")
+            top_level_values |= document.values
+    assert (top_level_values["uid"], top_level_values["deployment_id"], top_level_values["fqdn"]) == (
+        "2",
+        5,
+        "node-2.domain.tld",
+    )
     assert (tmp_path / "node-2/etc/hiera/astute.yaml").is_symlink() == (layout == "fuel9")
 
 

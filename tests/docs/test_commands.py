@@ -31,14 +31,16 @@ def run_in_shell(command: str, environ: Mapping[str, str]) -> Result:
     return Result(process.returncode, process.stdout, process.stderr)
 
 
-def check_result(command: Command, result: Result) -> None:
+def assert_documented_output(command: Command, result: Result) -> None:
     location = f"line {command.line}: {command.text}"
     assert result.code == 0, f"{location}\n{result.out}\n{result.err}"
     assert find_missing_line(command.output, result.out) is None, f"{location}\n{result.out}"
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda path: str(path.relative_to(ROOT)))
-def test_page_runs_as_printed(page: Path, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_commands_on_a_page_print_the_documented_output(
+    page: Path, cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Plain commands run in this process instead of a shell, so that a page can move the clock forward."""
     shutil.copytree(ROOT / "examples", tmp_path / "examples", symlinks=True)
     monkeypatch.chdir(tmp_path)
@@ -46,17 +48,17 @@ def test_page_runs_as_printed(page: Path, cli: CommandLine, tmp_path: Path, monk
     hours_ahead = 0
     for command in parse_commands(page.read_text(encoding="utf-8")):
         if not command.text.startswith("configdb-sync ") or re.search(r"[|&;<>()$`]", command.text):
-            check_result(command, run_in_shell(command.text, environ))
+            assert_documented_output(command, run_in_shell(command.text, environ))
             continue
         with monkeypatch.context() as patch:
             if hours_ahead := command.hours or hours_ahead:
                 now = datetime.now(UTC) + timedelta(hours=hours_ahead)
                 patch.setattr(SystemClock, "now", lambda _, now=now: now)
-            check_result(command, cli(*shlex.split(command.text)[1:]))
+            assert_documented_output(command, cli(*shlex.split(command.text)[1:]))
 
 
 @pytest.mark.needs("package-index")
-def test_readme_runs_as_printed_in_a_fresh_copy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_readme_commands_work_in_a_fresh_copy_of_the_project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The copy has no virtual environment, so the first command must install everything."""
     project = tmp_path / "configdb-sync"
     shutil.copytree(
@@ -67,4 +69,4 @@ def test_readme_runs_as_printed_in_a_fresh_copy(tmp_path: Path, monkeypatch: pyt
     environ = packages.build_environ(wheels, PATH=f"{project}/.venv/bin:{os.environ['PATH']}", **variables)
     monkeypatch.chdir(project)
     for command in parse_commands((ROOT / "README.md").read_text(encoding="utf-8")):
-        check_result(command, run_in_shell(command.text, environ))
+        assert_documented_output(command, run_in_shell(command.text, environ))

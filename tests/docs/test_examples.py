@@ -33,31 +33,31 @@ KEY_PATTERNS = (
 )
 
 
-def load(path: Path) -> dict[str, Any]:
+def load_hiera_file(path: Path) -> dict[str, Any]:
     return dict(HieraReader().read(path.read_bytes()).values)
 
 
-def load_counterpart(node: str, path: str) -> dict[str, Any]:
+def load_recorded_file(node: str, path: str) -> dict[str, Any]:
     """Load a file of the recorded Fuel node that has the same role as the example's ``node``."""
-    return load(require_data() / "recorded/fuel-9.2" / COUNTERPARTS[node] / path)
+    return load_hiera_file(require_data() / "recorded/fuel-9.2" / COUNTERPARTS[node] / path)
 
 
-def load_compute_lookups() -> set[str]:
+def load_keys_read_on_compute_node() -> set[str]:
     """Return the top-level keys that Puppet's tasks read on a compute node. The task ``globals`` only copies keys."""
     tasks = json.loads((require_data() / "recorded/lookups-9.2-node-7.json").read_bytes())
     return {key for task, lookups in tasks.items() if task != "globals" for key, _ in lookups}
 
 
-def describe_shape(value: Any, path: str = "") -> set[tuple[str, type]]:
+def collect_key_types(value: Any, path: str = "") -> set[tuple[str, type]]:
     """Return the path and type of everything in ``value``, without list indexes and node numbers."""
-    shape: set[tuple[str, type]] = {(path.removeprefix("."), type(value))}
+    key_types: set[tuple[str, type]] = {(path.removeprefix("."), type(value))}
     if isinstance(value, dict):
         for key, child in value.items():
-            shape |= describe_shape(child, path + "." + re.sub(r"^node-\d+$", "node-N", key))
+            key_types |= collect_key_types(child, path + "." + re.sub(r"^node-\d+$", "node-N", key))
     elif isinstance(value, list):
         for child in value:
-            shape |= describe_shape(child, f"{path}[]")
-    return shape
+            key_types |= collect_key_types(child, f"{path}[]")
+    return key_types
 
 
 def read_lines(*globs: str) -> Iterator[tuple[str, str]]:
@@ -69,18 +69,18 @@ def read_lines(*globs: str) -> Iterator[tuple[str, str]]:
 
 @pytest.mark.parametrize("path", [ASTUTE, GLOBALS])
 @pytest.mark.parametrize("node", COUNTERPARTS)
-def test_every_key_has_the_path_and_type_of_a_real_one(node: str, path: str) -> None:
-    recorded = load_counterpart(node, path)
+def test_every_example_key_exists_on_a_real_node_with_the_same_type(node: str, path: str) -> None:
+    recorded = load_recorded_file(node, path)
     if path == ASTUTE:
         # The recorded nodes have no plugin; the recorded master has.
-        recorded["plugins"] = load(require_data() / "recorded/master/9.2-astute.yaml")["plugins"]
-    assert describe_shape(load(CLOUD / node / path)) - describe_shape(recorded) == set()
+        recorded["plugins"] = load_hiera_file(require_data() / "recorded/master/9.2-astute.yaml")["plugins"]
+    assert collect_key_types(load_hiera_file(CLOUD / node / path)) - collect_key_types(recorded) == set()
 
 
 @pytest.mark.parametrize("node", COUNTERPARTS)
-def test_globals_repeats_the_keys_that_fuel_repeats(node: str) -> None:
-    astute, globals_values = load(CLOUD / node / ASTUTE), load(CLOUD / node / GLOBALS)
-    repeated_keys = load_counterpart(node, ASTUTE).keys() & load_counterpart(node, GLOBALS).keys()
+def test_example_globals_copies_the_same_astute_keys_as_a_real_node(node: str) -> None:
+    astute, globals_values = load_hiera_file(CLOUD / node / ASTUTE), load_hiera_file(CLOUD / node / GLOBALS)
+    repeated_keys = load_recorded_file(node, ASTUTE).keys() & load_recorded_file(node, GLOBALS).keys()
     repeated_keys &= astute.keys() | globals_values.keys()
     assert astute.keys() & globals_values.keys() == repeated_keys >= {"debug", "nova", "rabbit", "roles"}
     for key in repeated_keys:
@@ -90,38 +90,41 @@ def test_globals_repeats_the_keys_that_fuel_repeats(node: str) -> None:
 
 
 @pytest.mark.parametrize("node", COUNTERPARTS)
-def test_hierarchy_is_the_plugins_followed_by_fuel_9_2_levels(node: str) -> None:
-    expected = load_counterpart(node, "etc/hiera.yaml")
+def test_hierarchy_lists_the_plugin_files_before_the_fuel_9_2_levels(node: str) -> None:
+    expected = load_recorded_file(node, "etc/hiera.yaml")
     plugins = [
-        f"plugins/{plugin['name']}%{{disable_globals_yaml}}" for plugin in load(CLOUD / node / ASTUTE)["plugins"]
+        f"plugins/{plugin['name']}%{{disable_globals_yaml}}"
+        for plugin in load_hiera_file(CLOUD / node / ASTUTE)["plugins"]
     ]
     expected[":hierarchy"] = [*plugins, *expected[":hierarchy"]]
-    assert load(CLOUD / node / "etc/hiera.yaml") == expected
+    assert load_hiera_file(CLOUD / node / "etc/hiera.yaml") == expected
 
 
 @pytest.mark.parametrize("node", COUNTERPARTS)
-def test_all_files_describe_a_node_as_fuel_does(node: str) -> None:
-    recorded = load_counterpart(node, ASTUTE)
-    globals_values = load(CLOUD / node / GLOBALS)
+def test_roles_and_metadata_of_a_node_agree_across_all_example_files(node: str) -> None:
+    recorded = load_recorded_file(node, ASTUTE)
+    globals_values = load_hiera_file(CLOUD / node / GLOBALS)
     assert globals_values["roles"] == globals_values["node"]["node_roles"] == sorted(recorded["roles"])
     assert globals_values["node"].keys() == recorded["network_metadata"]["nodes"][COUNTERPARTS[node]].keys()
     fields = next(entry.keys() for entry in recorded["nodes"] if entry["name"] == COUNTERPARTS[node])
     for directory in CLOUD.iterdir():
-        astute = load(directory / ASTUTE)
+        astute = load_hiera_file(directory / ASTUTE)
         assert astute["network_metadata"]["nodes"][node] == globals_values["node"]
         entries = [(entry["role"], entry.keys()) for entry in astute["nodes"] if entry["name"] == node]
         assert entries == [(role, fields) for role in globals_values["roles"]]
 
 
 def test_puppet_reads_the_keys_of_the_override_files() -> None:
-    keys = {key for path in CLOUD.glob("*/etc/hiera/override/**/*.yaml") for key in load(path)}
+    keys = {key for path in CLOUD.glob("*/etc/hiera/override/**/*.yaml") for key in load_hiera_file(path)}
     assert keys
-    assert keys <= load_compute_lookups()
+    assert keys <= load_keys_read_on_compute_node()
 
 
-def test_keys_in_documents_and_help_exist_and_are_read() -> None:
-    existing_keys = {key for path in (ASTUTE, GLOBALS) for key, _ in describe_shape(load_counterpart("node-2", path))}
-    compute_keys = load_compute_lookups()
+def test_example_keys_in_docs_and_help_are_real_keys_that_puppet_reads() -> None:
+    existing_keys = {
+        key for path in (ASTUTE, GLOBALS) for key, _ in collect_key_types(load_recorded_file("node-2", path))
+    }
+    compute_keys = load_keys_read_on_compute_node()
     used_keys, problems = set(), []
     for location, line in read_lines(*USER_TEXTS):
         for key in (key for pattern in KEY_PATTERNS for key in re.findall(pattern, line)):

@@ -41,19 +41,19 @@ class Driver:
     def __init__(self, process: subprocess.Popen[str]) -> None:
         self._process = process
 
-    def __call__(self, call: str, **arguments: Any) -> dict[str, Any]:
+    def __call__(self, operation: str, **arguments: Any) -> dict[str, Any]:
         """Return ``{"ok": value, "warnings": [...]}`` or ``{"error": class, "message": ..., "warnings": [...]}``."""
         assert self._process.stdin is not None
         assert self._process.stdout is not None
-        self._process.stdin.write(json.dumps({"call": call, **arguments}) + "\n")
+        self._process.stdin.write(json.dumps({"call": operation, **arguments}) + "\n")
         self._process.stdin.flush()
         response: dict[str, Any] = json.loads(self._process.stdout.readline())
         assert not response.get("error", "").startswith("unexpected"), response
         return response
 
-    def ok(self, call: str, **arguments: Any) -> Any:
+    def ok(self, operation: str, **arguments: Any) -> Any:
         """Return the value of a call that must succeed."""
-        response = self(call, **arguments)
+        response = self(operation, **arguments)
         assert "ok" in response, response
         return response["ok"]
 

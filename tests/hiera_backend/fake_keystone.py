@@ -74,6 +74,7 @@ class FakeKeystone:
         return f"CANARY-token-{len(self.logins)}"
 
     def _log_in_v3(self, body: Any) -> tuple[str, Any] | None:
+        """Return a token and the response body for a v3 login request, or None if the login is rejected."""
         user = body["auth"]["identity"]["password"]["user"]
         domain = {"name": self.domain}
         if body["auth"]["identity"]["methods"] != ["password"]:
@@ -96,6 +97,7 @@ class FakeKeystone:
         return self._generate_token(), {"token": {"expires_at": self._format_expiry(), "catalog": catalog}}
 
     def _log_in_v2(self, body: Any) -> tuple[str, Any] | None:
+        """Return a token and the response body for a v2.0 login request, or None if the login is rejected."""
         user = body["auth"]["passwordCredentials"]
         if user["username"] not in USERS or user["password"] != PASSWORD:
             return None

@@ -79,11 +79,11 @@ class FuelNode:
 
     def run(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         """Run the ``hiera_backend`` script on the node."""
-        stub = self.root.parent / "puppet-stub/puppet"
-        stub.mkdir(parents=True, exist_ok=True)
-        (stub / "version.rb").write_text(f"module Puppet; def self.version; '{self.puppet}'; end; end\n")
-        (stub.parent / "ubuntu.rb").write_text(f"RbConfig::CONFIG['sitelibdir'] = '/{SITE_RUBY}'\n")
-        environ = build_node_environ() | {"RUBYLIB": str(stub.parent), "RUBYOPT": "-rrbconfig -rubuntu"}
+        puppet_stub_dir = self.root.parent / "puppet-stub/puppet"
+        puppet_stub_dir.mkdir(parents=True, exist_ok=True)
+        (puppet_stub_dir / "version.rb").write_text(f"module Puppet; def self.version; '{self.puppet}'; end; end\n")
+        (puppet_stub_dir.parent / "ubuntu.rb").write_text(f"RbConfig::CONFIG['sitelibdir'] = '/{SITE_RUBY}'\n")
+        environ = build_node_environ() | {"RUBYLIB": str(puppet_stub_dir.parent), "RUBYOPT": "-rrbconfig -rubuntu"}
         command = [str(SCRIPT), *arguments, "--root", str(self.root)]
         process = subprocess.run(
             command, env=environ, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS
@@ -133,11 +133,15 @@ def find_secret_files(root: Path) -> list[str]:
     return [name for name in secret_paths if not name.startswith(FUEL_DIRECTORIES)]
 
 
-def find_changed_paths(root: Path, before: dict[str, tuple[object, ...]]) -> list[str]:
+def find_changed_paths(root: Path, old_snapshot: dict[str, tuple[object, ...]]) -> list[str]:
     """Return the paths that differ from a snapshot, ignoring directories that contain no files."""
-    after = snapshot_contents(root)
-    changed_paths = [path for path in after if before.get(path) != after[path] and not _is_empty_tree(root / path)]
-    return changed_paths + [path for path in before if path not in after]
+    new_snapshot = snapshot_contents(root)
+    changed_paths = [
+        path
+        for path in new_snapshot
+        if old_snapshot.get(path) != new_snapshot[path] and not _is_empty_tree(root / path)
+    ]
+    return changed_paths + [path for path in old_snapshot if path not in new_snapshot]
 
 
 def _is_empty_tree(path: Path) -> bool:

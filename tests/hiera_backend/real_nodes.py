@@ -89,18 +89,18 @@ class RealNode:
         levels = [level for level in self.list_levels("%{facts.fqdn}") if "calling" not in level]
         paths = [f"{level}.yaml" for level in levels]
         options = {"config": str(self._write_settings(work_dir, settings)), "datadir": str(self.datadir)}
-        entries: dict[str, dict[str, Any]] = {
+        hierarchy_entries: dict[str, dict[str, Any]] = {
             "files": {"name": "files", "data_hash": "yaml_data", "datadir": str(self.datadir), "paths": paths},
             "configdb": {"name": "ConfigDB", "data_hash": "configdb::data", "uris": levels, "options": options},
         }
-        names = {backend: f"{backend}_{self.environment}_{self.uid}" for backend in entries}
-        for backend, entry in entries.items():
-            directory = work_dir / "environments" / names[backend]
+        environment_names = {backend: f"{backend}_{self.environment}_{self.uid}" for backend in hierarchy_entries}
+        for backend, entry in hierarchy_entries.items():
+            directory = work_dir / "environments" / environment_names[backend]
             directory.mkdir(parents=True)
             (directory / "hiera.yaml").write_text(yaml.safe_dump({"version": 5, "hierarchy": [entry]}))
         return {
-            "environment": names["files"],
-            "other_environment": names["configdb"],
+            "environment": environment_names["files"],
+            "other_environment": environment_names["configdb"],
             "facts": {"fqdn": self.facts["fqdn"]},
             "keys": self.keys,
             "merges": merges,

@@ -39,7 +39,7 @@ def read_yaml_examples() -> list[Any]:
     return [yaml.safe_load(block) for block in texts]
 
 
-def test_examples_are_valid(ruby: Driver, tmp_path: Path) -> None:
+def test_yaml_examples_in_the_how_to_page_match_the_backend(ruby: Driver, tmp_path: Path) -> None:
     settings, version3_config, version5_config, options = read_yaml_examples()
     parsed_settings = ruby.ok(
         "settings", settings=str(write_private_file(tmp_path / "hiera.yaml", yaml.safe_dump(settings)))

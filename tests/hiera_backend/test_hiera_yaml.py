@@ -87,7 +87,9 @@ _LINE = st.sampled_from([":hierarchy:", "  - a", ":backends:", ":yaml: {}", ":ba
 
 @settings(max_examples=80)
 @given(st.lists(_LINE | _ITEM, max_size=8), st.booleans())
-def test_any_edit_is_reversible(ruby: Driver, lines: list[str], has_final_newline: bool) -> None:
+def test_removing_the_backend_restores_any_file_that_it_was_added_to(
+    ruby: Driver, lines: list[str], has_final_newline: bool
+) -> None:
     text = "\n".join(lines) + ("\n" if has_final_newline else "")
     for keep_yaml in (False, True):
         response = ruby("add_backend", text=text, keep_yaml=keep_yaml)

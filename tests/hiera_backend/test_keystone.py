@@ -32,6 +32,7 @@ def keystone(server: Server) -> Iterator[FakeKeystone]:
 
 
 def build_settings(keystone: FakeKeystone, **changes: Any) -> dict[str, Any]:
+    """Return the backend's settings for logging in to ``keystone``. ``changes`` replace values of the login."""
     credentials = {"auth_url": keystone.url, "username": "reader", "password": PASSWORD, "project": "services"}
     credentials |= {"user_domain": "fuel", "project_domain": "fuel"}
     return {"auth": "keystone", "login": {**credentials, "region": "RegionOne", **changes}}
@@ -42,7 +43,9 @@ def node(ruby: Driver, keystone: FakeKeystone, tmp_path: Path) -> LookupNode:
     return LookupNode(ruby, tmp_path / "node", **build_settings(keystone))
 
 
-def test_one_login_serves_many_runs(node: LookupNode, keystone: FakeKeystone, server: Server) -> None:
+def test_token_is_cached_in_a_private_file_and_reused_by_later_runs(
+    node: LookupNode, keystone: FakeKeystone, server: Server
+) -> None:
     for elapsed in (0, 400, 800):
         assert node.get_data(elapsed=elapsed) == EXPECTED_DATA
         node.start_new_run()
@@ -114,7 +117,7 @@ def test_v2_is_used_if_keystone_has_no_v3(node: LookupNode, keystone: FakeKeysto
         ("v2.0", {"project": "other"}, "reader for project other"),
     ],
 )
-def test_rejected_login_names_everything_but_the_password(
+def test_rejected_login_error_names_the_user_and_project_but_not_the_password(
     ruby: Driver, keystone: FakeKeystone, tmp_path: Path, version: str, changes: dict[str, Any], account: str
 ) -> None:
     keystone.versions = (version,)
@@ -124,14 +127,14 @@ def test_rejected_login_names_everything_but_the_password(
     assert "CANARY" not in json.dumps(response)
 
 
-def test_url_setting_wins_over_the_catalog(
+def test_url_setting_takes_precedence_over_the_catalog(
     ruby: Driver, keystone: FakeKeystone, server: Server, tmp_path: Path
 ) -> None:
     keystone.endpoint = "http://127.0.0.1:9/"
     assert LookupNode(ruby, tmp_path / "n", url=server.url, **build_settings(keystone)).get_data() == EXPECTED_DATA
 
 
-def test_fallback_url_is_used_without_an_endpoint(
+def test_fallback_url_is_used_if_the_catalog_has_no_endpoint(
     ruby: Driver, keystone: FakeKeystone, server: Server, tmp_path: Path
 ) -> None:
     keystone.endpoint = None
@@ -147,7 +150,7 @@ SECOND_URL = "http://127.0.0.1:9/second"
 
 
 @pytest.mark.parametrize("version", ["v3", "v2.0"])
-def test_ambiguous_endpoints_are_listed(
+def test_several_matching_endpoints_are_an_error_that_lists_them(
     ruby: Driver, keystone: FakeKeystone, server: Server, tmp_path: Path, version: str
 ) -> None:
     """R7: the catalog has several ConfigDB services, or one in several regions."""

@@ -92,7 +92,7 @@ def test_component_added_to_the_environment_is_seen(node: LookupNode, server: Se
     assert node.get_data(elapsed=1240)[COMMON_LEVEL] == encode_ruby_value({"from": "the other"})
 
 
-def test_puppet_master_with_many_nodes(node: LookupNode, server: Server) -> None:
+def test_lookups_for_many_nodes_in_one_process_fetch_each_document_once(node: LookupNode, server: Server) -> None:
     for number in range(40):
         server.put("astute", {"uid": number}, node=f"n{number}")
     for number in (*range(40), 0):
@@ -101,7 +101,7 @@ def test_puppet_master_with_many_nodes(node: LookupNode, server: Server) -> None
     assert len(paths) == len(set(paths)) + 39  # Only the list of components is requested for every node.
 
 
-def test_clock_going_back_expires_the_cache(node: LookupNode, server: Server) -> None:
+def test_cache_expires_if_the_clock_is_set_back(node: LookupNode, server: Server) -> None:
     node.get_data()
     server.pop_paths()
     node.start_new_run()
@@ -109,7 +109,7 @@ def test_clock_going_back_expires_the_cache(node: LookupNode, server: Server) ->
     assert server.pop_statuses() == {304}
 
 
-def test_cache_is_private(node: LookupNode, server: Server) -> None:
+def test_cache_is_accessible_only_to_its_owner(node: LookupNode, server: Server) -> None:
     node.get_data()
     cache = node.directory / "cache"
     assert cache.stat().st_mode & 0o777 == 0o700
@@ -176,7 +176,7 @@ class TestNodeFiles:
         # The driver encodes a Ruby Hash as "h", a String as "s" and a Date as "d".
         assert node.get_data()[CLASS_LEVEL] == {"h": [[{"s": "day"}, {"d": "2016-01-31"}]]}
 
-    def test_types_come_from_the_file(self, node: LookupNode, server: Server, datadir: Path) -> None:
+    def test_ruby_types_are_taken_from_the_local_file(self, node: LookupNode, server: Server, datadir: Path) -> None:
         server.put("globals", {"debug": ":always"})
         # The driver encodes a Ruby Hash as "h", a String as "s" and a Symbol as "y".
         assert node.get_data()[GLOBALS_LEVEL] == {"h": [[{"s": "debug"}, {"y": "always"}]]}
@@ -210,7 +210,7 @@ class TestNodeFiles:
         assert data[ASTUTE_LEVEL] == encode_ruby_value(ASTUTE)
 
     @pytest.mark.parametrize("content", [b"a: [", b"a: \xff", b"- list", b"a: !ruby/object:Object {}", b"--- text"])
-    def test_invalid_file_only_loses_its_types(
+    def test_invalid_local_file_does_not_prevent_reading_from_configdb(
         self, node: LookupNode, server: Server, datadir: Path, content: bytes
     ) -> None:
         (datadir / "globals.yaml").write_bytes(content)
@@ -243,7 +243,7 @@ def test_level_value_is_url_encoded(node: LookupNode, server: Server) -> None:
     assert node.look_up(node_id=value)["ok"][ASTUTE_LEVEL] == encode_ruby_value({"odd": True})
 
 
-def test_records_and_foreign_data_sources_are_ignored(node: LookupNode, server: Server) -> None:
+def test_records_and_data_sources_of_other_environments_are_ignored(node: LookupNode, server: Server) -> None:
     server.put("records", {"globals": {"created": True}})
     assert node.get_data(levels=["records", "elsewhere"]) == [encode_ruby_value({}), encode_ruby_value({})]
     assert server.pop_paths() == ["/components", "etags"]

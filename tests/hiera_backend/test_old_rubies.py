@@ -25,7 +25,7 @@ NEWER_NAMES = re.compile(
 
 
 @pytest.fixture
-def sources(tmp_path: Path) -> list[Path]:
+def ruby_files(tmp_path: Path) -> list[Path]:
     """All Ruby that runs on nodes: the plugin's files, and the program that ``admin hiera-backend remove`` sends."""
     (tmp_path / "sent.rb").write_bytes(build_removal_program(ROOT))
     return [SCRIPT, tmp_path / "sent.rb", *(ROOT / "deployment_scripts").rglob("*.rb")]
@@ -41,23 +41,23 @@ def parse_as_ruby_1_9(*paths: Path) -> tuple[str, str]:
     return result.stdout, "".join(re.findall(r"^/.*: (?:error|fatal): .*\n", result.stdout, re.MULTILINE))
 
 
-def test_all_sources_declare_their_encoding(sources: list[Path]) -> None:
+def test_all_sources_declare_their_encoding(ruby_files: list[Path]) -> None:
     """Ruby 1.9 assumes US-ASCII, in which a Unicode property in a regular expression is a syntax error."""
-    assert [path for path in sources if not re.match(rb"(#!.*\n)?# encoding: utf-8\n", path.read_bytes())] == []
+    assert [path for path in ruby_files if not re.match(rb"(#!.*\n)?# encoding: utf-8\n", path.read_bytes())] == []
 
 
-def test_all_sources_are_ruby_1_9(sources: list[Path]) -> None:
-    nodes_dir, errors = parse_as_ruby_1_9(*sources)
+def test_all_sources_use_only_ruby_1_9_syntax_and_methods(ruby_files: list[Path]) -> None:
+    syntax_trees, errors = parse_as_ruby_1_9(*ruby_files)
     assert errors == ""
-    assert len(re.findall(r"^\(", nodes_dir, re.MULTILINE)) == len(sources)
-    assert NEWER_NAMES.findall(nodes_dir) == []
+    assert len(re.findall(r"^\(", syntax_trees, re.MULTILINE)) == len(ruby_files)
+    assert NEWER_NAMES.findall(syntax_trees) == []
 
 
 def test_ruby_1_9_check_detects_newer_methods_and_syntax(tmp_path: Path) -> None:
     (tmp_path / "library.rb").write_text("[].to_h\n")
     (tmp_path / "syntax.rb").write_text("def connect(port: 80) end\n")
-    nodes_dir, errors = parse_as_ruby_1_9(tmp_path / "library.rb", tmp_path / "syntax.rb")
-    assert NEWER_NAMES.findall(nodes_dir) == ["to_h"]
+    syntax_trees, errors = parse_as_ruby_1_9(tmp_path / "library.rb", tmp_path / "syntax.rb")
+    assert NEWER_NAMES.findall(syntax_trees) == ["to_h"]
     assert "unexpected token" in errors
 
 

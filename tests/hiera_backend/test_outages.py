@@ -94,9 +94,9 @@ def create_node(ruby: Driver, directory: Path, url: str, **values: Any) -> Looku
     return LookupNode(ruby, directory, url=url, **(defaults | values))
 
 
-@pytest.mark.parametrize("kind", INVALID_RESPONSES)
-def test_invalid_response_raises_a_clear_error(ruby: Driver, tmp_path: Path, kind: str) -> None:
-    script, reason = INVALID_RESPONSES[kind]
+@pytest.mark.parametrize("response_name", INVALID_RESPONSES)
+def test_invalid_response_raises_a_clear_error(ruby: Driver, tmp_path: Path, response_name: str) -> None:
+    script, reason = INVALID_RESPONSES[response_name]
     with scripted_http.run_server(script) as server:
         response = create_node(ruby, tmp_path, server.url).look_up()
     assert response["error"] == "UnavailableError", response
@@ -130,9 +130,9 @@ def test_invalid_digests_are_rejected(ruby: Driver, tmp_path: Path, body: str) -
     assert "ConfigDB returned" in response["message"]
 
 
-@pytest.mark.parametrize("kind", ["500", "401", "302", "HTML", "large", "truncated", "reset"])
-def test_cached_data_is_used_after_an_invalid_response(ruby: Driver, tmp_path: Path, kind: str) -> None:
-    script, reason = INVALID_RESPONSES[kind]
+@pytest.mark.parametrize("response_name", ["500", "401", "302", "HTML", "large", "truncated", "reset"])
+def test_cached_data_is_used_after_an_invalid_response(ruby: Driver, tmp_path: Path, response_name: str) -> None:
+    script, reason = INVALID_RESPONSES[response_name]
     with scripted_http.run_server(*VALID_RESPONSES, script) as server:
         node = create_node(ruby, tmp_path, server.url)
         data = node.get_data(levels=["astute"])
@@ -157,7 +157,7 @@ def test_cached_data_is_used_after_an_invalid_response(ruby: Driver, tmp_path: P
 
 
 @pytest.fixture
-def cut_off_node(server: Server, ruby: Driver, tmp_path: Path) -> LookupNode:
+def node_in_outage(server: Server, ruby: Driver, tmp_path: Path) -> LookupNode:
     """A node whose ConfigDB became unavailable after the first run."""
     node = LookupNode(ruby, tmp_path / "node", url=server.url)
     assert node.get_data() == EXPECTED_DATA
@@ -165,19 +165,19 @@ def cut_off_node(server: Server, ruby: Driver, tmp_path: Path) -> LookupNode:
     return node
 
 
-def test_outage_within_the_ttl_goes_unnoticed(cut_off_node: LookupNode, server: Server) -> None:
-    cut_off_node.start_new_run()
-    assert cut_off_node.get_data(elapsed=200) == EXPECTED_DATA
+def test_outage_within_the_ttl_causes_no_warning(node_in_outage: LookupNode, server: Server) -> None:
+    node_in_outage.start_new_run()
+    assert node_in_outage.get_data(elapsed=200) == EXPECTED_DATA
 
 
-def test_cached_data_is_used_until_the_outage_ends(cut_off_node: LookupNode, server: Server) -> None:
-    cut_off_node.start_new_run()
+def test_cached_data_is_used_until_the_outage_ends(node_in_outage: LookupNode, server: Server) -> None:
+    node_in_outage.start_new_run()
     for elapsed in (400, 4000, 400_000):
-        response = cut_off_node.look_up(elapsed=elapsed)
+        response = node_in_outage.look_up(elapsed=elapsed)
         assert response["ok"] == EXPECTED_DATA
     server.is_unavailable = False
     server.put("astute", {"debug": True}, "overrides")
-    assert cut_off_node.look_up(elapsed=400_100)["ok"][-1] != EXPECTED_DATA[-1]
+    assert node_in_outage.look_up(elapsed=400_100)["ok"][-1] != EXPECTED_DATA[-1]
 
 
 def test_outage_is_an_error_if_configured(server: Server, ruby: Driver, tmp_path: Path) -> None:
@@ -211,7 +211,9 @@ def test_first_run_without_configdb_is_an_error(ruby: Driver, tmp_path: Path) ->
     assert f"ECONNREFUSED (127.0.0.1:{port})" in response["message"]
 
 
-def test_unknown_environment_is_named(server: Server, ruby: Driver, tmp_path: Path) -> None:
+def test_unknown_environment_is_an_error_that_shows_the_requested_path(
+    server: Server, ruby: Driver, tmp_path: Path
+) -> None:
     response = LookupNode(ruby, tmp_path, url=server.url, environment=9).look_up()
     assert response["error"] == "UnavailableError"
     assert "/environments/9/nodes/1/etags was not found" in response["message"]

@@ -1,4 +1,4 @@
-"""The backend works in ``puppet apply``, with version 3 and 5 of hiera.yaml, and in the ``datadir`` command (U15)."""
+"""The backend works in ``puppet apply``, with version 3 and 5 of hiera.yaml, and in the ``hiera`` command (U15)."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def build_version3_config(settings_file: Path, datadir: Path) -> dict[str, Any]:
 
 
 @pytest.mark.needs("puppet")
-def test_puppet_apply_with_hiera_5(server: Server, datadir: Path, tmp_path: Path) -> None:
+def test_puppet_apply_reads_from_configdb_with_hiera_5(server: Server, datadir: Path, tmp_path: Path) -> None:
     require_programs("puppet")
     settings_file = write_settings(tmp_path, url=server.url, levels="nodes=another")
     options = {"levels": "nodes=%{facts.node_id}", "datadir": str(datadir)}
@@ -96,7 +96,7 @@ def test_puppet_apply_with_hiera_5(server: Server, datadir: Path, tmp_path: Path
 
 
 @pytest.mark.needs("puppet")
-def test_puppet_apply_with_hiera_3(server: Server, datadir: Path, tmp_path: Path) -> None:
+def test_puppet_apply_reads_from_configdb_with_hiera_3(server: Server, datadir: Path, tmp_path: Path) -> None:
     require_programs("puppet", "hiera")
     settings_file = write_settings(tmp_path, url=server.url)
     process = apply_manifest(tmp_path, build_version3_config(settings_file, datadir), MANIFEST % (tmp_path / "out"))
@@ -105,7 +105,7 @@ def test_puppet_apply_with_hiera_3(server: Server, datadir: Path, tmp_path: Path
 
 
 @pytest.mark.needs("puppet")
-def test_failed_lookup_fails_the_catalog(server: Server, tmp_path: Path) -> None:
+def test_puppet_apply_fails_if_a_lookup_fails(server: Server, tmp_path: Path) -> None:
     require_programs("puppet")
     settings_file = write_settings(tmp_path, url=server.url, when_unavailable="error")
     server.is_unavailable = True
@@ -120,7 +120,9 @@ def run_hiera(directory: Path, *arguments: str) -> subprocess.CompletedProcess[s
     return subprocess.run(command, env=environ, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
 
 
-def test_hiera_command(server: Server, datadir: Path, tmp_path: Path) -> None:
+def test_hiera_command_reads_from_configdb_and_falls_back_to_the_cache(
+    server: Server, datadir: Path, tmp_path: Path
+) -> None:
     require_programs("hiera")
     settings_file = write_settings(tmp_path, url=server.url)
     (tmp_path / "hiera3.yaml").write_text(yaml.safe_dump(build_version3_config(settings_file, datadir)))

@@ -32,7 +32,7 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> list[RealNode]:
     return real_nodes
 
 
-def upload(nodes: list[RealNode], state: Path, *server_options: object) -> None:
+def sync_to_server(nodes: list[RealNode], state: Path, *server_options: object) -> None:
     """Sync the nodes' environments to a server."""
     with pytest.MonkeyPatch.context() as patch:
         cli = create_command_line(state, patch)
@@ -48,7 +48,7 @@ def embedded_settings(nodes: list[RealNode], tmp_path_factory: pytest.TempPathFa
     state = tmp_path_factory.mktemp("embedded") / "state"
     token = state / "configdb.token"
     with run_configdb_server("--state", str(state)) as (url, _):
-        upload(nodes, state, "--configdb", url, "--configdb-token-file", token)
+        sync_to_server(nodes, state, "--configdb", url, "--configdb-token-file", token)
         yield {"url": url, "auth": "token", "token_file": str(token)}
 
 
@@ -57,12 +57,12 @@ def tuning_box_settings(
     nodes: list[RealNode], legacy_url: str, tmp_path_factory: pytest.TempPathFactory
 ) -> dict[str, Any]:
     """The backend's settings for tuning-box 0.1.0, which has no authentication."""
-    upload(nodes, tmp_path_factory.mktemp("legacy") / "state", "--configdb", legacy_url)
+    sync_to_server(nodes, tmp_path_factory.mktemp("legacy") / "state", "--configdb", legacy_url)
     # tuning-box is slow on a loaded machine. Other tests cover the timeouts.
     return {"url": legacy_url, "auth": "none", "timeout": 60, "time_limit": 60}
 
 
-def compare_with_hiera3(nodes: list[RealNode], directory: Path, settings: dict[str, Any]) -> None:
+def assert_hiera3_matches_files(nodes: list[RealNode], directory: Path, settings: dict[str, Any]) -> None:
     require_programs("hiera")
     report = run_hiera3([node.create_hiera3_case(directory, **settings) for node in nodes], compare=True)
     assert report["differences"] == []
@@ -72,7 +72,7 @@ def compare_with_hiera3(nodes: list[RealNode], directory: Path, settings: dict[s
     assert report["lookups"] > 1.5 * key_count > 100
 
 
-def compare_with_hiera5(nodes: list[RealNode], directory: Path, settings: dict[str, Any]) -> None:
+def assert_hiera5_matches_files(nodes: list[RealNode], directory: Path, settings: dict[str, Any]) -> None:
     require_programs("puppet")
     cases = [node.create_hiera5_case(directory, MERGES, **settings) for node in nodes]
     report = run_hiera5(directory, cases, compare=True)
@@ -81,24 +81,30 @@ def compare_with_hiera5(nodes: list[RealNode], directory: Path, settings: dict[s
     assert report["lookups"] == len(MERGES) * sum(len(node.keys) for node in nodes) > 1000
 
 
-def test_hiera_3_with_embedded_server(tmp_path: Path) -> None:
+def test_hiera_3_lookups_in_the_embedded_server_match_the_files(tmp_path: Path) -> None:
     """One environment is enough for the default suite. The integration tests cover all of them."""
     nodes = list(iter_real_nodes(16, fixtures.copy_environment(16, tmp_path / "env-16")))
     with serve_configdb(tmp_path / "configdb.sqlite") as server:
-        upload(nodes, tmp_path / "state", "--configdb", server.url)
-        compare_with_hiera3(nodes[:2], tmp_path, {"url": server.url})
+        sync_to_server(nodes, tmp_path / "state", "--configdb", server.url)
+        assert_hiera3_matches_files(nodes[:2], tmp_path, {"url": server.url})
 
 
 @pytest.mark.needs("puppet")
-def test_hiera_5_with_embedded_server(nodes: list[RealNode], embedded_settings: dict[str, Any], tmp_path: Path) -> None:
-    compare_with_hiera5(nodes, tmp_path, embedded_settings)
+def test_hiera_5_lookups_in_the_embedded_server_match_the_files(
+    nodes: list[RealNode], embedded_settings: dict[str, Any], tmp_path: Path
+) -> None:
+    assert_hiera5_matches_files(nodes, tmp_path, embedded_settings)
 
 
-def test_hiera_3_with_tuning_box(nodes: list[RealNode], tuning_box_settings: dict[str, Any], tmp_path: Path) -> None:
-    compare_with_hiera3(nodes, tmp_path, tuning_box_settings)
+def test_hiera_3_lookups_in_tuning_box_match_the_files(
+    nodes: list[RealNode], tuning_box_settings: dict[str, Any], tmp_path: Path
+) -> None:
+    assert_hiera3_matches_files(nodes, tmp_path, tuning_box_settings)
 
 
 @pytest.mark.long
 @pytest.mark.needs("puppet")
-def test_hiera_5_with_tuning_box(nodes: list[RealNode], tuning_box_settings: dict[str, Any], tmp_path: Path) -> None:
-    compare_with_hiera5(nodes, tmp_path, tuning_box_settings)
+def test_hiera_5_lookups_in_tuning_box_match_the_files(
+    nodes: list[RealNode], tuning_box_settings: dict[str, Any], tmp_path: Path
+) -> None:
+    assert_hiera5_matches_files(nodes, tmp_path, tuning_box_settings)

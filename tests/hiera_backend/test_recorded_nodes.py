@@ -25,6 +25,7 @@ NODES = ("newton/node-1", "newton/node-2", "newton/node-3", "fuel-9.2/node-5", "
 
 @pytest.fixture
 def cli(needs_node_ruby: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
+    """The command line, set up to run the Ruby version and locale of a Fuel node."""
     monkeypatch.setenv("PATH", build_node_environ()["PATH"])
     monkeypatch.setenv("LC_ALL", "C")
     return create_command_line(tmp_path / "state", monkeypatch)
@@ -41,24 +42,26 @@ def node(request: pytest.FixtureRequest, server: Server, cli: CommandLine, tmp_p
     # Fuel's `hiera` task creates this link; the recordings lack it.
     (root / "etc/puppet").mkdir(exist_ok=True)
     (root / "etc/puppet/hiera.yaml").symlink_to("/etc/hiera.yaml")
-    master = yaml.load(read_recording(release), yaml.CSafeLoader)
+    master_data = yaml.load(read_recording(release), yaml.CSafeLoader)
     with fake_keystone.run_fake_keystone() as keystone:
         keystone.endpoint = server.url
-        section = master["configdb-sync"] | {"configdb": "catalog", "region": "RegionOne", "hiera_backend": True}
+        section = master_data["configdb-sync"] | {"configdb": "catalog", "region": "RegionOne", "hiera_backend": True}
         section |= {"hiera_username": "reader", "hiera_password": fake_keystone.PASSWORD, "project": "services"}
         section["metadata"]["keystone_port"] = keystone.url.rpartition(":")[2]
         # The last duplicate of a key wins, so appending keeps the recorded text as it is.
         with (root / "etc/hiera" / ("cluster.yaml" if release == "newton" else "astute.yaml")).open("a") as file:
-            yaml.safe_dump({"configdb-sync": section, "plugins": master["plugins"], "master_ip": "127.0.0.1"}, file)
+            yaml.safe_dump(
+                {"configdb-sync": section, "plugins": master_data["plugins"], "master_ip": "127.0.0.1"}, file
+            )
         result = cli("sync", "--env", 1, "--from", root.parent, "--configdb", server.url)
         assert result.code == 0, result.out + result.err
         yield FuelNode(root, server, keystone, environment=1)
 
 
 @pytest.mark.parametrize("node", NODES, indirect=True)
-def test_install_look_up_and_remove(node: FuelNode, tmp_path: Path) -> None:
+def test_installed_backend_returns_overrides_and_removal_restores_the_node(node: FuelNode, tmp_path: Path) -> None:
     (real_node,) = iter_real_nodes(1, node.root.parent)
-    before, original_hiera_yaml = snapshot_contents(node.root), node.hiera_yaml
+    original_files, original_hiera_yaml = snapshot_contents(node.root), node.hiera_yaml
     path = f"/environments/1/nodes/{real_node.uid}/resources/globals/overrides"
     node.server.send("PUT", path, {"debug": "überschrieben"}).raise_for_status()
     node.server.is_authorized = node.keystone.has_valid_token
@@ -82,12 +85,12 @@ def test_install_look_up_and_remove(node: FuelNode, tmp_path: Path) -> None:
     assert differences == {"debug": "überschrieben"}
 
     assert node.run_and_get_status("off").startswith("ok:")
-    assert find_changed_paths(node.root, before) == []
+    assert find_changed_paths(node.root, original_files) == []
 
 
 @pytest.mark.parametrize("node", ["newton/node-1", "fuel-9.2/node-7"], indirect=True)
-def test_remove_before_and_after_fuel_rewrites_hiera_yaml(node: FuelNode, cli: CommandLine) -> None:
-    before, original_hiera_yaml = snapshot_contents(node.root), node.hiera_yaml
+def test_removal_restores_the_node_even_if_fuel_rewrote_hiera_yaml(node: FuelNode, cli: CommandLine) -> None:
+    original_files, original_hiera_yaml = snapshot_contents(node.root), node.hiera_yaml
     for fuel_rewrites_the_file in (False, True):
         assert node.run_and_get_status("on").startswith("ok:")
         assert "etc/configdb-sync/hiera.yaml" in find_secret_files(node.root)
@@ -95,4 +98,4 @@ def test_remove_before_and_after_fuel_rewrites_hiera_yaml(node: FuelNode, cli: C
             (node.root / "etc/hiera.yaml").write_text(original_hiera_yaml)
         result = cli("admin", "hiera-backend", "remove", "--env", 1, "--from", node.root.parent)
         assert result.code == 0, result.out + result.err
-        assert find_changed_paths(node.root, before) == []
+        assert find_changed_paths(node.root, original_files) == []

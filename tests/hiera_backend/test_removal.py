@@ -29,9 +29,9 @@ def cli(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
     return create_command_line(tmp_path / "state", monkeypatch)
 
 
-def test_removal_leaves_nothing(node: FuelNode, cli: CommandLine) -> None:
+def test_removal_restores_the_original_files_and_leaves_no_secret(node: FuelNode, cli: CommandLine) -> None:
     nodes_dir = node.root.parent
-    before = snapshot_contents(node.root)
+    original_files = snapshot_contents(node.root)
     node.run("on")
     secret_paths = [f"/{name}" for name in find_secret_files(node.root)]
     assert SETTINGS in secret_paths
@@ -43,16 +43,16 @@ def test_removal_leaves_nothing(node: FuelNode, cli: CommandLine) -> None:
     result = cli(*REMOVE, "--from", nodes_dir)
     assert result.code == 0
     assert result.out.split() == dry_run.out.replace("would remove", "removed").replace("to remove", "removed").split()
-    assert find_changed_paths(node.root, before) == []
+    assert find_changed_paths(node.root, original_files) == []
     assert find_secret_files(node.root) == []
     assert not (node.root / "etc/configdb-sync").exists()
     second_run = cli(*REMOVE, "--from", nodes_dir, "--format", "json")
     assert [(row["node"], row["result"]) for row in second_run.json["nodes"]] == [("1", "not-installed")]
-    assert find_changed_paths(node.root, before) == []
+    assert find_changed_paths(node.root, original_files) == []
 
 
 def test_temporary_files_and_code_for_other_rubies_are_removed(node: FuelNode, cli: CommandLine) -> None:
-    before = snapshot_contents(node.root)
+    original_files = snapshot_contents(node.root)
     node.run("on")
     library = next(path.parent for path in node.root.rglob("configdb_hiera.rb"))
     old_library = library.parent / "1.9.1"
@@ -61,7 +61,7 @@ def test_temporary_files_and_code_for_other_rubies_are_removed(node: FuelNode, c
     for name in (f"{SETTINGS}.1234.ab12", "/etc/hiera.yaml.77.new", f"{old_library}/configdb_hiera.rb.77.new"):
         write_private_file(Path(name if name.startswith(str(node.root)) else f"{node.root}{name}"), "CANARY")
     assert cli(*REMOVE, "--from", node.root.parent).code == 0
-    assert find_changed_paths(node.root, before) == []
+    assert find_changed_paths(node.root, original_files) == []
     assert find_secret_files(node.root) == []
 
 
@@ -85,7 +85,7 @@ def test_symlinks_do_not_escape_the_node_directory(node: FuelNode, cli: CommandL
     assert node.hiera_yaml == FUEL_HIERA_YAML
 
 
-def test_other_environments_are_skipped(node: FuelNode, cli: CommandLine) -> None:
+def test_nodes_of_other_environments_are_skipped(node: FuelNode, cli: CommandLine) -> None:
     node.run("on")
     installed_state = snapshot_contents(node.root)
     command = ("admin", "hiera-backend", "remove", "--env", 6, "--from", node.root.parent)
@@ -98,7 +98,9 @@ def test_other_environments_are_skipped(node: FuelNode, cli: CommandLine) -> Non
     assert snapshot_contents(node.root) == installed_state
 
 
-def test_node_with_unknown_environment_must_be_named(node: FuelNode, cli: CommandLine) -> None:
+def test_node_with_unknown_environment_is_cleaned_only_if_selected_with_node_option(
+    node: FuelNode, cli: CommandLine
+) -> None:
     node.run("on")
     (node.root / SETTINGS.lstrip("/")).unlink()
     (node.root / "etc/fuel/cluster/5/astute.yaml").write_text("{}\n")
@@ -146,7 +148,7 @@ def test_invalid_node_directories_are_reported(cli: CommandLine, tmp_path: Path)
     assert cli(*REMOVE, "--from", tmp_path).code == 2
 
 
-def test_setting_help_and_docs_mention_the_command(cli: CommandLine) -> None:
+def test_setting_help_and_docs_mention_the_remove_command(cli: CommandLine) -> None:
     """A disabled plugin runs no tasks, so users must learn to remove the backend first."""
     attributes = yaml.safe_load((ROOT / "environment_config.yaml").read_text())["attributes"]
     help_text = attributes["hiera_backend"]["description"]
@@ -157,7 +159,7 @@ def test_setting_help_and_docs_mention_the_command(cli: CommandLine) -> None:
     assert cli("admin", "hiera-backend", "remove", "--help").code == 0
 
 
-def test_program_fits_in_a_command_line() -> None:
+def test_removal_program_fits_in_a_command_line() -> None:
     command = CommandBuilder().build_ruby_command(build_removal_program(ROOT), "/", "5", "no", "remove")
     assert len(command) < MAX_ARGUMENT_BYTES // 2
 

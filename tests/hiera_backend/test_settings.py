@@ -59,7 +59,7 @@ def test_file_accessible_to_others_is_rejected(ruby: Driver, tmp_path: Path, mod
     assert f"{path} is accessible to other users (mode {mode:04o})" in response["message"]
 
 
-def test_symlink_target_is_checked(ruby: Driver, tmp_path: Path) -> None:
+def test_symlinked_settings_file_must_point_to_a_private_regular_file(ruby: Driver, tmp_path: Path) -> None:
     link = tmp_path / "link.yaml"
     link.symlink_to(write_settings_file(tmp_path, VALID_SETTINGS))
     assert "ok" in load_settings(ruby, link)
@@ -74,7 +74,7 @@ def test_symlink_target_is_checked(ruby: Driver, tmp_path: Path) -> None:
     assert f"{link}: ENOENT" in load_settings(ruby, link)["message"]
 
 
-def test_fifo_does_not_block(ruby: Driver, tmp_path: Path) -> None:
+def test_fifo_as_settings_file_is_rejected_without_blocking(ruby: Driver, tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe", 0o600)
     assert "not a regular file" in load_settings(ruby, tmp_path / "pipe")["message"]
 
@@ -132,7 +132,7 @@ def test_file_of_another_user_is_rejected(ruby: Driver, tmp_path: Path) -> None:
         ({"data_sources": ["CANARY"]}, "data_sources must be a mapping"),
     ],
 )
-def test_invalid_setting_is_named(ruby: Driver, tmp_path: Path, changes: Any, reason: str) -> None:
+def test_error_names_the_invalid_setting(ruby: Driver, tmp_path: Path, changes: Any, reason: str) -> None:
     values = changes if isinstance(changes, str) else {**VALID_SETTINGS, **changes}
     response = ruby("settings", settings=str(write_settings_file(tmp_path, values)))
     assert response["error"] == "SettingsError"
@@ -141,9 +141,9 @@ def test_invalid_setting_is_named(ruby: Driver, tmp_path: Path, changes: Any, re
 
 
 @pytest.mark.parametrize("token", ["", "two words", "a\nb"])
-def test_invalid_token_file_is_named(ruby: Driver, tmp_path: Path, token: str) -> None:
-    file = write_private_file(tmp_path / "token", token)
-    values = {**VALID_SETTINGS, "url": "http://127.0.0.1:9", "auth": "token", "token_file": str(file)}
+def test_error_names_the_invalid_token_file(ruby: Driver, tmp_path: Path, token: str) -> None:
+    token_file = write_private_file(tmp_path / "token", token)
+    values = {**VALID_SETTINGS, "url": "http://127.0.0.1:9", "auth": "token", "token_file": str(token_file)}
     request = {
         "settings": str(write_settings_file(tmp_path, values)),
         "session": str(tmp_path),
@@ -152,8 +152,8 @@ def test_invalid_token_file_is_named(ruby: Driver, tmp_path: Path, token: str) -
     }
     response = ruby("data", **request)
     assert response["error"] == "SettingsError"
-    assert f"{file} has no valid token" in response["message"]
-    file.chmod(0o644)
+    assert f"{token_file} has no valid token" in response["message"]
+    token_file.chmod(0o644)
     assert "accessible to other users" in ruby("data", **request)["message"]
 
 

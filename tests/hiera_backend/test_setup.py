@@ -21,8 +21,8 @@ from tests.support.command_line import snapshot_contents
 TASKS = {task["id"]: task for task in yaml.safe_load((ROOT / "deployment_tasks.yaml").read_text())}
 
 
-def test_install_and_remove(node: FuelNode) -> None:
-    before = snapshot_contents(node.root)
+def test_on_installs_the_backend_and_off_restores_the_original_files(node: FuelNode) -> None:
+    original_files = snapshot_contents(node.root)
     assert node.run_and_get_status("on") == "ok: Hiera uses ConfigDB; cached 2 data sources"
     assert node.hiera_yaml == FUEL_HIERA_YAML.replace("  - yaml\n", "  - configdb # configdb-sync: - yaml\n")
     assert (node.root / "etc/hiera.yaml").stat().st_mode & 0o777 == 0o640
@@ -41,10 +41,10 @@ def test_install_and_remove(node: FuelNode) -> None:
     assert node.run_and_get_status("on").startswith("ok:")
     assert snapshot_without_cache(node.root) == installed_state
     assert node.run_and_get_status("off") == "ok: Hiera reads this node's files"
-    after = snapshot_contents(node.root)
+    final_files = snapshot_contents(node.root)
     # Only empty directories may remain.
-    assert {path: entry for path, entry in after.items() if path in before} == before
-    assert [path for path in after if path not in before and not (node.root / path).is_dir()] == []
+    assert {path: entry for path, entry in final_files.items() if path in original_files} == original_files
+    assert [path for path in final_files if path not in original_files and not (node.root / path).is_dir()] == []
     assert node.run_and_get_status("off").startswith("ok:")
 
 
@@ -98,18 +98,18 @@ def test_the_domain_defaults_to_fuel_on_the_master(node: FuelNode, host: str | N
     assert node.run_and_get_status("on").startswith("ok:")
 
 
-def test_the_plugin_is_enabled_if_it_is_listed(node: FuelNode) -> None:
+def test_plugin_counts_as_enabled_only_if_it_is_in_the_plugins_list(node: FuelNode) -> None:
     """U3: ``metadata.enabled`` is ignored."""
     path = node.root / "etc/astute.yaml"
     path.write_text(yaml.safe_dump(yaml.safe_load(path.read_text()) | {"plugins": [{"name": "ldap"}]}))
-    before = snapshot_contents(node.root)
+    original_files = snapshot_contents(node.root)
     assert "not listed in plugins" in node.run_and_get_status("on", code=1)
-    assert snapshot_contents(node.root) == before
+    assert snapshot_contents(node.root) == original_files
     node.configure(metadata={"enabled": False})
     assert node.run_and_get_status("on").startswith("ok:")
 
 
-def test_a_node_without_the_backend_needs_neither_the_plugin_nor_ruby() -> None:
+def test_off_task_needs_neither_the_plugin_nor_ruby_if_the_backend_is_not_installed() -> None:
     command = "cd {cwd} && {cmd}".format(**TASKS["configdb_hiera_off"]["parameters"])
     result = subprocess.run(["/bin/bash", "-c", command], env={"PATH": "/nowhere"}, capture_output=True, check=False)
     assert (result.returncode, result.stderr) == (0, b"")
@@ -121,7 +121,7 @@ def test_failed_installation_leaves_a_link_to_the_script_for_later_removal(node:
     assert node.settings.with_name("hiera_backend").resolve() == SCRIPT
 
 
-def test_upload_user_is_the_fallback_login(node: FuelNode) -> None:
+def test_nodes_log_in_as_the_upload_user_if_no_hiera_user_is_set(node: FuelNode) -> None:
     node.configure(hiera_username="", hiera_password="", password=PASSWORD)
     assert node.run_and_get_status("on").startswith("ok:")
     assert yaml.safe_load(node.settings.read_text())["login"]["username"] == "uploader"
@@ -198,7 +198,7 @@ def test_invalid_arguments_print_the_usage(arguments: list[str]) -> None:
     assert (process.returncode, process.stdout) == (2, "usage: hiera_backend on|off [--root DIRECTORY]\n")
 
 
-def test_task_commands_in_a_chroot(node: FuelNode, tmp_path: Path) -> None:
+def test_task_commands_switch_hiera_to_configdb_and_back_in_a_chroot(node: FuelNode, tmp_path: Path) -> None:
     """Ruby finds the installed code on its default load path, and the ``hiera`` command reads from ConfigDB."""
     require_programs("hiera")
     ruby = Path(os.path.realpath(shutil.which("ruby") or ""))
@@ -246,7 +246,7 @@ def test_task_commands_in_a_chroot(node: FuelNode, tmp_path: Path) -> None:
         ({"configdb": "catalog", "metadata": {"nailgun_port": ["8443"]}}, "metadata.nailgun_port must be a string"),
     ],
 )
-def test_invalid_field_is_named(node: FuelNode, changes: dict[str, Any], reason: str) -> None:
+def test_error_names_the_invalid_plugin_field(node: FuelNode, changes: dict[str, Any], reason: str) -> None:
     """U3: an invalid value is rejected rather than repaired or ignored."""
     node.configure(**changes)
     assert reason in node.run_and_get_status("on", code=1)

@@ -23,6 +23,7 @@ def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
 
 @pytest.fixture
 def tls_server(authority: Authority, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Server]:
+    """An empty ConfigDB server with a certificate for 127.0.0.1, or for the name passed as an indirect parameter."""
     name = getattr(request, "param", "IP:127.0.0.1")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*authority.sign(name.replace(":", "-"), name))

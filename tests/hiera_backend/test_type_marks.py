@@ -39,13 +39,13 @@ old: 1500-02-29
 """
 
 
-def test_every_type_is_restored(ruby: Driver) -> None:
+def test_symbols_dates_times_and_integer_keys_are_restored_from_json(ruby: Driver) -> None:
     document = HieraReader().read(TYPED_YAML.encode())
     response = ruby.ok("restore_document", yaml=TYPED_YAML, json=json.dumps(document.values))
     assert response["restored"] == response["file"]
 
 
-def test_generated_files_round_trip(ruby: Driver) -> None:
+def test_random_yaml_files_are_restored_from_json_with_their_types(ruby: Driver) -> None:
     reader = HieraReader()
     compared_count = typed_count = 0
     # Ruby 1.9 applies a merge key only to aliases.
@@ -94,7 +94,7 @@ TEXTS = [
 
 
 @pytest.mark.parametrize("kind", ["symbol", "integer", "date", "time", "other"])
-def test_strings_are_converted_as_in_python(ruby: Driver, kind: str) -> None:
+def test_ruby_applies_type_marks_to_strings_like_python(ruby: Driver, kind: str) -> None:
     for text in TEXTS:
         if kind == "time" and text.endswith("+02:00"):
             # Old Rubies convert this to local time, as they do when they read it from the file.
@@ -111,7 +111,7 @@ def test_strings_are_converted_as_in_python(ruby: Driver, kind: str) -> None:
     "marks",
     [5, [], {"keys": 5}, {"values": []}, {"values": {"a": 7}}, {"items": 5}, {"each": 5}, {"each": {"each": "symbol"}}],
 )
-def test_marks_that_do_not_fit_are_ignored(ruby: Driver, marks: Any) -> None:
+def test_malformed_or_mismatched_type_marks_are_ignored(ruby: Driver, marks: Any) -> None:
     for value in ({"a": ":x"}, [":x", [":y"]], ":x", None, 5):
         assert ruby.ok("restore", json=json.dumps(value), marks=marks) == encode_ruby_value(restore_types(value, marks))
 

@@ -42,7 +42,7 @@ def rpm(needs_rpm: None, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="session")
-def installed(rpm: Path, tmp_path_factory: pytest.TempPathFactory) -> Jail:
+def jail_with_plugin(rpm: Path, tmp_path_factory: pytest.TempPathFactory) -> Jail:
     """An empty root directory with the plugin installed."""
     jail = jails.create_jail(tmp_path_factory.mktemp("master"))
     process = jail.rpm("--install", "--nodeps", "--nosignature", rpm)
@@ -51,11 +51,11 @@ def installed(rpm: Path, tmp_path_factory: pytest.TempPathFactory) -> Jail:
 
 
 @pytest.fixture
-def master(installed: Jail) -> Jail:
+def master(jail_with_plugin: Jail) -> Jail:
     """The installed plugin, without any state or settings from earlier tests."""
     for name in ("var/lib/configdb-sync", "etc/fuel", "trees", "etc/configdb-sync"):
-        shutil.rmtree(installed.root / name, ignore_errors=True)
-    return installed
+        shutil.rmtree(jail_with_plugin.root / name, ignore_errors=True)
+    return jail_with_plugin
 
 
 @pytest.fixture(scope="package")
@@ -70,7 +70,7 @@ def broker(needs_mcollective: None) -> Iterator[Laboratory]:
 
 @pytest.fixture
 def bus(broker: Laboratory, master: Jail) -> Bus:
-    """A function whose result is a context manager that connects simulated nodes and the master to the broker."""
+    """``with bus(trees):`` runs simulated nodes on the broker, and points the master's MCollective client to it."""
 
     @contextlib.contextmanager
     def run_nodes(trees: Mapping[str, Tree]) -> Iterator[None]:
@@ -98,7 +98,7 @@ def connect_to_broker(master: Jail, lab: Laboratory) -> None:
 
 @pytest.fixture
 def nailgun_server(master: Jail, tmp_path: Path) -> NailgunServer:
-    """A function whose result is a context manager that serves a Nailgun with the master's certificate."""
+    """``with nailgun_server(nailgun):`` serves a fake Nailgun over TLS, with the master's certificate."""
 
     @contextlib.contextmanager
     def serve(nailgun: Nailgun) -> Iterator[None]:

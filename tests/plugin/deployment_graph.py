@@ -41,11 +41,11 @@ class Graph:
 
     def find_ancestors(self, instance: Instance) -> set[Instance]:
         """Return the instances that finish before this one starts."""
-        return _traverse(instance, self.predecessors)
+        return _find_reachable(instance, self.predecessors)
 
     def find_descendants(self, instance: Instance) -> set[Instance]:
         """Return the instances that wait for this one."""
-        return _traverse(instance, self._successors)
+        return _find_reachable(instance, self._successors)
 
     def find_concurrent(self, instance: Instance) -> set[Instance]:
         """Return the instances that may run concurrently with this one."""
@@ -84,7 +84,7 @@ def iter_relations(tasks: Iterable[Task]) -> Iterator[tuple[str, str, str]]:
     for task in tasks:
         for kind in RELATIONS:
             for relation in task.get(kind) or ():
-                yield task["id"], kind, _get_name(relation)
+                yield task["id"], kind, _get_relation_name(relation)
 
 
 def find_dangling_relations(tasks: Iterable[Task], task_ids: Iterable[str]) -> list[tuple[str, str, str]]:
@@ -98,7 +98,9 @@ def find_dangling_relations(tasks: Iterable[Task], task_ids: Iterable[str]) -> l
         (task, kind, name)
         for task, kind, name in iter_relations(tasks)
         if not (
-            name in ids if kind in {"requires", "required_for"} else any(_matches(name, task_id) for task_id in ids)
+            name in ids
+            if kind in {"requires", "required_for"}
+            else any(_matches_pattern(name, task_id) for task_id in ids)
         )
     ]
 
@@ -112,10 +114,10 @@ def build(tasks: Iterable[Task], roles: Mapping[str, Iterable[str]]) -> Graph:
     }
     groups = [task for task in tasks if task["type"] == "group"]
     plain_tasks = [task for task in tasks if task["type"] != "group"]
-    nodes_by_task = {task["id"]: set(_iter_nodes(task, nodes)) for task in plain_tasks}
+    nodes_by_task = {task["id"]: set(_iter_nodes_running_task(task, nodes)) for task in plain_tasks}
     for group in groups:
         for name in group.get("tasks") or ():
-            nodes_by_task[name].update(_iter_nodes(group, nodes))
+            nodes_by_task[name].update(_iter_nodes_running_task(group, nodes))
     predecessors: dict[Instance, set[Instance]] = {
         (name, node): set() for name, task_nodes in nodes_by_task.items() for node in task_nodes
     }
@@ -123,7 +125,7 @@ def build(tasks: Iterable[Task], roles: Mapping[str, Iterable[str]]) -> Graph:
     for task in plain_tasks:
         for kind in RELATIONS:
             for relation in task.get(kind) or ():
-                targets = resolved.setdefault((task["id"], kind, _get_name(relation)), set())
+                targets = resolved.setdefault((task["id"], kind, _get_relation_name(relation)), set())
                 for node in nodes_by_task[task["id"]]:
                     for target in _iter_targets(relation, node, nodes_by_task, nodes):
                         targets.add(target)
@@ -138,31 +140,31 @@ def build(tasks: Iterable[Task], roles: Mapping[str, Iterable[str]]) -> Graph:
     )
 
 
-def _traverse(instance: Instance, edges: Mapping[Instance, Iterable[Instance]]) -> set[Instance]:
+def _find_reachable(instance: Instance, edges: Mapping[Instance, Iterable[Instance]]) -> set[Instance]:
     visited: set[Instance] = set()
-    stack = [instance]
-    while stack:
-        for neighbor in set(edges[stack.pop()]) - visited:
+    unexplored = [instance]
+    while unexplored:
+        for neighbor in set(edges[unexplored.pop()]) - visited:
             visited.add(neighbor)
-            stack.append(neighbor)
+            unexplored.append(neighbor)
     return visited
 
 
-def _get_name(relation: Any) -> str:
+def _get_relation_name(relation: Any) -> str:
     name: str = relation if isinstance(relation, str) else relation["name"]
     return name
 
 
-def _iter_nodes(task: Task, nodes: Mapping[Node, set[str]]) -> Iterator[Node]:
+def _iter_nodes_running_task(task: Task, roles_by_node: Mapping[Node, set[str]]) -> Iterator[Node]:
     if task["type"] == "stage":
         yield None
         return
     roles = next((task[key] for key in _ROLE_KEYS if task.get(key)), ())
-    yield from _select_by_role(roles, nodes)
+    yield from _select_by_role(roles, roles_by_node)
 
 
 def _iter_targets(
-    relation: Any, node: Node, nodes_by_task: Mapping[str, set[Node]], nodes: Mapping[Node, set[str]]
+    relation: Any, node: Node, nodes_by_task: Mapping[str, set[Node]], roles_by_node: Mapping[Node, set[str]]
 ) -> Iterator[Instance]:
     """Yield the task instances that a relation declared on ``node`` refers to."""
     role = None if isinstance(relation, str) else relation.get("role", "*")
@@ -171,25 +173,25 @@ def _iter_targets(
     elif role is None or role == "self":
         target_nodes = {node if role else None}
     else:
-        target_nodes = set(_select_by_role(role, nodes))
+        target_nodes = set(_select_by_role(role, roles_by_node))
     for name in nodes_by_task:
-        if _matches(_get_name(relation), name):
-            yield from ((name, other) for other in nodes_by_task[name] & target_nodes)
+        if _matches_pattern(_get_relation_name(relation), name):
+            yield from ((name, target_node) for target_node in nodes_by_task[name] & target_nodes)
 
 
-def _select_by_role(patterns: str | Iterable[str], nodes: Mapping[Node, set[str]]) -> Iterator[Node]:
+def _select_by_role(patterns: str | Iterable[str], roles_by_node: Mapping[Node, set[str]]) -> Iterator[Node]:
     """Yield the nodes with a matching role. ``*`` and regular expressions never match the master."""
     roles = [patterns] if isinstance(patterns, str) else list(patterns)
-    for node, node_roles in nodes.items():
+    for node, node_roles in roles_by_node.items():
         if node == MASTER and MASTER in roles:
             yield node
         if node not in {None, MASTER} and any(
-            role == "*" or any(_matches(role, node_role) for node_role in node_roles) for role in roles
+            role == "*" or any(_matches_pattern(role, node_role) for node_role in node_roles) for role in roles
         ):
             yield node
 
 
-def _matches(pattern: str, name: str) -> bool:
+def _matches_pattern(pattern: str, name: str) -> bool:
     """Return whether ``pattern``, a plain name or a regular expression between slashes, matches ``name``."""
     if len(pattern) > 1 and pattern.startswith("/") and pattern.endswith("/"):
         return re.match(pattern[1:-1], name) is not None

@@ -101,8 +101,9 @@ class Jail:
         ]
 
 
-def _wrap_in_namespace(script: list[str]) -> list[str]:
-    return ["unshare", "--mount", "--propagation", "private", "sh", "-ec", "\n".join(script)]
+def _wrap_in_namespace(shell_lines: list[str]) -> list[str]:
+    """Return a command line that runs these shell lines in a private mount namespace."""
+    return ["unshare", "--mount", "--propagation", "private", "sh", "-ec", "\n".join(shell_lines)]
 
 
 def create_jail(root: Path) -> Jail:

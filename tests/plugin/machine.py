@@ -86,20 +86,20 @@ def boot(jail: Jail) -> Iterator[Machine]:
     (jail.root / "etc/machine-id").write_text("0123456789abcdef0123456789abcdef\n")
     for name in TARGETS:
         (jail.root / f"units/{name}.target").write_text(f"[Unit]\nDescription={name}\nDefaultDependencies=no\n")
-    groups = [
+    cgroups = [
         hierarchy / "configdb-sync-test"
         for hierarchy in (CGROUP_ROOT / "systemd", CGROUP_ROOT / "unified")
         if hierarchy.is_dir()
     ]
-    groups = groups or [CGROUP_ROOT / "configdb-sync-test"]
+    cgroups = cgroups or [CGROUP_ROOT / "configdb-sync-test"]
     try:
-        for group in groups:
-            group.mkdir(exist_ok=True)
+        for cgroup in cgroups:
+            cgroup.mkdir(exist_ok=True)
     except OSError as error:
         pytest.skip(f"systemd cannot be tried here: {error.strerror}")
     mounted = [name for name in MOUNTED if "lib" in name and not (jail.root / name).is_symlink()]
     script = _SCRIPT.format(
-        groups=" ".join(map(str, groups)),
+        groups=" ".join(map(str, cgroups)),
         root=jail.root,
         mounted=" ".join(name for name in mounted if (jail.root / name).is_dir()),
         systemd=SYSTEMD,
@@ -111,7 +111,7 @@ def boot(jail: Jail) -> Iterator[Machine]:
         finally:
             process.kill()
             process.wait()
-            _remove_cgroups(groups)
+            _remove_cgroups(cgroups)
 
 
 def get_skip_reason() -> str | None:
@@ -124,6 +124,7 @@ def get_skip_reason() -> str | None:
 
 
 def _wait_for_boot(process: subprocess.Popen[bytes], root: Path) -> Machine:
+    """Return the machine once systemd is up. Skips the test if systemd exits or does not start in time."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while time.monotonic() < deadline and process.poll() is None:
         children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text().split()
@@ -135,13 +136,13 @@ def _wait_for_boot(process: subprocess.Popen[bytes], root: Path) -> Machine:
     pytest.skip(f"systemd cannot be tried here: it didn't start: {(root / 'console').read_text()[-500:]!r}")
 
 
-def _remove_cgroups(groups: list[Path]) -> None:
+def _remove_cgroups(cgroups: list[Path]) -> None:
     deadline = time.monotonic() + TIMEOUT_SECONDS
-    for group in groups:
-        while group.exists() and time.monotonic() < deadline:
-            for path in sorted((path for path in group.rglob("*") if path.is_dir()), reverse=True):
+    for cgroup in cgroups:
+        while cgroup.exists() and time.monotonic() < deadline:
+            for path in sorted((path for path in cgroup.rglob("*") if path.is_dir()), reverse=True):
                 with contextlib.suppress(OSError):
                     path.rmdir()
             with contextlib.suppress(OSError):
-                group.rmdir()
+                cgroup.rmdir()
             time.sleep(0.1)

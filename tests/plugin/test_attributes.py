@@ -11,14 +11,14 @@ from configdb_sync.plugin.fuel_settings import build_layer
 from configdb_sync.settings.loader import read_settings
 
 
-def read_attributes(
+def convert_to_settings(
     attributes: dict[str, Any], metadata: dict[str, Any] | None = None, master_ip: str | None = None
 ) -> Any:
     return read_settings({}, {}, None, [build_layer("here", attributes, metadata or {}, master_ip)])
 
 
 def test_attributes_become_settings_with_an_origin() -> None:
-    settings = read_attributes(
+    settings = convert_to_settings(
         {
             "configdb": "url",
             "configdb_url": "https://configdb:8082",
@@ -39,7 +39,7 @@ def test_attributes_become_settings_with_an_origin() -> None:
 
 
 def test_empty_attributes_fall_through_to_the_defaults() -> None:
-    settings = read_attributes({"configdb": "", "tenant": "", "parallel": "", "password": ""})
+    settings = convert_to_settings({"configdb": "", "tenant": "", "parallel": "", "password": ""})
     assert settings.configdb == "embedded"
     assert settings.tenant == "admin"
     assert settings.parallel == 4
@@ -59,11 +59,11 @@ def test_empty_attributes_fall_through_to_the_defaults() -> None:
     ],
 )
 def test_checkboxes_set_the_failure_policy(attributes: dict[str, Any], policy: tuple[str, ...]) -> None:
-    assert read_attributes(attributes).failure_policy == policy
+    assert convert_to_settings(attributes).failure_policy == policy
 
 
 def test_login_combines_attributes_and_metadata() -> None:
-    settings = read_attributes(
+    settings = convert_to_settings(
         {
             "username": "lcm",
             "password": "CANARY",
@@ -91,13 +91,13 @@ def test_login_combines_attributes_and_metadata() -> None:
 
 
 def test_ipv6_address_is_bracketed() -> None:
-    assert read_attributes({}, {}, "fd00::2").nailgun == "https://[fd00::2]:8443"
+    assert convert_to_settings({}, {}, "fd00::2").nailgun == "https://[fd00::2]:8443"
 
 
 def test_invalid_attribute_is_reported_with_its_origin() -> None:
     with pytest.raises(SettingsError, match=r"here.*configdb_url"):
-        read_attributes({"configdb": "url", "configdb_url": ""})
-    with pytest.raises(SettingsError, match=r"here.*data_sources is not a list"):
-        read_attributes({}, {"data_sources": "nova"})
+        convert_to_settings({"configdb": "url", "configdb_url": ""})
+    with pytest.raises(SettingsError, match=r"here.*data_sources' is not a list"):
+        convert_to_settings({}, {"data_sources": "nova"})
     with pytest.raises(SettingsError, match=r"here: parallel.*1 to 64"):
-        read_attributes({"parallel": "65"})
+        convert_to_settings({"parallel": "65"})

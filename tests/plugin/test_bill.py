@@ -33,14 +33,19 @@ def create_wheel(vendor: Path, name: str, license_metadata: str, *file_names: st
 )
 def test_license_is_read_from_the_metadata(declaration: str, expected: str, tmp_path: Path) -> None:
     dist_info = create_wheel(tmp_path, "Some_Thing", declaration, "licenses/LICENSE.txt", "NOTICE", "RECORD")
-    (entry,) = bill.describe_wheel(dist_info)
-    assert (entry.name, entry.version, entry.license, entry.kind) == ("some-thing", "1.2", expected, "pypi")
-    assert {text.name for text in entry.texts} == {"LICENSE.txt", "NOTICE"}
+    (component,) = bill.iter_wheel_components(dist_info)
+    assert (component.name, component.version, component.license, component.package_type) == (
+        "some-thing",
+        "1.2",
+        expected,
+        "pypi",
+    )
+    assert {path.name for path in component.license_files} == {"LICENSE.txt", "NOTICE"}
 
 
 def test_missing_license_or_text_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(BillError, match="thing declares no license"):
-        list(bill.describe_wheel(create_wheel(tmp_path / "a", "thing", "Summary: x")))
+        list(bill.iter_wheel_components(create_wheel(tmp_path / "a", "thing", "Summary: x")))
     create_wheel(tmp_path / "vendor/common", "thing", "License: MIT")
     with pytest.raises(BillError, match=r"thing 1\.2 lacks the text"):
         bill.write(tmp_path)
@@ -57,11 +62,11 @@ def test_shared_objects_are_identified_by_name(tmp_path: Path) -> None:
     (dist_info / "sboms").mkdir()
     package = {"name": "cyrus-sasl-lib", "version": "2.1.26"}
     (dist_info / "sboms/auditwheel.cdx.json").write_text(json.dumps({"components": [package]}))
-    versions = {entry.name: entry.version for entry in bill.describe_wheel(dist_info)}
+    versions = {component.name: component.version for component in bill.iter_wheel_components(dist_info)}
     assert versions == {"thing": "1.2", "OpenSSL": "3.5.9", "libpq": "5.18", "Cyrus SASL": "2.1.26"}
     (libraries / "libnew-00000000.so.1").write_bytes(b"\x7fELF")
     with pytest.raises(BillError, match=r"libnew-00000000\.so\.1 is bundled"):
-        list(bill.describe_wheel(dist_info))
+        list(bill.iter_wheel_components(dist_info))
 
 
 def test_statically_linked_library_gets_its_version_from_the_sbom(tmp_path: Path) -> None:
@@ -69,7 +74,7 @@ def test_statically_linked_library_gets_its_version_from_the_sbom(tmp_path: Path
     (dist_info / "sboms").mkdir()
     components = [{"name": "openssl", "version": "4.0.3"}, {"name": "unversioned"}]
     (dist_info / "sboms/sbom.json").write_text(json.dumps({"components": components}))
-    assert {entry.name: entry.version for entry in bill.describe_wheel(dist_info)} == {
+    assert {component.name: component.version for component in bill.iter_wheel_components(dist_info)} == {
         "cryptography": "1.2",
         "OpenSSL": "4.0.3",
     }
@@ -77,7 +82,7 @@ def test_statically_linked_library_gets_its_version_from_the_sbom(tmp_path: Path
 
 def test_conda_package_without_a_license_is_an_error() -> None:
     with pytest.raises(BillError, match="libnew declares no license"):
-        bill.describe_conda_package({"name": "libnew"})
+        bill.build_conda_component({"name": "libnew"})
 
 
 def test_every_native_library_has_its_license_text() -> None:

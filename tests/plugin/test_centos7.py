@@ -24,8 +24,8 @@ from tests.plugin.tasks import enable_plugin, run_stage
 from tests.plugin.test_deployments import (
     ENVIRONMENT,
     FILE,
+    assert_override_is_written,
     build_metadata,
-    check_override_is_written,
     deploy,
     load_trees,
 )
@@ -43,7 +43,7 @@ UNTRUSTED = "the certificate cannot be verified"
 
 
 @pytest.fixture(scope="module")
-def installed(rpm: Path, tmp_path_factory: pytest.TempPathFactory) -> Jail:
+def jail_with_plugin(rpm: Path, tmp_path_factory: pytest.TempPathFactory) -> Jail:
     """A CentOS 7 root with the plugin installed. It overrides the shared fixture, so ``master`` uses it here."""
     jails.create_jail(tmp_path_factory.mktemp("probe"))  # skips where there are no mount namespaces
     packages = conda_packages.install(
@@ -80,7 +80,7 @@ def authority(master: Jail, tmp_path: Path) -> Authority:
     return create_authority(tmp_path, "private")
 
 
-def trust(master: Jail, authority: Authority) -> None:
+def add_to_ca_store(master: Jail, authority: Authority) -> None:
     """Add a CA to the master's system CA store."""
     with (master.root / CA_STORE).open("a") as store:
         store.write(authority.certificate.read_text())
@@ -121,7 +121,7 @@ def test_the_launcher_needs_no_locale(master: Jail) -> None:
     assert "größe" in master.run("configdb-sync größe").stderr
 
 
-def test_the_stages_trust_the_systems_ca_store_only(
+def test_stages_connect_only_to_servers_whose_ca_is_in_the_system_store(
     master: Jail, authority: Authority, configdb_url: str, bus: Bus, broker: Laboratory, tmp_path: Path
 ) -> None:
     """Keystone, Nailgun, ConfigDB and the broker all use TLS, and no setting names a CA file."""
@@ -145,12 +145,12 @@ def test_the_stages_trust_the_systems_ca_store_only(
             assert result.returncode != 0
             assert UNTRUSTED in result.stdout
             assert peer_address in result.stdout
-            trust(master, untrusted_authority)
+            add_to_ca_store(master, untrusted_authority)
         deploy(master)
-        check_override_is_written(master, trees)
+        assert_override_is_written(master, trees)
 
 
-def test_settings_and_variables_win_over_the_systems_ca_store(
+def test_ca_options_and_variables_take_precedence_over_the_system_store(
     master: Jail, authority: Authority, configdb_url: str
 ) -> None:
     create_node_trees(master.root / "trees", "1")
@@ -165,7 +165,7 @@ def test_settings_and_variables_win_over_the_systems_ca_store(
     ):
         result = master.run(command)
         assert result.returncode == 0, result.stdout + result.stderr
-    trust(master, authority)
+    add_to_ca_store(master, authority)
     assert UNTRUSTED in master.run(f"{plan} --configdb-ca /tmp/unrelated.pem 2>&1").stdout
 
 
@@ -178,6 +178,6 @@ def test_postgresql_is_verified_against_the_systems_ca_store(master: Jail, autho
     command = f"configdb-sync history list --database 'postgresql://nobody@localhost:{port}/none?sslrootcert=system'"
     with postgresql.run_cluster(tls=(port, *authority.sign("postgresql", "DNS:localhost"))):
         assert "certificate verify failed" in master.run(command).stderr
-        trust(master, authority)
+        add_to_ca_store(master, authority)
         # The server sends this error only after a successful TLS handshake.
         assert "no pg_hba.conf entry" in master.run(command).stderr

@@ -53,6 +53,7 @@ def cache(needs_package_index: None, tmp_path: Path) -> Path:
 
 @pytest.fixture
 def channel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A local conda channel with four versions of the package ``tool``, set as the mirror."""
     channel = tmp_path / "a channel"
     for platform in ("linux-64", "noarch"):
         (channel / platform).mkdir(parents=True)
@@ -67,6 +68,7 @@ def channel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.fixture
 def lock_file(channel: Path, cache: Path) -> Path:
+    """A lock file that pins the newest usable ``tool 1.*`` from the local channel."""
     path = channel.with_name("lock.json")
     path.write_text('{"specs": ["tool 1.*"]}')
     conda_packages.renew(path, cache)
@@ -88,7 +90,9 @@ def test_a_new_pin_replaces_the_installation(lock_file: Path, cache: Path, tmp_p
     assert (conda_packages.install(lock_file, tmp_path / "tool", cache) / "version").read_text() == "2.0"
 
 
-def test_a_changed_package_is_refused(lock_file: Path, channel: Path, cache: Path, tmp_path: Path) -> None:
+def test_package_with_a_different_checksum_is_rejected(
+    lock_file: Path, channel: Path, cache: Path, tmp_path: Path
+) -> None:
     write_package(channel / "linux-64", "1.10", "2.12")
     with pytest.raises(CondaError, match=r"tool-1\.10-0\.tar\.bz2 has the sha256 \w+, but \w+ is pinned"):
         conda_packages.install(lock_file, tmp_path / "tool", cache)
@@ -104,7 +108,7 @@ def test_a_failed_renewal_keeps_the_pins(lock_file: Path, channel: Path, cache: 
 
 
 @pytest.mark.needs("rpm")
-def test_a_failed_download_ends_the_build_with_one_message(
+def test_failed_download_fails_the_build_with_a_one_line_error(
     cache: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     """The message passes through fuel-plugin-builder, which adds a traceback."""

@@ -39,7 +39,7 @@ def build_graph(release: str) -> Graph:
     return build([*load_fuel_tasks(release), *PLUGIN_TASKS], ROLES)
 
 
-def get_names(instances: Iterable[Instance]) -> set[str]:
+def get_task_names(instances: Iterable[Instance]) -> set[str]:
     return {name for name, _ in instances}
 
 
@@ -55,11 +55,11 @@ def test_the_tasks_run_once_on_the_master(release: str) -> None:
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_main_runs_after_every_task_that_writes_settings(release: str) -> None:
+def test_main_stage_runs_after_every_task_that_writes_settings(release: str) -> None:
     graph = build_graph(release)
     before_main = graph.find_ancestors((MAIN, MASTER))
     writers = {"globals", "hiera", "override_configuration", "plugins_setup_repositories"}
-    writers |= WRITERS & get_names(graph.predecessors)
+    writers |= WRITERS & get_task_names(graph.predecessors)
     for name in writers:
         assert graph.find(name) <= before_main, name
         assert {node for _, node in graph.find(name)} >= ROLES.keys(), name
@@ -67,37 +67,39 @@ def test_main_runs_after_every_task_that_writes_settings(release: str) -> None:
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_main_is_before_every_other_deployment_task(release: str) -> None:
+def test_main_stage_runs_before_services_are_deployed_and_concurrently_with_no_task(release: str) -> None:
     graph = build_graph(release)
     assert graph.find_concurrent((MAIN, MASTER)) == set()
-    between_pre_and_main = get_names(graph.find_ancestors((MAIN, MASTER)) - graph.find_ancestors((PRE, MASTER))) - {
+    between_pre_and_main = get_task_names(
+        graph.find_ancestors((MAIN, MASTER)) - graph.find_ancestors((PRE, MASTER))
+    ) - {
         PRE,
         "deploy_start",
     }
     assert between_pre_and_main == BEFORE_MAIN | (set() if release == "9.0.1" else BEFORE_MAIN_FROM_9_2)
-    assert {"logging", "netconfig", "primary-openstack-controller", "deploy_end"} <= get_names(
+    assert {"logging", "netconfig", "primary-openstack-controller", "deploy_end"} <= get_task_names(
         graph.find_descendants((MAIN, MASTER))
     )
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_pre_is_between_the_stages_and_post_at_the_end(release: str) -> None:
+def test_pre_stage_runs_before_deploy_start_and_post_stage_after_deploy_end(release: str) -> None:
     graph = build_graph(release)
     before_pre = graph.find_ancestors((PRE, MASTER))
     assert ("pre_deployment_end", None) in before_pre
     assert graph.find("override_configuration") <= before_pre
     assert (PRE, MASTER) in graph.find_ancestors(("deploy_start", None))
-    assert "hiera" not in get_names(before_pre)
+    assert "hiera" not in get_task_names(before_pre)
     before_post = graph.find_ancestors((POST, MASTER))
     assert {("deploy_end", None), (MAIN, MASTER)} | graph.find("netconfig") <= before_post
     assert (POST, MASTER) in graph.find_ancestors(("post_deployment_end", None))
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_tasks_concurrent_with_pre_and_post(release: str) -> None:
+def test_only_expected_tasks_run_concurrently_with_the_pre_and_post_stages(release: str) -> None:
     graph = build_graph(release)
-    assert get_names(graph.find_concurrent((PRE, MASTER))) == {"reserved_ports"}
-    concurrent_with_post = get_names(graph.find_concurrent((POST, MASTER)))
+    assert get_task_names(graph.find_concurrent((PRE, MASTER))) == {"reserved_ports"}
+    concurrent_with_post = get_task_names(graph.find_concurrent((POST, MASTER)))
     assert {"update_hosts", "upload_cirros", "enable_quorum"} <= concurrent_with_post
     assert 20 <= len(concurrent_with_post) <= 30
     for name in concurrent_with_post:
@@ -130,12 +132,12 @@ def test_every_relation_resolves_in_each_release(release: str) -> None:
 
 
 @pytest.mark.parametrize("release", ["9.0.1", "newton"])
-def test_model_matches_a_recorded_nailgun(release: str) -> None:
+def test_graph_model_resolves_relations_like_a_recorded_nailgun(release: str) -> None:
     """``serialised_task.json`` is Nailgun's response for a task with the same relations."""
-    data = require_data() / "nailgun" / release
-    tasks = json.loads((data / "api_clusters__deployment_tasks.json").read_text())
-    nodes = json.loads((data / "api_nodes__cluster_id.json").read_text())
-    recorded_task = json.loads((data / "serialised_task.json").read_text())[0]
+    data_dir = require_data() / "nailgun" / release
+    tasks = json.loads((data_dir / "api_clusters__deployment_tasks.json").read_text())
+    nodes = json.loads((data_dir / "api_nodes__cluster_id.json").read_text())
+    recorded_task = json.loads((data_dir / "serialised_task.json").read_text())[0]
     roles = _assign_roles(nodes)
     graph = build(tasks, roles)
     instance = (recorded_task["id"], MASTER)
@@ -147,10 +149,10 @@ def test_model_matches_a_recorded_nailgun(release: str) -> None:
 
 
 @pytest.mark.parametrize("release", ["9.0.1", "newton"])
-def test_tasks_fit_into_a_recorded_graph(release: str) -> None:
-    data = require_data() / "nailgun" / release
-    tasks = json.loads((data / "api_clusters__deployment_tasks.json").read_text())
-    nodes = json.loads((data / "api_nodes__cluster_id.json").read_text())
+def test_plugin_tasks_are_ordered_correctly_in_a_recorded_graph(release: str) -> None:
+    data_dir = require_data() / "nailgun" / release
+    tasks = json.loads((data_dir / "api_clusters__deployment_tasks.json").read_text())
+    nodes = json.loads((data_dir / "api_nodes__cluster_id.json").read_text())
     task_ids = {task["id"] for task in tasks}
     # The recording holds only part of the graph, so add the release's other tasks.
     all_tasks = [task for task in tasks if task["id"] != MAIN]

@@ -40,6 +40,7 @@ def load_trees(directory: Path) -> dict[str, Tree]:
 
 
 def build_metadata(nailgun: Nailgun) -> dict[str, str]:
+    """Return the plugin metadata that points the plugin to this Nailgun's port."""
     return {"nailgun_port": str(urlsplit(nailgun.url).port)}
 
 
@@ -55,16 +56,16 @@ def deploy(master: Jail, env: int = ENVIRONMENT) -> str:
     return output
 
 
-def set_raw_override(master: Jail, env: int, node: str, data_source: str) -> None:
+def set_raw_override(master: Jail, env: int, node_id: str, data_source: str) -> None:
     """Set a raw override on a node with the installed command."""
-    options = f"--env {env} --level nodes={node} --data-source {data_source} --key debug"
+    options = f"--env {env} --level nodes={node_id} --data-source {data_source} --key debug"
     process = master.run(
         f"configdb-sync config override {options} --value overridden --type str --change-type --new-key"
     )
     assert process.returncode == 0, process.stdout + process.stderr
 
 
-def check_override_is_written(
+def assert_override_is_written(
     master: Jail, trees: dict[str, Tree], env: int = ENVIRONMENT, data_source: str = "astute"
 ) -> None:
     """Set an override on the second node, run the main stage, and assert that only that node changes."""
@@ -76,7 +77,9 @@ def check_override_is_written(
     assert {name for name, tree in trees.items() if tree.is_modified} == {node_id}
 
 
-def test_embedded_configdb(master: Jail, bus: Bus, nailgun_server: NailgunServer, tmp_path: Path) -> None:
+def test_deployment_works_with_the_embedded_configdb(
+    master: Jail, bus: Bus, nailgun_server: NailgunServer, tmp_path: Path
+) -> None:
     trees = load_trees(create_node_trees(tmp_path / "t", "1", "2", "3"))
     nailgun = create_small_nailgun(ENVIRONMENT).set_all_statuses("deploying")
     with bus(trees), nailgun_server(nailgun):
@@ -85,7 +88,7 @@ def test_embedded_configdb(master: Jail, bus: Bus, nailgun_server: NailgunServer
         enable_plugin(master, FILE, ENVIRONMENT, None, build_metadata(nailgun), configdb="embedded", **login, **page)
         assert "CANARY" not in deploy(master)
         assert len(nailgun.links) == 1
-        check_override_is_written(master, trees)
+        assert_override_is_written(master, trees)
         process = master.run(f"configdb-sync doctor --env {ENVIRONMENT}")
         for name in ("Keystone", "Nailgun", "broker", "nodes"):
             assert f"ok    {name}" in process.stdout
@@ -96,7 +99,7 @@ def test_embedded_configdb(master: Jail, bus: Bus, nailgun_server: NailgunServer
         assert nailgun.links == []
 
 
-def test_a_recorded_deployment_passes_unchanged(master: Jail, bus: Bus, tmp_path: Path) -> None:
+def test_recorded_fuel_10_deployment_succeeds_without_changing_any_node(master: Jail, bus: Bus, tmp_path: Path) -> None:
     """F6: the master and the nodes have exactly the files that Fuel 10 wrote. Node 9 is in no environment."""
     data_file = master.root / "etc/fuel/cluster/1" / RECORDINGS["newton"]
     data_file.parent.mkdir(parents=True)
@@ -105,7 +108,7 @@ def test_a_recorded_deployment_passes_unchanged(master: Jail, bus: Bus, tmp_path
     with bus(trees):
         assert "note: node 9: skipped" in deploy(master, 1)
         assert not any(tree.is_modified for tree in trees.values())
-        check_override_is_written(master, trees, 1, "globals")
+        assert_override_is_written(master, trees, 1, "globals")
 
 
 @pytest.mark.parametrize("release", ["9.0.1", "9.2"])
@@ -126,7 +129,7 @@ def test_recorded_fuel_9_data_deploys_with_a_login(
         section["metadata"].update(build_metadata(nailgun))
         write_yaml(master.root / "etc/fuel/cluster/1" / RECORDINGS[release], data)
         deploy(master, 1)
-        check_override_is_written(master, trees, 1, "globals")
+        assert_override_is_written(master, trees, 1, "globals")
 
 
 @dataclass(frozen=True)
@@ -178,7 +181,7 @@ def serve_configdb(master: Jail, keystone: peer.Keystone, region: str) -> Iterat
         service.communicate(timeout=60)
 
 
-def test_configdb_from_the_keystone_catalog(
+def test_deployment_finds_configdb_in_the_keystone_catalog_and_logs_in(
     master: Jail, bus: Bus, nailgun_server: NailgunServer, keystone: peer.Keystone, tmp_path: Path
 ) -> None:
     """F2: all three stages with authentication. The user is set in the Fuel UI, and the password on the master."""
@@ -197,7 +200,7 @@ def test_configdb_from_the_keystone_catalog(
         assert not any(tree.is_modified for tree in trees.values())
         cloud.write_password("CANARY-task")
         assert "CANARY" not in process.stdout + process.stderr + deploy(master)
-        check_override_is_written(master, trees)
+        assert_override_is_written(master, trees)
         tokens_by_path = {path: token for path, token in nailgun.requests if not path.endswith("/version")}
         assert tokens_by_path
         assert all(tokens_by_path.values())
@@ -220,6 +223,7 @@ class Recording:
 
 
 def load_recording(environment: Callable[[int], Path], env_id: int, release: str) -> Recording:
+    """Return a real environment with the Nailgun responses and master data that were recorded for ``release``."""
     data_dir = require_data() / "nailgun" / release
     file_name = "astute-master.yaml" if release == "9.0.1" else "cluster.yaml"
     path = (
@@ -233,7 +237,7 @@ def load_recording(environment: Callable[[int], Path], env_id: int, release: str
 
 
 @pytest.mark.parametrize(("env_id", "release"), [(16, "9.0.1"), pytest.param(7, "newton", marks=pytest.mark.long)])
-def test_real_environments_with_all_peers(
+def test_real_environment_deploys_with_keystone_nailgun_and_configdb(
     master: Jail,
     bus: Bus,
     nailgun_server: NailgunServer,
@@ -251,12 +255,12 @@ def test_real_environments_with_all_peers(
         cloud.write_password("CANARY-task")
         assert "CANARY" not in deploy(master, env_id)
         assert not any(tree.is_modified for tree in trees.values())
-        check_override_is_written(master, trees, env_id, "astute" if env_id == 16 else "node")
+        assert_override_is_written(master, trees, env_id, "astute" if env_id == 16 else "node")
 
 
 @pytest.mark.long
 @pytest.mark.needs("mcollective")
-def test_real_nodes(
+def test_override_is_written_to_and_removed_from_real_mcollective_nodes(
     master: Jail, nailgun_server: NailgunServer, keystone: peer.Keystone, environment: Callable[[int], Path]
 ) -> None:
     """U8, U10: only Nailgun is simulated, and it replays recorded responses."""
@@ -278,9 +282,9 @@ def test_real_nodes(
         connect_to_broker(master, lab)
         recording.enable_plugin(cloud)
         cloud.write_password("CANARY-task")
-        before = read_astute_files(lab)
+        original_files = read_astute_files(lab)
         deploy(master, recording.env)
-        assert read_astute_files(lab) == before
+        assert read_astute_files(lab) == original_files
         node_id = node_ids[0]
         set_raw_override(master, recording.env, node_id, "astute")
         assert "1 file written" in run_stage(master, "main", recording.env).stdout
@@ -288,7 +292,7 @@ def test_real_nodes(
         options = f"--env {recording.env} --level nodes={node_id} --data-source astute --key debug"
         assert master.run(f"configdb-sync config rm-override {options}").returncode == 0
         assert "1 file written" in run_stage(master, "main", recording.env).stdout
-        assert read_astute_files(lab) == before
+        assert read_astute_files(lab) == original_files
 
 
 def read_astute_files(lab: laboratory.Laboratory) -> dict[str, bytes]:

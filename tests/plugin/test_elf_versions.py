@@ -13,7 +13,7 @@ BINARY = Path("/bin/sh")
 
 
 @pytest.mark.needs("rpm")  # dpkg-dev depends on binutils
-def test_requirements_match_readelf() -> None:
+def test_libraries_and_symbol_versions_match_the_output_of_readelf() -> None:
     output = subprocess.check_output(["readelf", "--dynamic", "--version-info", "--wide", BINARY], text=True)
     content = BINARY.read_bytes()
     assert elf_versions.read_libraries(content) == re.findall(r"\(NEEDED\).*\[(.+)\]", output)

@@ -17,7 +17,7 @@ PATH = "/usr/bin:/bin"
 
 
 @pytest.fixture
-def plugin(tmp_path: Path) -> Path:
+def plugin_dir(tmp_path: Path) -> Path:
     """A plugin directory with the launchers, and with empty library directories for two Python versions."""
     directory = tmp_path / "a plugin"
     shutil.copytree(ROOT / "deployment_scripts", directory / "deployment_scripts")
@@ -43,42 +43,48 @@ def create_fake_python(path: Path, version: str | None) -> Path:
     return path
 
 
-def run_launcher(plugin: Path, *arguments: str, path: str = PATH, **environ: str) -> subprocess.CompletedProcess[str]:
-    command = [str(plugin / "deployment_scripts/upload_data_to_configdb"), *arguments]
+def run_launcher(
+    plugin_dir: Path, *arguments: str, path: str = PATH, **environ: str
+) -> subprocess.CompletedProcess[str]:
+    command = [str(plugin_dir / "deployment_scripts/upload_data_to_configdb"), *arguments]
     return subprocess.run(command, env={"PATH": path, **environ}, capture_output=True, text=True, check=False)
 
 
-def test_command_line_and_environment(plugin: Path) -> None:
-    runtime = create_fake_python(plugin / "runtime/bin/python3", "3.12")
-    process = run_launcher(plugin, "--stage", "pre", "--env", "5", PYTHONHOME="/nowhere", LC_ALL="tlh")
+def test_launcher_runs_the_bundled_python_with_a_clean_environment(plugin_dir: Path) -> None:
+    runtime = create_fake_python(plugin_dir / "runtime/bin/python3", "3.12")
+    process = run_launcher(plugin_dir, "--stage", "pre", "--env", "5", PYTHONHOME="/nowhere", LC_ALL="tlh")
     executable, arguments, python_path, locale_and_homes, state_directory = process.stdout.splitlines()
     assert executable == str(runtime)
     assert arguments == "-m configdb_sync sync --from mcollective --stage pre --env 5"
-    assert python_path == f"{plugin}:{plugin}/vendor/common:{plugin}/vendor/cp312"
+    assert python_path == f"{plugin_dir}:{plugin_dir}/vendor/common:{plugin_dir}/vendor/cp312"
     assert locale_and_homes == "C utf-8:backslashreplace none none"  # the fake prints "none" for an unset variable
     assert state_directory == "none"
 
 
-def test_explicit_python_wins_over_the_bundled_one_and_then_the_systems(plugin: Path, tmp_path: Path) -> None:
+def test_launcher_prefers_the_explicit_then_the_bundled_then_the_system_python(
+    plugin_dir: Path, tmp_path: Path
+) -> None:
     explicit_python = create_fake_python(tmp_path / "my own/python", "3.11")
     system_python = create_fake_python(tmp_path / "bin/python3.11", "3.11")
-    runtime = create_fake_python(plugin / "runtime/bin/python3", "3.12")
+    runtime = create_fake_python(plugin_dir / "runtime/bin/python3", "3.12")
     path = f"{tmp_path / 'bin'}:{PATH}"
-    assert run_launcher(plugin, path=path, CONFIGDB_SYNC_PYTHON=str(explicit_python)).stdout.startswith(
+    assert run_launcher(plugin_dir, path=path, CONFIGDB_SYNC_PYTHON=str(explicit_python)).stdout.startswith(
         str(explicit_python)
     )
-    assert run_launcher(plugin, path=path).stdout.startswith(str(runtime))
+    assert run_launcher(plugin_dir, path=path).stdout.startswith(str(runtime))
     # A Python that cannot run, or has no libraries, is skipped.
     runtime.write_bytes(b"\x7fELF of another machine")
     create_fake_python(tmp_path / "bin/python3.13", "3.13")
-    assert run_launcher(plugin, path=path).stdout.startswith(str(system_python))
+    assert run_launcher(plugin_dir, path=path).stdout.startswith(str(system_python))
 
 
 @pytest.mark.parametrize("version", [None, "3.14"])
-def test_missing_python_is_explained(plugin: Path, tmp_path: Path, version: str | None) -> None:
+def test_missing_python_fails_with_a_one_line_explanation(
+    plugin_dir: Path, tmp_path: Path, version: str | None
+) -> None:
     for name in ("python3", "python3.11", "python3.12", "python3.13"):
         create_fake_python(tmp_path / "bin" / name, version)
-    process = run_launcher(plugin, path=f"{tmp_path / 'bin'}:{PATH}")
+    process = run_launcher(plugin_dir, path=f"{tmp_path / 'bin'}:{PATH}")
     assert process.returncode == 2
     assert process.stderr.startswith("failed: no Python for configdb-sync")
     for text in ("cp311 cp312", "CONFIGDB_SYNC_RUNTIME", "CONFIGDB_SYNC_PYTHON"):
@@ -86,16 +92,16 @@ def test_missing_python_is_explained(plugin: Path, tmp_path: Path, version: str 
     assert len(process.stderr.splitlines()) == 1
 
 
-def test_unusable_explicit_python_is_an_error(plugin: Path, tmp_path: Path) -> None:
-    create_fake_python(plugin / "runtime/bin/python3", "3.12")
-    process = run_launcher(plugin, CONFIGDB_SYNC_PYTHON=str(create_fake_python(tmp_path / "old", None)))
+def test_unusable_explicit_python_is_an_error(plugin_dir: Path, tmp_path: Path) -> None:
+    create_fake_python(plugin_dir / "runtime/bin/python3", "3.12")
+    process = run_launcher(plugin_dir, CONFIGDB_SYNC_PYTHON=str(create_fake_python(tmp_path / "old", None)))
     assert process.returncode == 2
     assert f"CONFIGDB_SYNC_PYTHON={tmp_path / 'old'}" in process.stderr
 
 
-def test_launcher_works_through_a_link(plugin: Path, tmp_path: Path) -> None:
-    runtime = create_fake_python(plugin / "runtime/bin/python3", "3.12")
-    (tmp_path / "link").symlink_to(plugin / "deployment_scripts/configdb-sync")
+def test_launcher_works_through_a_link(plugin_dir: Path, tmp_path: Path) -> None:
+    runtime = create_fake_python(plugin_dir / "runtime/bin/python3", "3.12")
+    (tmp_path / "link").symlink_to(plugin_dir / "deployment_scripts/configdb-sync")
     process = subprocess.run(
         [tmp_path / "link", "history", "list"], env={"PATH": PATH}, capture_output=True, text=True, check=False
     )
@@ -103,16 +109,16 @@ def test_launcher_works_through_a_link(plugin: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("has_fallback", [True, False])
-def test_last_error_line_of_the_bundled_python_is_shown(plugin: Path, tmp_path: Path, has_fallback: bool) -> None:
-    (plugin / "runtime/bin").mkdir(parents=True)
-    (plugin / "runtime/bin/python3").write_text(
+def test_last_error_line_of_the_bundled_python_is_shown(plugin_dir: Path, tmp_path: Path, has_fallback: bool) -> None:
+    (plugin_dir / "runtime/bin").mkdir(parents=True)
+    (plugin_dir / "runtime/bin/python3").write_text(
         "#!/bin/sh\necho 'a first line' >&2\n"
         "echo 'python3: error while loading shared libraries: libx.so.1' >&2\nexit 127\n"
     )
-    (plugin / "runtime/bin/python3").chmod(0o755)
+    (plugin_dir / "runtime/bin/python3").chmod(0o755)
     for name in ("python3", "python3.11", "python3.12", "python3.13"):
         create_fake_python(tmp_path / "bin" / name, "3.12" if has_fallback else None)
-    process = run_launcher(plugin, path=f"{tmp_path / 'bin'}:{PATH}")
+    process = run_launcher(plugin_dir, path=f"{tmp_path / 'bin'}:{PATH}")
     assert "error while loading shared libraries: libx.so.1" in process.stderr
     assert "a first line" not in process.stderr
     assert len(process.stderr.splitlines()) == 1
@@ -120,7 +126,7 @@ def test_last_error_line_of_the_bundled_python_is_shown(plugin: Path, tmp_path: 
     assert process.stderr.startswith("warning:" if has_fallback else "failed:")
 
 
-def _get_cache(jail: Jail) -> Path:
+def _get_bytecode_cache_dir(jail: Jail) -> Path:
     return jail.root / "var/cache/configdb-sync"
 
 
@@ -134,7 +140,7 @@ CACHE_FLAWS: dict[str, Callable[[Path], None]] = {
 @pytest.mark.parametrize("flaw", CACHE_FLAWS)
 def test_cache_that_others_can_write_is_ignored(master: Jail, flaw: str) -> None:
     """F5: bytecode planted by another user would run as root."""
-    cache = _get_cache(master)
+    cache = _get_bytecode_cache_dir(master)
     shutil.rmtree(cache, ignore_errors=True)
     assert master.run("configdb-sync --version").stderr == ""
     (bytecode_file,) = cache.rglob("configdb_sync/common/package.cpython-*.pyc")
@@ -159,7 +165,7 @@ def test_cache_that_others_can_write_is_ignored(master: Jail, flaw: str) -> None
 
 def test_bytecode_in_a_private_cache_is_run(master: Jail) -> None:
     """Forged bytecode does run from a trusted cache, so the tests of untrusted caches are able to fail."""
-    cache = _get_cache(master)
+    cache = _get_bytecode_cache_dir(master)
     shutil.rmtree(cache, ignore_errors=True)
     assert master.run("configdb-sync --version").returncode == 0
     (bytecode_file,) = cache.rglob("configdb_sync/common/package.cpython-*.pyc")

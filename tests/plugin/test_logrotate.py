@@ -30,7 +30,7 @@ def test_rotation_loses_no_line_and_needs_no_restart(tmp_path: Path) -> None:
     config = tmp_path / "logrotate.conf"
     config.write_text(config_text)
     config.chmod(0o644)
-    rotate = ["logrotate", "--force", "--state", str(tmp_path / "rotated"), str(config)]
+    rotate_command = ["logrotate", "--force", "--state", str(tmp_path / "rotated"), str(config)]
     arguments = ("--drivers", "none", "--workers", "2", "--usage-log", str(directory / "usage.log"))
     with run_tenant_service(tmp_path / "state", *arguments) as (api, process):
         stop, request_counts = threading.Event(), [0, 0]
@@ -45,10 +45,10 @@ def test_rotation_loses_no_line_and_needs_no_restart(tmp_path: Path) -> None:
             caller.start()
         try:
             for _ in range(6):
-                before = sum(request_counts)
-                rotation = subprocess.run(rotate, capture_output=True, text=True, check=False)
+                count_before_rotation = sum(request_counts)
+                rotation = subprocess.run(rotate_command, capture_output=True, text=True, check=False)
                 assert (rotation.returncode, rotation.stderr) == (0, ""), rotation.stderr
-                while sum(request_counts) < before + 20:
+                while sum(request_counts) < count_before_rotation + 20:
                     assert all(caller.is_alive() for caller in callers)
         finally:
             stop.set()

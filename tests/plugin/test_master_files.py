@@ -63,7 +63,7 @@ def test_settings_cannot_contain_braces() -> None:
         if field["type"] in {"text", "password"}:
             pattern = re.compile(field["regex"]["source"])
             assert pattern.search(field["value"]) or name == "configdb_url", name
-            samples = [f"{before}{brace}x" for before in (field["value"], "a", "/", "https://a") for brace in "{}"]
+            samples = [f"{prefix}{brace}x" for prefix in (field["value"], "a", "/", "https://a") for brace in "{}"]
             assert [text for text in samples if pattern.search(text)] == [], name
             assert field["regex"]["error"]
 
@@ -75,7 +75,7 @@ def list_leaves(value: Any) -> list[Any]:
 
 
 @pytest.mark.parametrize("name", FIELDS)
-def test_a_field_is_labelled_typed_and_hidden_while_the_plugin_is_off(name: str) -> None:
+def test_field_has_a_label_and_type_and_is_hidden_while_the_plugin_is_off(name: str) -> None:
     field = FIELDS[name]
     assert field["label"]
     assert field["type"] in TYPES
@@ -128,7 +128,7 @@ def test_values_accepted_by_the_ui_are_valid_settings() -> None:
                 PARSERS[name](text)
 
 
-def test_the_nodes_tasks_are_off_by_default() -> None:
+def test_hiera_backend_tasks_run_only_if_the_setting_is_or_was_enabled() -> None:
     off_task, on_task = (task for task in TASKS if task["role"] != ["master"])
     assert FIELDS["hiera_backend"]["value"] is False
     assert on_task["condition"] == "settings:configdb-sync.hiera_backend.value == true"
@@ -145,7 +145,7 @@ def test_the_nodes_tasks_are_off_by_default() -> None:
 @pytest.mark.parametrize(
     "task", [task for task in TASKS if task["role"] == ["master"]], ids=lambda task: str(task["id"])
 )
-def test_the_tasks_command_line(task: dict[str, Any]) -> None:
+def test_master_task_runs_the_launcher_with_its_stage_and_environment(task: dict[str, Any]) -> None:
     stage = {"_pre": "pre", "_post": "post"}.get(task["id"].removeprefix("upload_data_to_configdb"), "main")
     command = task["parameters"]["cmd"]
     assert command == f"./deployment_scripts/upload_data_to_configdb --stage {stage} --env {{CLUSTER_ID}}"
@@ -154,5 +154,5 @@ def test_the_tasks_command_line(task: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("name", ["username", "password", "project", "domain", "hiera_backend"])
-def test_fields_that_matter_with_the_embedded_configdb_stay_visible(name: str) -> None:
+def test_login_and_hiera_fields_stay_visible_with_the_embedded_configdb(name: str) -> None:
     assert not any("embedded" in restriction["condition"] for restriction in FIELDS[name]["restrictions"])

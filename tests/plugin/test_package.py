@@ -28,7 +28,7 @@ from tests.support.trees import create_node_trees
 DIRECTORY = "var/www/nailgun/plugins/configdb-sync-0.1"
 
 
-def test_package_contents(rpm: Path) -> None:
+def test_rpm_contains_the_plugin_and_no_development_files(rpm: Path) -> None:
     listing = subprocess.run(["rpm", "-qpl", rpm], capture_output=True, text=True, check=True).stdout.split("\n")
     paths = {line.removeprefix(f"/{DIRECTORY}/") for line in listing if line}
     top_level = {name.split("/")[0] for name in paths if not name.startswith("/")}
@@ -76,7 +76,7 @@ def test_package_is_readable_by_centos_7(rpm: Path) -> None:
     assert list(build_plugin.check_requirements(["rpmlib(PayloadIsZstd) <= 5.4.18-1"]))
 
 
-def test_bill_lists_every_component_with_version_and_license(master: Jail) -> None:
+def test_bill_of_materials_lists_every_component_with_version_and_license(master: Jail) -> None:
     """F2: CycloneDX's own library can read the bill, and every component has a license text."""
     root = master.root / DIRECTORY
     build_tools.load(ROOT / ".cache")
@@ -104,7 +104,7 @@ def test_bill_lists_every_component_with_version_and_license(master: Jail) -> No
     ] == []
 
 
-def test_the_bill_lists_exactly_the_conda_packages_that_are_shipped(master: Jail) -> None:
+def test_bill_of_materials_lists_exactly_the_shipped_conda_packages(master: Jail) -> None:
     """F2: the lock file also pins build tools and readline, which are under the GPL and must not be shipped."""
     root = master.root / DIRECTORY
     components = json.loads((root / "bom.cdx.json").read_text())["components"]
@@ -121,8 +121,8 @@ def test_the_bill_lists_exactly_the_conda_packages_that_are_shipped(master: Jail
     pins = {package["name"]: package for package in json.loads(cpython.LOCK_FILE.read_text())["packages"]}
     for name, url in purls_by_name.items():
         assert all(pins[name][field] in url for field in ("version", "build", "sha256"))
-        for text in (root / f"licenses/{name}-{pins[name]['version']}").iterdir():
-            assert b"GNU GENERAL PUBLIC LICENSE" not in text.read_bytes(), text
+        for license_file in (root / f"licenses/{name}-{pins[name]['version']}").iterdir():
+            assert b"GNU GENERAL PUBLIC LICENSE" not in license_file.read_bytes(), license_file
 
 
 def test_the_runtime_is_small_and_holds_no_build_path(master: Jail) -> None:
@@ -188,7 +188,7 @@ def test_override_is_written_by_the_next_deployment(master: Jail) -> None:
         (7, "newton", "cluster.yaml", "var/lib/fuel/configs/7/cluster.yaml"),
     ],
 )
-def test_real_environments_of_fuel_9_and_10(
+def test_stages_sync_real_fuel_9_and_10_environments_without_changing_files(
     master: Jail, environment: Callable[[int], Path], env_id: int, release: str, recording_name: str, path: str
 ) -> None:
     shutil.copytree(environment(env_id), master.root / "trees", symlinks=True)

@@ -59,7 +59,7 @@ def test_every_text_field_has_an_anchored_pattern() -> None:
 
 
 @pytest.mark.parametrize("name", PATTERNS)
-def test_nailgun_accepts_only_valid_values(name: str) -> None:
+def test_pattern_accepts_only_valid_values_in_python(name: str) -> None:
     accepted_values = [text for text in SAMPLES[name] if re.compile(PATTERNS[name]).search(text)]
     assert accepted_values == VALID_VALUES[name]
     for text in accepted_values:
@@ -90,7 +90,7 @@ def driver(needs_browser: None, tmp_path_factory: pytest.TempPathFactory) -> Ite
         yield web_driver
 
 
-def test_browser_accepts_only_valid_values(driver: Any) -> None:
+def test_patterns_accept_only_valid_values_in_a_browser(driver: Any) -> None:
     for name, pattern in PATTERNS.items():
         script = "return arguments[1].filter(text => new RegExp(arguments[0]).test(text))"
         assert driver.execute_script(script, pattern, SAMPLES[name]) == VALID_VALUES[name], name

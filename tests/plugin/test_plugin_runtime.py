@@ -17,7 +17,7 @@ from plugin_runtime import BuildError, check_binaries, filter_lock
 from tests.plugin.conftest import ROOT, VERSION
 
 
-def test_the_pin_names_exact_builds_of_a_supported_python() -> None:
+def test_cpython_lock_file_pins_exact_builds_of_a_supported_version() -> None:
     for package in json.loads(cpython.LOCK_FILE.read_text())["packages"]:
         assert "/{name}-{version}-{build}.".format(**package) in package["file"]
         assert re.fullmatch("[0-9a-f]{64}", package["sha256"])
@@ -25,7 +25,7 @@ def test_the_pin_names_exact_builds_of_a_supported_python() -> None:
     assert cpython.read_minor_version() in plugin_runtime.PYTHONS.split()
 
 
-def test_the_runtime_is_the_pinned_one_or_none() -> None:
+def test_runtime_variable_must_be_unset_or_none() -> None:
     assert cpython.read_version() in plugin_runtime.describe_python({})
     assert "no Python" in plugin_runtime.describe_python({"CONFIGDB_SYNC_RUNTIME": "none"})
     with pytest.raises(BuildError, match="CONFIGDB_SYNC_RUNTIME is '/srv/python'; unset it"):

@@ -24,12 +24,12 @@ FILE = f"etc/fuel/cluster/{ENVIRONMENT}/astute.yaml"
 TIMEOUT_SECONDS = 120
 
 
-def kill_at(master: Jail, point: str) -> None:
+def kill_task_at_failpoint(master: Jail, failpoint: str) -> None:
     """Run the task until it stops itself at a failpoint, then kill its process group."""
-    process = master.start(build_task_command("main", ENVIRONMENT), **{VARIABLE: f"{point}:STOP"})
+    process = master.start(build_task_command("main", ENVIRONMENT), **{VARIABLE: f"{failpoint}:STOP"})
     try:
         deadline = time.monotonic() + TIMEOUT_SECONDS
-        while not _is_stopped(process.pid):
+        while not _has_stopped_process(process.pid):
             assert process.poll() is None, process.communicate()
             assert time.monotonic() < deadline
             time.sleep(0.1)
@@ -38,17 +38,17 @@ def kill_at(master: Jail, point: str) -> None:
         process.communicate(timeout=60)
 
 
-def _is_stopped(group: int) -> bool:
+def _has_stopped_process(process_group: int) -> bool:
     """Return whether a process in the group is stopped."""
     for path in Path("/proc").glob("[0-9]*/stat"):
         with contextlib.suppress(OSError):
             state, _, group_id = path.read_text(errors="replace").rpartition(")")[2].split()[:3]
-            if state == "T" and group_id == str(group):  # T means stopped
+            if state == "T" and group_id == str(process_group):  # T means stopped
                 return True
     return False
 
 
-def count_uploads(master: Jail) -> int:
+def run_task_and_count_uploads(master: Jail) -> int:
     """Run the task and return the number of documents that it uploaded."""
     result = run_stage(master, "main", ENVIRONMENT)
     assert result.returncode == 0, result.stdout + result.stderr
@@ -67,43 +67,45 @@ def test_retry_uploads_only_the_remaining_documents(master: Jail, bus: Bus, tree
         master, FILE, ENVIRONMENT, serialize_environment(ENVIRONMENT, trees), configdb="embedded", parallel="4"
     )
     with bus(trees):
-        for point in ("run-started:1", "environment-created:1"):
-            kill_at(master, point)
-        kill_at(master, "after-upload:15")
-        kill_at(master, "after-upload:10")
+        for failpoint in ("run-started:1", "environment-created:1"):
+            kill_task_at_failpoint(master, failpoint)
+        kill_task_at_failpoint(master, "after-upload:15")
+        kill_task_at_failpoint(master, "after-upload:10")
         # Of the 40 documents, 15 + 10 are uploaded. At each kill, up to three other threads may have uploaded one too.
         max_remaining = 40 - 15 - 10
-        assert max_remaining - 2 * 3 <= count_uploads(master) <= max_remaining
-        assert count_uploads(master) == 0
+        assert max_remaining - 2 * 3 <= run_task_and_count_uploads(master) <= max_remaining
+        assert run_task_and_count_uploads(master) == 0
         history = master.run(f"configdb-sync history list --env {ENVIRONMENT}").stdout
         assert history.count("DIED") == 4
         assert not any(tree.is_modified for tree in trees.values())
 
 
 @pytest.mark.parametrize(
-    "point",
+    "failpoint",
     [
         "after-write:1",
         *(pytest.param(f"{name}:1", marks=pytest.mark.long) for name in ("before-record", "after-record")),
         *(pytest.param(f"{name}:1", marks=pytest.mark.long) for name in ("before-write", "after-confirm")),
     ],
 )
-def test_retry_after_a_kill_during_writes(master: Jail, bus: Bus, trees: dict[str, Tree], point: str) -> None:
+def test_retry_finishes_writing_an_override_after_the_task_was_killed(
+    master: Jail, bus: Bus, trees: dict[str, Tree], failpoint: str
+) -> None:
     """The override reaches the nodes, is not uploaded back as a node value, and can be removed without a trace."""
     enable_plugin(master, FILE, ENVIRONMENT, configdb="embedded", parallel="1")
     nodes = dict(list(trees.items())[:3])
     scope = f"--env {ENVIRONMENT} --all"
     with bus(nodes):
-        assert count_uploads(master) == 6
+        assert run_task_and_count_uploads(master) == 6
         originals = {name: read_globals(tree) for name, tree in nodes.items()}
         result = master.run(f"configdb-sync override set use_syslog=false {scope}")
         assert result.returncode == 0, result.stderr
-        kill_at(master, point)
-        assert count_uploads(master) == 0
+        kill_task_at_failpoint(master, failpoint)
+        assert run_task_and_count_uploads(master) == 0
         assert {b"use_syslog: false" in read_globals(tree) for tree in nodes.values()} == {True}
         result = master.run(f"configdb-sync override unset use_syslog {scope}")
         assert result.returncode == 0, result.stderr
-        assert count_uploads(master) == 0
+        assert run_task_and_count_uploads(master) == 0
         assert {name: read_globals(tree) for name, tree in nodes.items()} == originals
 
 

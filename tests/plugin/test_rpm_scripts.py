@@ -64,20 +64,20 @@ def machine(tmp_path: Path) -> Jail:
     return jail
 
 
-def install(jail: Jail, rpm: Path, *options: str) -> str:
+def install_rpm(jail: Jail, rpm: Path, *options: str) -> str:
     process = jail.rpm("--install", "--nodeps", "--nosignature", *options, rpm)
     assert process.returncode == 0, process.stderr
     return process.stdout + process.stderr
 
 
-def erase(jail: Jail, *versions: str) -> None:
+def uninstall_versions(jail: Jail, *versions: str) -> None:
     (jail.root / "systemctl.calls").unlink(missing_ok=True)
     process = jail.rpm("--erase", "--nodeps", *(f"configdb-sync-{version}" for version in versions))
     assert process.returncode == 0, process.stderr
     assert "failed" not in process.stderr
 
 
-def list_systemctl_calls(jail: Jail) -> list[str]:
+def list_systemctl_verbs(jail: Jail) -> list[str]:
     path = jail.root / "systemctl.calls"
     return [line.split(" ")[0] for line in path.read_text().splitlines()] if path.exists() else []
 
@@ -89,42 +89,42 @@ def get_active_versions(jail: Jail) -> set[str]:
     return {jail.run("configdb-sync").stdout.strip(), *(line.removeprefix("# of ") for line in first_lines)}
 
 
-def list_leftovers(jail: Jail) -> list[str]:
+def list_remaining_plugin_files(jail: Jail) -> list[str]:
     return [name for name in (*SHARED_FILES, *LINKS, "usr/bin/configdb-sync") if os.path.lexists(jail.root / name)]
 
 
-def test_remaining_version_takes_over_from_a_removed_one(machine: Jail, build_rpm: RpmBuilder) -> None:
+def test_removing_the_active_version_activates_the_remaining_one(machine: Jail, build_rpm: RpmBuilder) -> None:
     for version in ("0.1.0", "0.2.0"):
-        install(machine, build_rpm(version))
+        install_rpm(machine, build_rpm(version))
         assert get_active_versions(machine) == {version}
     (machine.root / LOGROTATE_FILE).write_text("# an operator's own\n")
-    erase(machine, "0.2")
+    uninstall_versions(machine, "0.2")
     assert get_active_versions(machine) == {"0.1.0"}
     for name in LINKS:
         assert (machine.root / name).readlink().is_relative_to("/var/www/nailgun/plugins/configdb-sync-0.1")
     assert (machine.root / LOGROTATE_FILE).read_text() == "# an operator's own\n"
     # Running services are restarted on the remaining version, and stay enabled.
-    assert list_systemctl_calls(machine) == ["daemon-reload", "try-restart"]
+    assert list_systemctl_verbs(machine) == ["daemon-reload", "try-restart"]
     # The dashboard links are still valid.
     assert "dashboard-link" not in (machine.root / "calls").read_text()
-    erase(machine, "0.1")
-    assert list_leftovers(machine) == []
-    assert list_systemctl_calls(machine) == ["disable", "stop", "daemon-reload"]
+    uninstall_versions(machine, "0.1")
+    assert list_remaining_plugin_files(machine) == []
+    assert list_systemctl_verbs(machine) == ["disable", "stop", "daemon-reload"]
 
 
 def test_removing_an_inactive_version_changes_nothing(machine: Jail, build_rpm: RpmBuilder) -> None:
     for version in ("0.1.0", "0.2.0"):
-        install(machine, build_rpm(version))
-    erase(machine, "0.1")
+        install_rpm(machine, build_rpm(version))
+    uninstall_versions(machine, "0.1")
     assert get_active_versions(machine) == {"0.2.0"}
-    assert list_systemctl_calls(machine) == []
+    assert list_systemctl_verbs(machine) == []
 
 
 def test_removing_all_versions_leaves_no_files(machine: Jail, build_rpm: RpmBuilder) -> None:
     for version in ("0.1.0", "0.2.0"):
-        install(machine, build_rpm(version))
-    erase(machine, "0.1", "0.2")
-    assert list_leftovers(machine) == []
+        install_rpm(machine, build_rpm(version))
+    uninstall_versions(machine, "0.1", "0.2")
+    assert list_remaining_plugin_files(machine) == []
 
 
 def test_install_waits_five_minutes_in_total_for_locks(machine: Jail, build_rpm: RpmBuilder, tmp_path: Path) -> None:
@@ -140,9 +140,9 @@ def test_install_waits_five_minutes_in_total_for_locks(machine: Jail, build_rpm:
         for number in (5, 6):
             lock = stack.enter_context((state / f"environment-{number}.lock").open("w"))
             fcntl.flock(lock, fcntl.LOCK_EX)
-        assert "still running" in install(machine, build_rpm("0.1.0"))
+        assert "still running" in install_rpm(machine, build_rpm("0.1.0"))
         assert (machine.root / "waits").read_text() == "300\n"
-    assert "still running" not in install(machine, build_rpm("0.1.0"), "--replacepkgs")
+    assert "still running" not in install_rpm(machine, build_rpm("0.1.0"), "--replacepkgs")
 
 
 @pytest.mark.parametrize("flaw", ["a link", "another user", "open to others"])
@@ -159,7 +159,7 @@ def test_install_ignores_locks_in_an_untrusted_directory(machine: Jail, build_rp
             os.chown(state, OTHER_UID, OTHER_UID)
         else:
             state.chmod(0o755)
-        install(machine, build_rpm("0.1.0"))
+        install_rpm(machine, build_rpm("0.1.0"))
 
 
 @pytest.mark.parametrize("path", ["var/log/configdb-sync", "etc/configdb-sync"])
@@ -172,11 +172,11 @@ def test_install_does_not_follow_another_users_link(machine: Jail, build_rpm: Rp
     link.parent.mkdir(parents=True, exist_ok=True)
     link.symlink_to("/srv/target")
     os.lchown(link, OTHER_UID, OTHER_UID)
-    assert f"/{path} belongs to another user" in install(machine, build_rpm("0.1.0"))
+    assert f"/{path} belongs to another user" in install_rpm(machine, build_rpm("0.1.0"))
     assert target.stat().st_mode & 0o777 == 0o755
     # A link that belongs to root is followed, because it may lead to a bigger disk.
     os.lchown(link, 0, 0)
-    assert "another user" not in install(machine, build_rpm("0.1.0"), "--replacepkgs")
+    assert "another user" not in install_rpm(machine, build_rpm("0.1.0"), "--replacepkgs")
     assert target.stat().st_mode & 0o777 == 0o700
 
 
@@ -187,7 +187,7 @@ def test_install_does_not_write_through_links(machine: Jail, build_rpm: RpmBuild
         (machine.root / name).symlink_to("/masked")
     (machine.root / "masked").touch(mode=0o666)
     (machine.root / "masked").chmod(0o666)
-    install(machine, build_rpm("0.1.0"))
+    install_rpm(machine, build_rpm("0.1.0"))
     assert (machine.root / "masked").read_text() == ""
     assert (machine.root / "masked").stat().st_mode & 0o777 == 0o666
     assert all((machine.root / name).is_symlink() for name in SHARED_FILES)

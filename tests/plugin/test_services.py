@@ -26,7 +26,7 @@ SYSTEMD_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"
 TIMEOUT_SECONDS = 120.0
 
 
-def read_unit(master: Jail, service: str) -> dict[str, str]:
+def read_unit_directives(master: Jail, service: str) -> dict[str, str]:
     text = (master.root / UNITS / f"configdb-sync-{service}.service").read_text()
     return dict(re.findall(r"^(\w+)=(.*)$", text, flags=re.MULTILINE))
 
@@ -41,7 +41,7 @@ def write_settings(master: Jail, text: str) -> None:
 @contextlib.contextmanager
 def run_service(master: Jail, service: str) -> Iterator[tuple[subprocess.Popen[str], list[str]]]:
     """Start a unit's ``ExecStart`` with its restrictions. Yield the process and its URLs once it is ready."""
-    directives = read_unit(master, service)
+    directives = read_unit_directives(master, service)
     (master.root / "run").mkdir(exist_ok=True)
     socket_path = master.root / f"run/{service}.notify"
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify_socket:
@@ -77,11 +77,11 @@ def run_service(master: Jail, service: str) -> Iterator[tuple[subprocess.Popen[s
             socket_path.unlink()
 
 
-def get(url: str, token: str) -> requests.Response:
+def get_with_token(url: str, token: str) -> requests.Response:
     return requests.get(url, headers={"X-Auth-Token": token}, timeout=TIMEOUT_SECONDS)
 
 
-def test_services_and_task_share_a_state_and_leak_no_secret(master: Jail) -> None:
+def test_services_and_task_share_a_state_directory_and_leak_no_secret(master: Jail) -> None:
     """Neither their output nor Fuel's support snapshot may contain a secret."""
     output = ""
     create_node_trees(master.root / "trees", "1", "2")
@@ -111,11 +111,11 @@ login: {password: CANARY-login}
         assert result.returncode == 0, result.stdout + result.stderr
         output += result.stdout + result.stderr
         token = (state / "configdb.token").read_text()
-        assert [entry["id"] for entry in get(f"{url}/environments", token).json()] == [5]
-        assert get(f"{url}/environments", "x" * 20).status_code == 401
-        response = get(f"{admin_url}/v1.0/admin", (state / "tenants.token").read_text())
+        assert [entry["id"] for entry in get_with_token(f"{url}/environments", token).json()] == [5]
+        assert get_with_token(f"{url}/environments", "x" * 20).status_code == 401
+        response = get_with_token(f"{admin_url}/v1.0/admin", (state / "tenants.token").read_text())
         assert response.status_code == 200, response.text
-        assert get(f"{public_url}/v1.0/admin", "x" * 20).status_code == 401
+        assert get_with_token(f"{public_url}/v1.0/admin", "x" * 20).status_code == 401
         result = run_stage(master, "main", 5, "--from", "/trees")
         assert "0 documents uploaded" in result.stdout, result.stdout + result.stderr
         for line in ("admin backup /var/cache/b.tgz", "plan --env 5 --from /trees"):
@@ -144,7 +144,7 @@ login: {password: CANARY-login}
 
 def test_invalid_setting_exits_with_the_code_that_prevents_restarts(master: Jail) -> None:
     write_settings(master, "services: {configdb: {listen: '10.0.0.1:8082'}}\n")
-    directives = read_unit(master, "configdb")
+    directives = read_unit_directives(master, "configdb")
     result = master.run(directives["ExecStart"])
     assert str(result.returncode) == directives["RestartPreventExitStatus"], result.stderr
     assert "--tls-cert" in result.stderr

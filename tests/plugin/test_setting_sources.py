@@ -12,7 +12,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.plugin.fuel_settings import (
     Master,
     PluginSection,
-    _extract_blocks,
+    _extract_top_level_blocks,
     drop_nailgun_without_login,
     load_plugin_layers,
 )
@@ -44,14 +44,14 @@ def master(tmp_path: Path) -> Master:
     return Master(tmp_path)
 
 
-def write(master: Master, path: str, text: str) -> None:
+def write_master_file(master: Master, path: str, text: str) -> None:
     (master.root / path).parent.mkdir(parents=True, exist_ok=True)
     (master.root / path).write_text(text)
 
 
-def load_settings(master: Master, *, staged: bool, nailgun: PluginSection | None = None) -> Settings:
+def load_settings(master: Master, *, staged: bool, nailgun_section: PluginSection | None = None) -> Settings:
     def fetch_section(layers: Sequence[SettingsLayer]) -> PluginSection | None:
-        return nailgun
+        return nailgun_section
 
     package = master.root / "elsewhere/configdb_sync"
     layers = load_plugin_layers(master, package, 5, staged=staged, fetch_from_nailgun=fetch_section)
@@ -62,7 +62,7 @@ def load_settings(master: Master, *, staged: bool, nailgun: PluginSection | None
     "path", ["etc/fuel/cluster/5/astute.yaml", "etc/fuel/cluster/5/cluster.yaml", "var/lib/fuel/configs/5/cluster.yaml"]
 )
 def test_environment_file_is_found_in_each_release(master: Master, path: str) -> None:
-    write(master, path, SECTION.format(tenant="from-file"))
+    write_master_file(master, path, SECTION.format(tenant="from-file"))
     settings = load_settings(master, staged=True)
     assert settings.tenant == "from-file"
     assert settings.data_sources == ("nova",)
@@ -72,17 +72,17 @@ def test_environment_file_is_found_in_each_release(master: Master, path: str) ->
 
 
 def test_missing_keys_use_the_plugin_defaults(master: Master) -> None:
-    write(master, "etc/fuel/cluster/5/astute.yaml", SECTION.format(tenant="x"))
+    write_master_file(master, "etc/fuel/cluster/5/astute.yaml", SECTION.format(tenant="x"))
     settings = load_settings(master, staged=True)
     assert settings.configdb == "catalog"
     assert settings.origins["configdb"].endswith("environment_config.yaml")
 
 
-def test_nailgun_wins_in_a_shell_but_not_in_a_deployment(master: Master) -> None:
+def test_nailgun_settings_take_precedence_over_the_file_except_during_a_deployment(master: Master) -> None:
     section = PluginSection("Nailgun", {"tenant": "current", "username": "lcm", "password": "new"}, {})
-    write(master, "etc/fuel/cluster/5/astute.yaml", SECTION.format(tenant="deployed"))
-    assert load_settings(master, staged=True, nailgun=section).tenant == "deployed"
-    shell_settings = load_settings(master, staged=False, nailgun=section)
+    write_master_file(master, "etc/fuel/cluster/5/astute.yaml", SECTION.format(tenant="deployed"))
+    assert load_settings(master, staged=True, nailgun_section=section).tenant == "deployed"
+    shell_settings = load_settings(master, staged=False, nailgun_section=section)
     assert (shell_settings.tenant, shell_settings.origins["tenant"], shell_settings.login["OS_PASSWORD"]) == (
         "current",
         "Nailgun",
@@ -91,33 +91,33 @@ def test_nailgun_wins_in_a_shell_but_not_in_a_deployment(master: Master) -> None
     assert load_settings(master, staged=False).tenant == "deployed"
 
 
-def test_shell_ignores_an_environment_without_the_plugin(master: Master) -> None:
+def test_plugin_defaults_apply_to_an_environment_without_the_plugin_only_during_a_deployment(master: Master) -> None:
     assert load_settings(master, staged=False).configdb == "embedded"
-    write(master, "etc/fuel/cluster/5/astute.yaml", "master_ip: 10.20.0.2\n")
+    write_master_file(master, "etc/fuel/cluster/5/astute.yaml", "master_ip: 10.20.0.2\n")
     assert load_settings(master, staged=False).configdb == "embedded"
     assert load_settings(master, staged=True).configdb == "catalog"
 
 
-def test_other_machines_have_no_plugin_layers(tmp_path: Path) -> None:
+def test_machine_that_is_not_a_fuel_master_has_no_plugin_layers(tmp_path: Path) -> None:
     assert load_plugin_layers(Master(tmp_path), tmp_path / "configdb_sync", 5, staged=True) == ()
 
 
 def test_nailgun_is_not_used_without_a_user(master: Master) -> None:
     text = "configdb-sync: {configdb: embedded, metadata: {enabled: true}}\nmaster_ip: 10.20.0.2\n"
-    write(master, "etc/fuel/cluster/5/astute.yaml", text)
+    write_master_file(master, "etc/fuel/cluster/5/astute.yaml", text)
     settings = load_settings(master, staged=True)
     assert (settings.configdb, settings.nailgun) == ("embedded", None)
     assert "no user" in settings.origins["nailgun"]
 
 
-def test_an_alias_into_another_block_is_followed(master: Master) -> None:
+def test_yaml_alias_to_another_top_level_block_is_resolved(master: Master) -> None:
     text = "roles: &a [nova]\nconfigdb-sync: {metadata: {enabled: true, data_sources: *a}}\n"
-    write(master, "etc/fuel/cluster/5/astute.yaml", text)
+    write_master_file(master, "etc/fuel/cluster/5/astute.yaml", text)
     assert load_settings(master, staged=True).data_sources == ("nova",)
 
 
 def test_invalid_file_is_reported_without_its_content(master: Master) -> None:
-    write(master, "etc/fuel/cluster/5/astute.yaml", "configdb-sync: {password: CANARY\nb: [\n")
+    write_master_file(master, "etc/fuel/cluster/5/astute.yaml", "configdb-sync: {password: CANARY\nb: [\n")
     with pytest.raises(SettingsError, match=r"astute.yaml is not valid YAML at line 2") as caught:
         load_settings(master, staged=True)
     assert "CANARY" not in str(caught.value)
@@ -135,7 +135,7 @@ def test_running_plugin_directory_is_preferred_to_the_newest(master: Master) -> 
 def test_recorded_deployment_data_is_read(master: Master, release: str, file: str) -> None:
     name = file.replace("-master", "")
     data = require_data() / "nailgun" / release / file
-    write(master, f"etc/fuel/cluster/5/{name}", data.read_text())
+    write_master_file(master, f"etc/fuel/cluster/5/{name}", data.read_text())
     section, address = master.read_environment(5)
     assert section is not None
     assert address == "127.0.0.1"
@@ -146,7 +146,7 @@ def test_recorded_deployment_data_is_read(master: Master, release: str, file: st
 def test_only_the_needed_blocks_of_a_large_file_are_parsed(master: Master) -> None:
     rows = "".join(f"- {{uid: '{number}', fqdn: node-{number}.example.com}}\n" for number in range(40_000))
     text = f"nodes:\n{rows}{SECTION.format(tenant='x')}"
-    write(master, "etc/fuel/cluster/5/astute.yaml", text)
+    write_master_file(master, "etc/fuel/cluster/5/astute.yaml", text)
     assert load_settings(master, staged=True).tenant == "x"
-    blocks = "".join(_extract_blocks(text, ("configdb-sync", "master_ip", "plugins")))
+    blocks = "".join(_extract_top_level_blocks(text, ("configdb-sync", "master_ip", "plugins")))
     assert blocks == SECTION.format(tenant="x").removeprefix("nodes:\n- uid: '1'\n")

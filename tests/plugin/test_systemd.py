@@ -28,21 +28,21 @@ def machine(needs_systemd: None, master: Jail) -> Iterator[Machine]:
         yield booted_machine
 
 
-def configure(master: Jail, *, enabled: bool = True, extra_settings: str = "") -> None:
+def write_service_settings(master: Jail, *, enabled: bool = True, extra_settings: str = "") -> None:
     write_settings(master, SETTINGS_TEMPLATE.format(enabled=str(enabled).lower(), extra_settings=extra_settings))
 
 
 @pytest.mark.long
-def test_running_services_follow_the_settings(master: Jail, machine: Machine) -> None:
-    def apply(code: int = 0) -> list[str]:
+def test_services_apply_starts_restarts_and_stops_units_to_match_the_settings(master: Jail, machine: Machine) -> None:
+    def apply_services(code: int = 0) -> list[str]:
         process = machine.run("configdb-sync admin services apply")
         assert process.returncode == code, process.stdout + process.stderr
         return process.stdout.splitlines()
 
-    assert apply() == ["configdb: off", "tenants: off", "watch: off"]
-    configure(master)
-    assert all("started" in line for line in apply()[:2])
-    assert apply() == ["configdb: up to date", "tenants: up to date", "watch: off"]
+    assert apply_services() == ["configdb: off", "tenants: off", "watch: off"]
+    write_service_settings(master)
+    assert all("started" in line for line in apply_services()[:2])
+    assert apply_services() == ["configdb: up to date", "tenants: up to date", "watch: off"]
     first_pids = {unit: machine.get_property(unit, "MainPID") for unit in (CONFIGDB, TENANTS)}
     for unit, pid in first_pids.items():
         status = machine.run(f"cat /proc/{pid}/status").stdout
@@ -54,8 +54,8 @@ def test_running_services_follow_the_settings(master: Jail, machine: Machine) ->
             process = machine.run(f"touch {probe_file} && rm {probe_file}")
             assert (process.returncode == 0) is is_writable, process.stderr
     # Only the service whose settings changed is restarted.
-    configure(master, extra_settings=", workers: 3")
-    assert apply() == ["configdb: restarted with new settings", "tenants: up to date", "watch: off"]
+    write_service_settings(master, extra_settings=", workers: 3")
+    assert apply_services() == ["configdb: restarted with new settings", "tenants: up to date", "watch: off"]
     assert machine.get_property(TENANTS, "MainPID") == first_pids[TENANTS]
     # A killed service is restarted, but one with an invalid setting is not.
     machine.run(f"kill -9 {machine.get_property(TENANTS, 'MainPID')}")
@@ -65,13 +65,13 @@ def test_running_services_follow_the_settings(master: Jail, machine: Machine) ->
             and machine.get_property(TENANTS, "MainPID") not in {first_pids[TENANTS], "0"}
         )
     )
-    configure(master, extra_settings=", listen2: 1")
+    write_service_settings(master, extra_settings=", listen2: 1")
     assert machine.run(f"systemctl restart {CONFIGDB}").returncode != 0
     wait_until(lambda: machine.get_property(CONFIGDB, "ActiveState") == "failed")
     assert machine.get_property(CONFIGDB, "NRestarts") == "0"
-    configure(master, enabled=False)
-    assert all("stopped" in line for line in apply()[:2])
-    assert apply() == ["configdb: off", "tenants: off", "watch: off"]
+    write_service_settings(master, enabled=False)
+    assert all("stopped" in line for line in apply_services()[:2])
+    assert apply_services() == ["configdb: off", "tenants: off", "watch: off"]
     assert {machine.get_property(unit, "ActiveState") for unit in (CONFIGDB, TENANTS)} == {"inactive"}
     assert {machine.get_property(unit, "UnitFileState") for unit in (CONFIGDB, TENANTS)} == {"disabled"}
 

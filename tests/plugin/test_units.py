@@ -110,7 +110,7 @@ def test_systemd_accepts_the_timer(timer: str, tmp_path: Path) -> None:
     assert process.returncode == 0, process.stderr
 
 
-def test_drop_in_grants_write_access_only_to_other_paths() -> None:
+def test_drop_in_lists_only_paths_that_the_unit_cannot_already_write() -> None:
     assert (
         render_service_drop_in("configdb", [Path("/var/lib/configdb-sync"), Path("/var/lib/configdb-sync/x")]) is None
     )
@@ -160,16 +160,20 @@ def apply_steps(current: UnitState, desired: DesiredUnitState) -> UnitState:
     return UnitState(True, enabled, active, failed, drop_in, fingerprint)
 
 
-def test_steps_converge_and_are_idempotent() -> None:
+def test_planned_steps_reach_the_desired_state_from_every_state() -> None:
     for current, desired in TRANSITIONS:
-        check_convergence(current, desired)
+        assert_steps_reach_desired_state(current, desired)
 
 
-def check_convergence(current: UnitState, desired: DesiredUnitState) -> None:
-    after = apply_steps(current, desired)
-    assert (after.enabled, after.active, after.drop_in) == (desired.enabled, desired.enabled, desired.drop_in)
-    assert not after.failed
-    assert plan_steps(after, desired) == ()
+def assert_steps_reach_desired_state(current: UnitState, desired: DesiredUnitState) -> None:
+    final_state = apply_steps(current, desired)
+    assert (final_state.enabled, final_state.active, final_state.drop_in) == (
+        desired.enabled,
+        desired.enabled,
+        desired.drop_in,
+    )
+    assert not final_state.failed
+    assert plan_steps(final_state, desired) == ()
     # A service in the desired state is not touched.
     if desired.enabled and current == UnitState(
         installed=True, enabled=True, active=True, drop_in=desired.drop_in, fingerprint=desired.fingerprint

@@ -96,17 +96,17 @@ ERRORS_BY_FAULT = {
 
 def test_faulty_nodes_do_not_affect_the_others(lab: Laboratory) -> None:
     """U14, B08, B10, B18."""
-    faults = dict(enumerate(ERRORS_BY_FAULT, start=3))
+    faults_by_node = dict(enumerate(ERRORS_BY_FAULT, start=3))
     node_ids = [str(number) for number in range(1, len(ERRORS_BY_FAULT) + 5)]
     with (
-        simulate_nodes(lab, len(node_ids), *(f"{number}={fault}" for number, fault in faults.items())),
+        simulate_nodes(lab, len(node_ids), *(f"{number}={fault}" for number, fault in faults_by_node.items())),
         connect_nodes(lab) as nodes,
     ):
         outcomes = list(nodes.read(node_ids))
     assert len(outcomes) == len(node_ids)
     error_messages = get_error_messages(outcomes)
-    assert sorted(error_messages, key=int) == [str(number) for number in faults]
-    for number, fault in faults.items():
+    assert sorted(error_messages, key=int) == [str(number) for number in faults_by_node]
+    for number, fault in faults_by_node.items():
         assert ERRORS_BY_FAULT[fault] in error_messages[str(number)], fault
 
 
@@ -146,12 +146,12 @@ def test_failed_write_leaves_the_tree_unchanged(lab: Laboratory, fault: str, tex
         (snapshot,) = nodes.read(["1"])
         assert isinstance(snapshot, NodeSnapshot)
         simulation.faults = {"1": parse_fault(fault)}
-        before = dict(simulation.trees["1"].iter_entries())
-        for path, expected in (("globals.yaml", snapshot.files["globals.yaml"]), ("override/new.yaml", None)):
+        original_entries = dict(simulation.trees["1"].iter_entries())
+        for path, expected_file in (("globals.yaml", snapshot.files["globals.yaml"]), ("override/new.yaml", None)):
             with pytest.raises(NodeFileError, match=f"node 1, file {path}: .*{text}"):
                 # Use the short timeout only for the node that never replies.
-                (short_timeout_nodes if fault == "mute" else nodes).write("1", path, b"new: 1\n", expected)
-        assert dict(simulation.trees["1"].iter_entries()) == before
+                (short_timeout_nodes if fault == "mute" else nodes).write("1", path, b"new: 1\n", expected_file)
+        assert dict(simulation.trees["1"].iter_entries()) == original_entries
 
 
 def test_silent_nodes_are_reported_in_a_large_environment(lab: Laboratory) -> None:
@@ -231,7 +231,7 @@ def run_command(command: list[str]) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, check=False, timeout=120)
 
 
-def test_simulator_stops_on_sigterm_and_rejects_used_node_ids(lab: Laboratory) -> None:
+def test_simulator_stops_on_sigterm_and_rejects_node_ids_already_in_use(lab: Laboratory) -> None:
     with subprocess.Popen(
         build_simulator_command(lab, "--simulate", "50"), stdout=subprocess.PIPE, text=True
     ) as process:

@@ -65,21 +65,23 @@ class TreePair:
         self.real = MCollectiveNodes(ShellRpc(), root=str(node), **options)
         self.simulated = MCollectiveNodes(DirectRpc(simulation), **options)
 
-    def assert_same(self, operation: Callable[[MCollectiveNodes], Outcome]) -> Outcome:
+    def run_and_compare(self, operation: Callable[[MCollectiveNodes], Outcome]) -> Outcome:
         """Run an operation on both trees, assert that the results and trees are equal, and return the result."""
-        real_result, simulated_result = (_run_operation(operation, nodes) for nodes in (self.real, self.simulated))
+        real_result, simulated_result = (
+            _get_result_or_error(operation, nodes) for nodes in (self.real, self.simulated)
+        )
         assert simulated_result == real_result
-        assert self.describe_memory() == self.describe_disk()
+        assert self.snapshot_simulated_tree() == self.snapshot_real_tree()
         return real_result
 
-    def describe_disk(self) -> dict[str, object]:
-        return {path: _describe_entry(entry) for path, entry in load_tree(self.node).items()}
+    def snapshot_real_tree(self) -> dict[str, object]:
+        return {path: _get_comparable_fields(entry) for path, entry in load_tree(self.node).items()}
 
-    def describe_memory(self) -> dict[str, object]:
-        return {path: _describe_entry(entry) for path, entry in self.tree.iter_entries()}
+    def snapshot_simulated_tree(self) -> dict[str, object]:
+        return {path: _get_comparable_fields(entry) for path, entry in self.tree.iter_entries()}
 
 
-def _describe_entry(entry: object) -> object:
+def _get_comparable_fields(entry: object) -> object:
     if isinstance(entry, File):
         return entry.content, entry.mode, entry.owner, entry.group
     if isinstance(entry, Directory):
@@ -88,7 +90,7 @@ def _describe_entry(entry: object) -> object:
     return entry.target
 
 
-def _run_operation(operation: Callable[[MCollectiveNodes], Outcome], nodes: MCollectiveNodes) -> Outcome:
+def _get_result_or_error(operation: Callable[[MCollectiveNodes], Outcome], nodes: MCollectiveNodes) -> Outcome:
     """Return the operation's result, or the type and text of its error, so that failures can be compared too."""
     try:
         return operation(nodes)
@@ -104,12 +106,12 @@ def read_files(nodes: MCollectiveNodes) -> Outcome:
 
 
 @pytest.mark.parametrize("size", [0, 200, 65_536, 65_537])
-def test_hiera_yaml_matches_the_shell(tmp_path: Path, size: int) -> None:
+def test_simulator_reads_hiera_yaml_like_a_real_shell(tmp_path: Path, size: int) -> None:
     node = create_unusual_node(tmp_path)
     (node / "etc/puppet").mkdir()
     (node / "etc/puppet/hiera.yaml").symlink_to("../hiera.yaml")
     (node / "etc/hiera.yaml").write_bytes(b"#" * size)
-    content = TreePair(node).assert_same(_read_hiera_yaml)
+    content = TreePair(node).run_and_compare(_read_hiera_yaml)
     assert content == (b"#" * size if size <= 65_536 else None)
 
 
@@ -119,8 +121,8 @@ def _read_hiera_yaml(nodes: MCollectiveNodes) -> bytes | None:
     return snapshot.hiera_yaml
 
 
-def test_reading_matches_the_shell(tmp_path: Path) -> None:
-    files, errors = TreePair(create_unusual_node(tmp_path)).assert_same(read_files)
+def test_simulator_reads_files_like_a_real_shell(tmp_path: Path) -> None:
+    files, errors = TreePair(create_unusual_node(tmp_path)).run_and_compare(read_files)
     assert len(files) == 7
     assert len(errors) == 9
 
@@ -136,7 +138,7 @@ write_steps = st.tuples(
 
 @settings(max_examples=8, deadline=None)
 @given(st.lists(write_steps, min_size=1, max_size=6))
-def test_writing_matches_the_shell(steps: list[tuple[str, str, bytes]]) -> None:
+def test_simulator_writes_files_like_a_real_shell(steps: list[tuple[str, str, bytes]]) -> None:
     with tempfile.TemporaryDirectory() as directory:
         trees = TreePair(create_unusual_node(Path(directory)))
         original_files, _ = read_files(trees.real)
@@ -149,27 +151,27 @@ def test_writing_matches_the_shell(steps: list[tuple[str, str, bytes]]) -> None:
             }.get(action)
             if action == "remove":
                 if expected is not None:
-                    trees.assert_same(lambda nodes, file=expected: nodes.remove("46", file))  # type: ignore[misc]
+                    trees.run_and_compare(lambda nodes, file=expected: nodes.remove("46", file))  # type: ignore[misc]
             else:
-                trees.assert_same(
+                trees.run_and_compare(
                     lambda nodes, path=path, content=content, file=expected: nodes.write(  # type: ignore[misc]
                         "46", path, content, file
                     )
                 )
-        trees.assert_same(read_files)
+        trees.run_and_compare(read_files)
 
 
-def test_chunked_reading_matches_the_shell(tmp_path: Path) -> None:
+def test_simulator_reads_large_files_in_chunks_like_a_real_shell(tmp_path: Path) -> None:
     node = create_node(tmp_path)
     shutil.copy("/bin/bash", node / "etc/hiera/bash.yaml")
     (node / "etc/hiera/more.yaml").write_bytes(bytes(range(256)) * 20_000 + (node / "etc/hiera/bash.yaml").read_bytes())
-    TreePair(node).assert_same(read_files)
+    TreePair(node).run_and_compare(read_files)
 
 
 @pytest.mark.parametrize(
     "command", ["ls", "sh -c 'id'", "'", "", CommandBuilder().build_read_command([b"/x"]).replace("find", "fond")]
 )
-def test_unknown_commands_are_not_found(command: str) -> None:
+def test_unknown_command_exits_with_127(command: str) -> None:
     assert execute(Tree({}), command).exit_code == 127
     assert execute(Tree({}), "true").exit_code == 0
 
@@ -225,7 +227,7 @@ def test_command_inputs_are_validated_like_the_real_agent(
     assert call_agent(Tree({}), "puppet", "run", data) is None
 
 
-def test_node_handles_only_valid_requests_for_itself() -> None:
+def test_node_runs_only_known_actions_that_are_addressed_to_it() -> None:
     rpc = DirectRpc(SimulatedNodes({"46": Tree({})}, SIGNER))
     (reply,) = rpc.call("execute_shell_command", "execute", {"cmd": "true"}, ["46"], timeout=1)
     assert isinstance(reply, Reply)
@@ -263,7 +265,9 @@ def test_role_file_is_written_only_if_astute_yaml_links_to_it(tmp_path: Path) ->
     (node / "etc/hiera/other.yaml").symlink_to("../other.yaml")
     trees = TreePair(node)
     for path in ("astute.yaml", "other.yaml"):
-        trees.assert_same(lambda nodes, path=path: nodes.write("46", path, b"debug: true\n", _read_file(nodes, path)))  # type: ignore[misc]
+        trees.run_and_compare(
+            lambda nodes, path=path: nodes.write("46", path, b"debug: true\n", _read_file(nodes, path))
+        )  # type: ignore[misc]
     assert (node / "etc/primary-controller.yaml").read_text() == "debug: true\n"
     assert (node / "etc/other.yaml").read_text() == "uid: '46'\n"
 
@@ -274,7 +278,7 @@ def _read_file(nodes: MCollectiveNodes, path: str) -> Any:
     return snapshot.files[path]
 
 
-def test_simulated_nodes_have_no_hiera_backend(tmp_path: Path) -> None:
+def test_removing_the_hiera_backend_from_a_simulated_node_removes_nothing(tmp_path: Path) -> None:
     rpc = DirectRpc(SimulatedNodes({"46": Tree(load_tree(create_node(tmp_path)))}, SIGNER, {}))
     request = RemovalRequest(16, explicit_nodes=False, dry_run=False)
     assert list(remove_over_bus(rpc, b"", ["46"], request, timeout=5)) == [RemovalResult("46")]

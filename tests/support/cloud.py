@@ -158,6 +158,7 @@ class Cloud:
 
     @contextmanager
     def _open_document(self, node_id: int | None, source: str) -> Iterator[tuple[ConfigDBClient, LevelPath, int]]:
+        """Yield a ConfigDB client, and the levels and definition ID that address a node's document in it."""
         workspace_session = self.env.session
         with workspace_session.open_client() as client:
             levels: LevelPath = ()
@@ -166,4 +167,5 @@ class Cloud:
             yield client, levels, OverrideStorage.open(client, self.environment_id).definitions[source]
 
     def _get_original_path(self, node_id: int, source: str) -> Path:
+        """Return where the test keeps a copy of what Fuel last wrote to a file."""
         return self.root / f"node-{node_id}/fuel-originals/{source}"

@@ -147,15 +147,21 @@ def snapshot(root: Path) -> dict[str, tuple[object, ...]]:
     """Return the mode, owner, content, inode and modification time of everything in a directory tree."""
     entries: dict[str, tuple[object, ...]] = {}
     for path in sorted(root.rglob("*")):
-        status = path.lstat()
-        if stat.S_ISLNK(status.st_mode):
+        file_stat = path.lstat()
+        if stat.S_ISLNK(file_stat.st_mode):
             content: object = path.readlink()
-        elif stat.S_ISREG(status.st_mode):
+        elif stat.S_ISREG(file_stat.st_mode):
             content = hashlib.sha256(path.read_bytes()).hexdigest()
         else:
             content = None
-        inode_and_time = (status.st_ino, status.st_mtime_ns) if content is not None else ()
-        entries[str(path.relative_to(root))] = (status.st_mode, status.st_uid, status.st_gid, content, *inode_and_time)
+        inode_and_time = (file_stat.st_ino, file_stat.st_mtime_ns) if content is not None else ()
+        entries[str(path.relative_to(root))] = (
+            file_stat.st_mode,
+            file_stat.st_uid,
+            file_stat.st_gid,
+            content,
+            *inode_and_time,
+        )
     return entries
 
 

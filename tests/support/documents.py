@@ -35,30 +35,30 @@ def parse_commands(document: str) -> list[Command]:
     for block in _BLOCK.finditer(document):
         if block["exempt"]:
             continue
-        first_line = document.count("\n", 0, block.start("body")) + 1
+        first_line_number = document.count("\n", 0, block.start("body")) + 1
         commands += [
             replace(command, hours=int(block["hours"] or 0))
-            for command in _parse_block(block["body"].splitlines(), first_line)
+            for command in _parse_block(block["body"].splitlines(), first_line_number)
         ]
     return commands
 
 
-def _parse_block(lines: list[str], first_line: int) -> Iterable[Command]:
-    """Yield the commands of one ``console`` block, whose first line has the number ``first_line`` in the document."""
+def _parse_block(lines: list[str], first_line_number: int) -> Iterable[Command]:
+    """Yield the commands of one ``console`` block, which starts at ``first_line_number`` in the document."""
     if not lines or not lines[0].startswith("$ "):
-        raise ValueError(f"line {first_line}: a console block must start with '$ '")
+        raise ValueError(f"line {first_line_number}: a console block must start with '$ '")
     index = 0
     while index < len(lines):
-        start, text = index, lines[index].removeprefix("$ ")
+        command_index, text = index, lines[index].removeprefix("$ ")
         while text.endswith("\\") and index + 1 < len(lines):
             index += 1
             text = text.removesuffix("\\").rstrip() + " " + lines[index].strip()
         index += 1
-        end = index
-        while end < len(lines) and not lines[end].startswith("$ "):
-            end += 1
-        yield Command(text, first_line + start, tuple(lines[index:end]))
-        index = end
+        output_end_index = index
+        while output_end_index < len(lines) and not lines[output_end_index].startswith("$ "):
+            output_end_index += 1
+        yield Command(text, first_line_number + command_index, tuple(lines[index:output_end_index]))
+        index = output_end_index
 
 
 def find_missing_line(expected_lines: Iterable[str], output: str) -> str | None:

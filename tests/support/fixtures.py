@@ -54,21 +54,22 @@ def make_writable(root: Path) -> None:
                 path.chmod(path.stat().st_mode | 0o600)
 
 
-def restore_links(node: Path) -> None:
+def restore_links(node_dir: Path) -> None:
     """Turn each file below ``node/etc`` that contains only the path of another file into a link to it."""
     targets: dict[Path, str] = {}
-    for path in sorted((node / "etc").rglob("*")):
+    for path in sorted((node_dir / "etc").rglob("*")):
         if path.is_file() and not path.is_symlink() and path.stat().st_size <= _MAX_LINK_BYTES:
-            text = path.read_bytes()
-            if _is_link_target(path, text, node):
-                targets[path] = os.fsdecode(text)
+            content = path.read_bytes()
+            if _is_link_stored_as_text(path, content, node_dir):
+                targets[path] = os.fsdecode(content)
     for path, target in targets.items():
         path.unlink()
         path.symlink_to(target)
 
 
-def _is_link_target(path: Path, text: bytes, node: Path) -> bool:
-    if not text or b"\n" in text or b"\0" in text or PurePosixPath(os.fsdecode(text)).is_absolute():
+def _is_link_stored_as_text(path: Path, content: bytes, node_dir: Path) -> bool:
+    """Return whether a file's content is just the relative path of another file of the same node."""
+    if not content or b"\n" in content or b"\0" in content or PurePosixPath(os.fsdecode(content)).is_absolute():
         return False
-    target = Path(os.path.normpath(path.parent / os.fsdecode(text)))
-    return target != path and target.is_relative_to(node) and target.is_file()
+    target = Path(os.path.normpath(path.parent / os.fsdecode(content)))
+    return target != path and target.is_relative_to(node_dir) and target.is_file()

@@ -44,10 +44,10 @@ class StubKeystone:
         version = path.strip("/")
         if request.method == "GET" and not version:
             return _json_response(
-                {"versions": {"values": [self._describe_version(name) for name in self.versions]}}, 300
+                {"versions": {"values": [self._build_version_document(name) for name in self.versions]}}, 300
             )
         if request.method == "GET" and version in self.versions:
-            return _json_response({"version": self._describe_version(version)})
+            return _json_response({"version": self._build_version_document(version)})
         login_version = {"/v3/auth/tokens": "v3", "/v2.0/tokens": "v2.0"}.get(path)
         if login_version not in self.versions:
             return _error_response(404, "The resource could not be found.", "Not Found")
@@ -57,7 +57,7 @@ class StubKeystone:
         self.logins.append((path, body))
         return self._log_in_v3(body) if login_version == "v3" else self._log_in_v2(body)
 
-    def _describe_version(self, name: str) -> dict[str, Any]:
+    def _build_version_document(self, name: str) -> dict[str, Any]:
         number = {"v3": "v3.6", "v2.0": "v2.0"}[name]
         return {"id": number, "status": "stable", "links": [{"rel": "self", "href": f"{self.advertised_url}/{name}/"}]}
 
@@ -99,6 +99,7 @@ class StubKeystone:
         )
 
     def _issue_token(self, user: str, password: str, project: str | None) -> str | None:
+        """Return a new token, or None if the password is wrong or the user has no role in the project."""
         expected_password, roles = self.users.get(user, ("", {}))
         if not expected_password or password != expected_password or (project is not None and project not in roles):
             return None

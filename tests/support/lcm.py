@@ -21,11 +21,11 @@ DATA_SOURCES = (
 )
 
 
-def read_documents(hiera: Path) -> dict[str, dict[str, Json]]:
+def read_documents(hiera_dir: Path) -> dict[str, dict[str, Json]]:
     """Return a node's documents by data source."""
     documents: dict[str, dict[str, Json]] = {}
-    for path in sorted(hiera.rglob("*.yaml")):
-        name = PurePosixPath(path.relative_to(hiera).with_suffix("").as_posix())
+    for path in sorted(hiera_dir.rglob("*.yaml")):
+        name = PurePosixPath(path.relative_to(hiera_dir).with_suffix("").as_posix())
         values = dict(HieraReader().read(path.read_bytes()).values)
         if len(name.parts) == 1:
             documents[str(name)] = values
@@ -38,9 +38,9 @@ def upload_trees(client: ConfigDBClient, env: int, nodes_dir: Path, parent_level
     """Create the environment and upload its nodes. ``parent_levels`` are the hierarchy levels above the node level."""
     component = client.create_component(COMPONENT, DATA_SOURCES)
     client.create_environment(env, [component.id], [*(name for name, _ in parent_levels), "nodes"])
-    ids = {definition.name: definition.id for definition in component.definitions}
-    for node in sorted(nodes_dir.iterdir()):
-        node_id = node.name.removeprefix("node-")
-        for name, document in read_documents(node / "etc/hiera").items():
-            if name in ids:
-                client.put_values(env, (*parent_levels, ("nodes", node_id)), ids[name], document)
+    definition_ids = {definition.name: definition.id for definition in component.definitions}
+    for node_dir in sorted(nodes_dir.iterdir()):
+        node_id = node_dir.name.removeprefix("node-")
+        for name, document in read_documents(node_dir / "etc/hiera").items():
+            if name in definition_ids:
+                client.put_values(env, (*parent_levels, ("nodes", node_id)), definition_ids[name], document)

@@ -123,14 +123,14 @@ class Nailgun:
             return Response("<html>404 Not Found</html>", 404, content_type="text/html")
         if match["path"] in self.handlers:
             return self.handlers[match["path"]](request)
-        return self._check_access(request, match["path"]) or self._dispatch(request, match["path"])
+        return self._build_auth_error(request, match["path"]) or self._dispatch(request, match["path"])
 
     @property
     def _is_newton_or_later(self) -> bool:
         return not str(self.version["release"]).startswith("9.")
 
-    def _check_access(self, request: Request, path: str) -> Response | None:
-        """Check the token like Nailgun's middleware, which runs before routing."""
+    def _build_auth_error(self, request: Request, path: str) -> Response | None:
+        """Return the error response of Nailgun's authentication middleware, or None if the request may proceed."""
         is_public = any(
             re.match(route + "$", path) and request.method == method for route, method in _PUBLIC_ROUTES.items()
         )
@@ -160,6 +160,7 @@ class Nailgun:
         return token == self.token if self.token is not None else token in self.keystone.issued
 
     def _dispatch(self, request: Request, path: str) -> Response:
+        """Route a request like Nailgun, including its 404, 405 and 415 responses."""
         routes = ((re.fullmatch(route, path), methods) for route, methods in _ROUTES.items())
         match, methods = next(((match, methods) for match, methods in routes if match), (None, ()))
         if match is None:
@@ -174,10 +175,10 @@ class Nailgun:
             "version": lambda *_: _build_response({**self.version, "auth_required": self.authentication}),
             "attributes": lambda *_: _build_response(self.attributes),
             "deployment": lambda *_: _build_response(self._apply_split_option(request, self.custom_data)),
-            "defaults": lambda *_: self._handle_defaults(request),
+            "defaults": lambda *_: self._get_default_deployment_data(request),
             "plugin_links": self._handle_links,
             "notifications": self._handle_notifications,
-            "nodes": lambda *_: self._handle_nodes(request),
+            "nodes": lambda *_: self._list_nodes(request),
         }
         resource = [segment for segment in path.split("/") if segment and not segment.isdigit()][-1]
         if resource == "clusters":
@@ -185,14 +186,14 @@ class Nailgun:
                 self.cluster if "env" in match.groupdict() else [self.cluster]
             )
         if resource not in handlers or (request.method != "GET" and resource not in {"plugin_links", "notifications"}):
-            return _build_error(400, "this stub doesn't do that")
+            return _build_error(400, "the fake Nailgun does not implement this request")
         return handlers[resource](request, match.groupdict())
 
-    def _handle_nodes(self, request: Request) -> Response:
+    def _list_nodes(self, request: Request) -> Response:
         cluster_id = request.args.get("cluster_id")
         return _build_response([node for node in self.nodes if cluster_id is None or cluster_id == str(self.env)])
 
-    def _handle_defaults(self, request: Request) -> Response:
+    def _get_default_deployment_data(self, request: Request) -> Response:
         """Return the default data of the master and the requested nodes, which must all exist."""
         node_ids = [node_id for node_id in request.args.get("nodes", "").split(",") if node_id]
         if {*node_ids} - {str(node["id"]) for node in self.nodes}:
@@ -251,6 +252,7 @@ class Nailgun:
         return _build_response(self.links[-1], 201)
 
     def _handle_notifications(self, request: Request, path_args: dict[str, str]) -> Response:
+        """Respond to a request that lists, creates, deletes or changes the status of notifications."""
         matches = [
             notification
             for notification in self.notifications
@@ -280,6 +282,7 @@ class Nailgun:
 
 
 def _find_common_data(entries: list[dict[str, Any]]) -> dict[str, Any]:
+    """Return the top-level keys that have the same value in the deployment data of all nodes."""
     nodes = [entry for entry in entries if entry["uid"] != "master"]
     first_node = nodes[0] if nodes else {}
     return {

@@ -38,6 +38,8 @@ def run_configdb_server(
 
 
 def create_sample_environment(url: str, headers: dict[str, str] | None = None) -> None:
+    """Create component ``fuel`` and environment 5 on the ConfigDB server at ``url``."""
+
     def post(path: str, body: Any) -> None:
         response = requests.post(url + path, json=body, headers=headers, timeout=20)
         assert response.status_code == 201, response.text

@@ -44,10 +44,10 @@ def load_rules(path: Path) -> list[Rule]:
     for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), start=1):
         if not line.strip() or line.lstrip().startswith("#"):
             continue
-        parts = [part.strip() for part in line.split("|")]
-        if len(parts) != 3 or not all(parts) or not is_known_condition(parts[0]):
+        fields = [part.strip() for part in line.split("|")]
+        if len(fields) != 3 or not all(fields) or not is_known_condition(fields[0]):
             raise pytest.UsageError(f"{path}, line {number}: expected 'condition | test id pattern | reason pattern'")
-        rules.append(Rule(*parts))
+        rules.append(Rule(*fields))
     return rules
 
 
@@ -92,11 +92,11 @@ class SkipPolicy:
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.skipped and not hasattr(report, "wasxfail"):
-            self._skips.append(Skip(report.nodeid, _get_reason(report)))
+            self._skips.append(Skip(report.nodeid, _get_skip_reason(report)))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.skipped:
-            self._skips.append(Skip(report.nodeid, _get_reason(report)))
+            self._skips.append(Skip(report.nodeid, _get_skip_reason(report)))
 
     def _is_allowed(self, skip: Skip) -> bool:
         return any(rule.allows(skip, self._conditions) for rule in self._rules)
@@ -116,13 +116,13 @@ class SkipPolicy:
             return
         terminalreporter.section("skipped")
         for skip in self._skips:
-            verdict = "" if self._is_allowed(skip) else " (not allowed by tests/skips.txt)"
-            terminalreporter.write_line(f"{skip.test}: {skip.reason}{verdict}")
+            warning = "" if self._is_allowed(skip) else " (not allowed by tests/skips.txt)"
+            terminalreporter.write_line(f"{skip.test}: {skip.reason}{warning}")
         if self._strict and not all(map(self._is_allowed, self._skips)):
             terminalreporter.write_line("FAILED: a skip that tests/skips.txt does not allow fails CI", red=True)
 
 
-def _get_reason(report: pytest.TestReport | pytest.CollectReport) -> str:
+def _get_skip_reason(report: pytest.TestReport | pytest.CollectReport) -> str:
     if not isinstance(report.longrepr, tuple):
         return str(report.longrepr).removeprefix("Skipped: ")
     _path, _line, reason = report.longrepr

@@ -31,13 +31,13 @@ class SharedStatementCache:
         self._statements: dict[tuple[Any, ...], object] = {}
 
     def get(self, key: tuple[Any, ...]) -> object:
-        return self._statements.get(self._generalize(key))
+        return self._statements.get(self._to_shared_key(key))
 
     def __setitem__(self, key: tuple[Any, ...], statement: object) -> None:
-        self._statements[self._generalize(key)] = statement
+        self._statements[self._to_shared_key(key)] = statement
 
     @staticmethod
-    def _generalize(key: tuple[Any, ...]) -> tuple[Any, ...]:
+    def _to_shared_key(key: tuple[Any, ...]) -> tuple[Any, ...]:
         """Replace the dialect in a cache key with a description of its cipher, so that engines share statements.
 
         A compiled statement keeps using the cipher that it was compiled with, so keys with a keyring are not shared.
@@ -63,22 +63,22 @@ def share_statements(create_engine: Callable[..., sqlalchemy.Engine]) -> Callabl
 
 def replay_migrations(upgrade: Callable[..., None]) -> Callable[..., None]:
     """Wrap ``upgrade`` so that Alembic runs for the first new SQLite database, and later ones replay its SQL."""
-    recordings: dict[object, list[str]] = {}
+    statements_by_tables: dict[object, list[str]] = {}
 
     @functools.wraps(upgrade)
     def wrapper(connection: sqlalchemy.Connection, tables: bootstrap.TableSet, *args: Any) -> None:
         driver: Any = connection.connection.driver_connection
         if connection.dialect.name != "sqlite" or sqlalchemy.inspect(connection).get_table_names():
             upgrade(connection, tables, *args)
-        elif tables in recordings:
-            for statement in recordings[tables]:
+        elif tables in statements_by_tables:
+            for statement in statements_by_tables[tables]:
                 connection.exec_driver_sql(statement).close()
         else:
             statements: list[str] = []
             driver.set_trace_callback(statements.append)
             upgrade(connection, tables, *args)
             driver.set_trace_callback(None)
-            recordings[tables] = statements
+            statements_by_tables[tables] = statements
 
     return wrapper
 

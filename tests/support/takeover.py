@@ -81,6 +81,7 @@ class LcmCloud:
             yield client
 
     def upload(self) -> LcmCloud:
+        """Fill ConfigDB from the nodes as the older plugin did, and return ``self``."""
         with self.open_client() as client:
             lcm.upload_trees(client, self.env, self.nodes_dir)
         return self
@@ -122,24 +123,27 @@ class LcmCloud:
 
     def assert_idle(self) -> None:
         """Assert that another sync changes nothing and reports nothing."""
-        before = snapshot_contents(self.nodes_dir)
+        original_files = snapshot_contents(self.nodes_dir)
         self.command_line.pop_writes()
         report = self.sync_json()
         assert (report["exit_code"], report["uploads"], report["writes"]) == (0, 0, 0), report
         assert not any(node["moves"] or node["problems"] for node in report["nodes"])
         assert self.command_line.pop_writes() == []
-        assert snapshot_contents(self.nodes_dir) == before
+        assert snapshot_contents(self.nodes_dir) == original_files
 
 
 def build_levels(node: str | None) -> LevelPath:
     return () if node is None else (("nodes", node),)
 
 
-def create_lcm_cloud(cli: CommandLine, directory: Path, env: int = 5, url: str | None = None, *nodes: str) -> LcmCloud:
-    for node in nodes or ("1",):
+def create_lcm_cloud(
+    cli: CommandLine, directory: Path, env: int = 5, url: str | None = None, *node_ids: str
+) -> LcmCloud:
+    """Create node directories, by default only for node 1. Call ``upload`` on the result to fill ConfigDB."""
+    for node_id in node_ids or ("1",):
         files = {
-            name.replace(FQDN, f"node-{node}.example.com").replace("/", "__"): yaml.safe_dump(values)
+            name.replace(FQDN, f"node-{node_id}.example.com").replace("/", "__"): yaml.safe_dump(values)
             for name, values in FILES.items()
         }
-        create_node_tree(directory / "trees", node, env, **files)
+        create_node_tree(directory / "trees", node_id, env, **files)
     return LcmCloud(cli, directory / "trees", env, url)

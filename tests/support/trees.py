@@ -45,8 +45,8 @@ def create_node_tree(root: Path, node: str, env: int = 5, **files: str) -> Path:
     return hiera
 
 
-def create_node_trees(root: Path, *nodes: str, env: int = 5) -> Path:
+def create_node_trees(root: Path, *node_ids: str, env: int = 5) -> Path:
     """Create several nodes and return ``root``."""
-    for node in nodes:
-        create_node_tree(root, node, env)
+    for node_id in node_ids:
+        create_node_tree(root, node_id, env)
     return root

@@ -36,7 +36,8 @@ class FakeMaster:
     deployments: list[Callable[[], object]] = field(default_factory=list)
     changes: list[str] = field(default_factory=list)
 
-    def handle(self, request: Request) -> Response:
+    def respond(self, request: Request) -> Response:
+        """Serve the plugin's settings and the deployment transaction. Starting a deployment runs it at once."""
         assert request.headers["X-Auth-Token"] in self.nailgun.keystone.issued
         name = request.path.rpartition("/")[2]
         if request.method != "GET":
@@ -50,7 +51,7 @@ class FakeMaster:
             self.nailgun.attributes = request.get_json()
         return Response(json.dumps(self.nailgun.attributes))
 
-    def check(self, *options: str, reply: str = "y", password: str = PASSWORD) -> Result:
+    def run_acceptance(self, *options: str, reply: str = "y", password: str = PASSWORD) -> Result:
         """Run ``script/acceptance`` against this master, replying to its prompts with ``password`` and ``reply``."""
         arguments = [self.nailgun.url, "--ssh", "sh -c", *options]
         result = CliRunner().invoke(acceptance.main, arguments, f"{password}\n{reply}\n", catch_exceptions=False)
@@ -65,7 +66,7 @@ def master(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     section = {"metadata": {"enabled": False, "chosen_id": 1, "versions": [version]}}
     fake.nailgun.attributes = {"editable": {"configdb-sync": section}}
     paths = ("/clusters/5/attributes", "/clusters/5/changes", "/transactions/14")
-    fake.nailgun.handlers = dict.fromkeys(paths, fake.handle)
+    fake.nailgun.handlers = dict.fromkeys(paths, fake.respond)
     certificate, key = create_master_certificate(tmp_path)
     monkeypatch.setattr(acceptance, "CERTIFICATE", str(certificate))
     monkeypatch.setattr(acceptance, "POLL_SECONDS", 0)
@@ -105,7 +106,7 @@ def list_overrides(cli: CommandLine) -> list[object]:
     return list(json.loads(cli("override", "list", "--env", 5, "--format", "json").out)["overrides"])
 
 
-def test_a_working_plugin_passes_and_keeps_existing_rules(
+def test_acceptance_passes_with_a_working_plugin_and_keeps_existing_rules(
     master: FakeMaster, run_task: Callable[[], object], cli: CommandLine
 ) -> None:
     run_task()
@@ -113,7 +114,7 @@ def test_a_working_plugin_passes_and_keeps_existing_rules(
     run_task()
     (rule,) = list_overrides(cli)
     master.deployments = [run_task, run_task]
-    result = master.check()
+    result = master.run_acceptance()
     assert result.exit_code == 0, result.output
     assert list_overrides(cli) == [rule]
     assert master.changes == ["PATCH attributes", "PUT changes", "PUT changes"]
@@ -121,44 +122,44 @@ def test_a_working_plugin_passes_and_keeps_existing_rules(
     assert (metadata["enabled"], metadata["versions"][0]["configdb"]["value"]) == (True, "embedded")
 
 
-def test_a_deployment_without_the_task_fails(
+def test_acceptance_fails_if_the_deployment_skips_the_sync_task(
     master: FakeMaster, run_task: Callable[[], object], cli: CommandLine
 ) -> None:
     master.deployments = [run_task, lambda: None]
-    result = master.check()
+    result = master.run_acceptance()
     assert result.exit_code == 1
     assert "globals.yaml did not get the override" in result.output
     assert "globals.yaml differs from ConfigDB in configdb_acceptance" in result.output
     assert list_overrides(cli) == []
 
 
-def test_stopped_nodes_fail_even_if_the_transaction_is_ready(master: FakeMaster) -> None:
+def test_acceptance_fails_on_stopped_nodes_even_if_the_deployment_succeeded(master: FakeMaster) -> None:
     master.deployments = [lambda: master.nailgun.set_all_statuses("stopped")]
-    result = master.check("--yes", reply="")
+    result = master.run_acceptance("--yes", reply="")
     assert result.exit_code == 1
     assert "node 1 is stopped" in result.output
 
 
 @pytest.mark.parametrize("reply", ["n", ""])
-def test_nothing_changes_without_consent(master: FakeMaster, reply: str) -> None:
-    result = master.check(reply=reply)
+def test_nothing_changes_unless_the_user_confirms(master: FakeMaster, reply: str) -> None:
+    result = master.run_acceptance(reply=reply)
     assert "Continue?" in result.output
     assert (result.exit_code, master.changes) == (1, [])
 
 
-def test_unmet_preconditions_are_named(master: FakeMaster) -> None:
-    assert "user 'admin' in domain 'fuel'" in master.check(password="CANARY-wrong").output
-    assert "the master has: 5 (small)" in master.check("--env", "6").output
+def test_wrong_login_environment_or_setup_is_reported_before_any_change(master: FakeMaster) -> None:
+    assert "user 'admin' in domain 'fuel'" in master.run_acceptance(password="CANARY-wrong").output
+    assert "the master has: 5 (small)" in master.run_acceptance("--env", "6").output
     master.nailgun.nodes = []
-    assert "has no nodes" in master.check().output
+    assert "has no nodes" in master.run_acceptance().output
     master.nailgun.attributes = {"editable": {}}
-    assert "fuel plugins --install" in master.check().output
+    assert "fuel plugins --install" in master.run_acceptance().output
     assert master.changes == []
 
 
-def test_a_server_with_another_certificate_gets_no_password(master: FakeMaster, tmp_path: Path) -> None:
+def test_password_is_not_sent_to_a_server_with_a_different_certificate(master: FakeMaster, tmp_path: Path) -> None:
     create_master_certificate(tmp_path)
-    assert "Fingerprints did not match" in master.check().output
+    assert "Fingerprints did not match" in master.run_acceptance().output
     assert master.nailgun.keystone.logins == []
 
 
@@ -168,6 +169,6 @@ def test_per_node_files_map_to_their_data_sources() -> None:
     assert names == ["plugins/ldap", "override/node", "override/configuration/node"]
 
 
-def test_the_login_does_not_reach_commands_on_the_master(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_os_password_is_not_passed_to_commands_on_the_master(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OS_PASSWORD", PASSWORD)
     assert PASSWORD not in acceptance.Master(["sh", "-c"]).run("env")

@@ -28,17 +28,19 @@ class LockedPackage(NamedTuple):
 
 
 @pytest.fixture(scope="session")
-def one_package(needs_package_index: None, tmp_path_factory: pytest.TempPathFactory) -> LockedPackage:
+def locked_package(needs_package_index: None, tmp_path_factory: pytest.TempPathFactory) -> LockedPackage:
+    """The project's locked setuptools, downloaded once so that the tests need no package index."""
     text = (ROOT / "requirements.txt").read_text(encoding="utf-8")
-    lines = re.search(r"^setuptools==(?:.*\\\n)+.*\n", text, flags=re.MULTILINE)
-    assert lines
+    lock_entry_match = re.search(r"^setuptools==(?:.*\\\n)+.*\n", text, flags=re.MULTILINE)
+    assert lock_entry_match
     directory = tmp_path_factory.mktemp("packages")
-    (directory / "lock.txt").write_text(lines[0], encoding="utf-8")
-    return LockedPackage(packages.download(directory / "lock.txt", directory), lines[0])
+    (directory / "lock.txt").write_text(lock_entry_match[0], encoding="utf-8")
+    return LockedPackage(packages.download(directory / "lock.txt", directory), lock_entry_match[0])
 
 
 @pytest.fixture
-def project(tmp_path: Path, one_package: LockedPackage) -> Path:
+def project(tmp_path: Path, locked_package: LockedPackage) -> Path:
+    """A minimal copy of the project, whose lock files list a single package."""
     root = tmp_path / "a project"
     shutil.copytree(ROOT / "script", root / "script", ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("pyproject.toml", "README.md", "LICENSE"):
@@ -46,7 +48,7 @@ def project(tmp_path: Path, one_package: LockedPackage) -> Path:
     (root / "configdb_sync").mkdir()
     (root / "configdb_sync/__init__.py").write_text("", encoding="utf-8")
     for name in ("requirements.txt", "requirements-dev.txt"):
-        (root / name).write_text(one_package.lock_entry, encoding="utf-8")
+        (root / name).write_text(locked_package.lock_entry, encoding="utf-8")
     return root
 
 
@@ -58,75 +60,79 @@ class BootstrapResult(NamedTuple):
 SILENT_SUCCESS = BootstrapResult(code=0, stderr="")
 
 
-def start(project: Path, environ: Mapping[str, str], *arguments: str) -> subprocess.Popen[str]:
+def start_bootstrap(project: Path, environ: Mapping[str, str], *arguments: str) -> subprocess.Popen[str]:
     command = [str(project / "script/bootstrap"), *arguments]
     return subprocess.Popen(command, env=environ, cwd="/", stderr=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
-def finish(process: subprocess.Popen[str]) -> BootstrapResult:
+def wait_for_result(process: subprocess.Popen[str]) -> BootstrapResult:
     """Wait for the bootstrap script, which must print nothing on stdout."""
     stdout, stderr = process.communicate(timeout=TIMEOUT_SECONDS)
     assert stdout == ""
     return BootstrapResult(process.returncode, stderr)
 
 
-def test_concurrent_and_repeated_calls_and_a_changed_lock_file(project: Path, one_package: LockedPackage) -> None:
+def test_bootstrap_is_safe_to_repeat_and_rebuilds_when_the_lock_file_changes(
+    project: Path, locked_package: LockedPackage
+) -> None:
     environ = packages.build_environ(
-        one_package.wheel_directory, PYTHONPATH="/nowhere", PIP_USER="1", PIP_TARGET="/nowhere"
+        locked_package.wheel_directory, PYTHONPATH="/nowhere", PIP_USER="1", PIP_TARGET="/nowhere"
     )
-    processes = [start(project, environ), start(project, environ, "dev")]
-    assert [finish(process).code for process in processes] == [0, 0]
-    imported = subprocess.run(
+    processes = [start_bootstrap(project, environ), start_bootstrap(project, environ, "dev")]
+    assert [wait_for_result(process).code for process in processes] == [0, 0]
+    import_process = subprocess.run(
         [project / ".venv/bin/python", "-c", "import configdb_sync; print(configdb_sync.__file__)"],
         capture_output=True,
         text=True,
         check=True,
         cwd="/",
     )
-    assert imported.stdout.strip() == str(project / "configdb_sync/__init__.py")
-    assert finish(start(project, environ)) == SILENT_SUCCESS
-    assert finish(start(project, environ, "dev")) == SILENT_SUCCESS
-    left_over = project / ".venv/lib/left-over"
-    left_over.touch()
-    with (project / "requirements.txt").open("a", encoding="utf-8") as lock:
-        lock.write("# another\n")
-    code, errors = finish(start(project, environ))
+    assert import_process.stdout.strip() == str(project / "configdb_sync/__init__.py")
+    assert wait_for_result(start_bootstrap(project, environ)) == SILENT_SUCCESS
+    assert wait_for_result(start_bootstrap(project, environ, "dev")) == SILENT_SUCCESS
+    stale_file = project / ".venv/lib/left-over"
+    stale_file.touch()
+    with (project / "requirements.txt").open("a", encoding="utf-8") as lock_file:
+        lock_file.write("# another\n")
+    code, stderr = wait_for_result(start_bootstrap(project, environ))
     assert code == 0
-    assert "creating .venv" in errors
-    assert not left_over.exists()
+    assert "creating .venv" in stderr
+    assert not stale_file.exists()
 
 
 def test_environment_is_kept_for_another_path_to_the_same_python(
-    project: Path, one_package: LockedPackage, tmp_path: Path
+    project: Path, locked_package: LockedPackage, tmp_path: Path
 ) -> None:
     shims = tmp_path / "shims"
     shims.mkdir()
     (shims / "python3").symlink_to(Path(sys.executable).resolve())
     path = f"{shims}:/usr/bin:/bin"
-    code, errors = finish(start(project, packages.build_environ(one_package.wheel_directory, PYTHON="", PATH=path)))
-    assert code == 0, errors
+    code, stderr = wait_for_result(
+        start_bootstrap(project, packages.build_environ(locked_package.wheel_directory, PYTHON="", PATH=path))
+    )
+    assert code == 0, stderr
     path_with_venv = f"{project}/.venv/bin:{path}"
-    environ = packages.build_environ(one_package.wheel_directory, PYTHON="", PATH=path_with_venv)
-    assert finish(start(project, environ)) == SILENT_SUCCESS
+    environ = packages.build_environ(locked_package.wheel_directory, PYTHON="", PATH=path_with_venv)
+    assert wait_for_result(start_bootstrap(project, environ)) == SILENT_SUCCESS
     real_python = str(Path(sys.executable).resolve())
-    environ = packages.build_environ(one_package.wheel_directory, PYTHON=real_python)
-    assert finish(start(project, environ)) == SILENT_SUCCESS
+    environ = packages.build_environ(locked_package.wheel_directory, PYTHON=real_python)
+    assert wait_for_result(start_bootstrap(project, environ)) == SILENT_SUCCESS
 
 
-def test_old_environment_is_kept_until_the_new_one_is_complete(project: Path, one_package: LockedPackage) -> None:
-    environ = packages.build_environ(one_package.wheel_directory)
-    assert finish(start(project, environ)).code == 0
-    lock = project / "requirements.txt"
-    original_lock = lock.read_text(encoding="utf-8")
-    before = read_tree(project / ".venv")
-    lock.write_text(re.sub(r"sha256:[0-9a-f]{64}", "sha256:" + 64 * "0", original_lock), encoding="utf-8")
-    code, errors = finish(start(project, environ))
+def test_old_environment_is_kept_until_the_new_one_is_complete(project: Path, locked_package: LockedPackage) -> None:
+    environ = packages.build_environ(locked_package.wheel_directory)
+    assert wait_for_result(start_bootstrap(project, environ)).code == 0
+    lock_file = project / "requirements.txt"
+    original_lock = lock_file.read_text(encoding="utf-8")
+    original_venv = read_tree(project / ".venv")
+    lock_file.write_text(re.sub(r"sha256:[0-9a-f]{64}", "sha256:" + 64 * "0", original_lock), encoding="utf-8")
+    code, stderr = wait_for_result(start_bootstrap(project, environ))
     assert code == 1
-    assert "could not install the packages" in errors
-    assert read_tree(project / ".venv") == before
-    lock.write_text(original_lock + "# another\n", encoding="utf-8")
-    assert finish(start(project, environ)).code == 0
-    assert (project / ".venv").stat().st_ino != before["."], "the environment was not replaced"
+    assert "could not install the packages" in stderr
+    assert read_tree(project / ".venv") == original_venv
+    lock_file.write_text(original_lock + "# another\n", encoding="utf-8")
+    assert wait_for_result(start_bootstrap(project, environ)).code == 0
+    assert (project / ".venv").stat().st_ino != original_venv["."], "the environment was not replaced"
     assert [path.name for path in (project / ".cache").iterdir() if "venv" in path.name] == []
     for path in ((project / ".venv/pyvenv.cfg"), *(project / ".venv/bin").iterdir()):
         assert b"venv.new" not in path.read_bytes(), path
@@ -156,36 +162,38 @@ def test_missing_ca_bundle_is_installed_or_reported(tmp_path: Path, monkeypatch:
     monkeypatch.setattr(bootstrap.debian, "is_system_python", lambda python: python == "/usr/bin/python3")
     monkeypatch.setattr(bootstrap.debian, "install", installed_packages.extend)
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
-    bootstrap.require_certificates("/opt/python3")  # its pip has its own bundle
+    bootstrap.ensure_ca_bundle("/opt/python3")  # its pip has its own bundle
     with pytest.raises(
         bootstrap.BootstrapError, match=f"{bundle}, which is missing; .*apt-get install ca-certificates"
     ):
-        bootstrap.require_certificates("/usr/bin/python3")
+        bootstrap.ensure_ca_bundle("/usr/bin/python3")
     assert installed_packages == []
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     with pytest.raises(bootstrap.BootstrapError, match="is missing"):
-        bootstrap.require_certificates("/usr/bin/python3")
+        bootstrap.ensure_ca_bundle("/usr/bin/python3")
     monkeypatch.setattr(bootstrap.debian, "install", lambda names: bundle.write_text(" ".join(names)))
-    bootstrap.require_certificates("/usr/bin/python3")
+    bootstrap.ensure_ca_bundle("/usr/bin/python3")
     assert bundle.read_text() == "ca-certificates"
 
 
-def test_wrong_hash_is_rejected(project: Path, one_package: LockedPackage) -> None:
-    tampered_lock = re.sub(r"sha256:[0-9a-f]{64}", "sha256:" + 64 * "0", one_package.lock_entry)
+def test_wrong_hash_is_rejected(project: Path, locked_package: LockedPackage) -> None:
+    tampered_lock = re.sub(r"sha256:[0-9a-f]{64}", "sha256:" + 64 * "0", locked_package.lock_entry)
     (project / "requirements.txt").write_text(tampered_lock, encoding="utf-8")
-    code, errors = finish(start(project, packages.build_environ(one_package.wheel_directory)))
+    code, stderr = wait_for_result(start_bootstrap(project, packages.build_environ(locked_package.wheel_directory)))
     assert code == 1
-    assert "could not install the packages" in errors
+    assert "could not install the packages" in stderr
     assert not list((project / ".venv").glob("stamp-*")), "the next call would consider it complete"
 
 
-def test_unusable_explicit_python_is_an_error(project: Path, one_package: LockedPackage) -> None:
-    code, errors = finish(start(project, packages.build_environ(one_package.wheel_directory, PYTHON="/bin/false")))
+def test_unusable_interpreter_in_the_python_variable_is_an_error(project: Path, locked_package: LockedPackage) -> None:
+    code, stderr = wait_for_result(
+        start_bootstrap(project, packages.build_environ(locked_package.wheel_directory, PYTHON="/bin/false"))
+    )
     assert code == 1
-    assert "PYTHON=/bin/false" in errors
+    assert "PYTHON=/bin/false" in stderr
 
 
-def test_broken_python_shims_are_skipped(project: Path, one_package: LockedPackage, tmp_path: Path) -> None:
+def test_broken_python_shims_are_skipped(project: Path, locked_package: LockedPackage, tmp_path: Path) -> None:
     shims = tmp_path / "shims"
     shims.mkdir()
     for name in ("python3", "python3.13"):
@@ -193,14 +201,16 @@ def test_broken_python_shims_are_skipped(project: Path, one_package: LockedPacka
         (shims / name).chmod(0o755)
     (shims / "python3.12").symlink_to(sys.executable)
     (project / "script/support/bootstrap.py").write_text("import sys; sys.exit(sys.executable)", encoding="utf-8")
-    environ = packages.build_environ(one_package.wheel_directory, PYTHON="", PATH=f"{shims}:/usr/bin:/bin")
-    assert finish(start(project, environ)) == BootstrapResult(code=1, stderr=f"{shims}/python3.12\n")
+    environ = packages.build_environ(locked_package.wheel_directory, PYTHON="", PATH=f"{shims}:/usr/bin:/bin")
+    assert wait_for_result(start_bootstrap(project, environ)) == BootstrapResult(code=1, stderr=f"{shims}/python3.12\n")
 
 
-def test_unknown_argument_prints_the_usage(project: Path, one_package: LockedPackage) -> None:
-    code, errors = finish(start(project, packages.build_environ(one_package.wheel_directory), "everything"))
+def test_unknown_argument_prints_the_usage(project: Path, locked_package: LockedPackage) -> None:
+    code, stderr = wait_for_result(
+        start_bootstrap(project, packages.build_environ(locked_package.wheel_directory), "everything")
+    )
     assert code == 2
-    assert "usage" in errors
+    assert "usage" in stderr
 
 
 @pytest.fixture
@@ -229,11 +239,11 @@ def make_project_read_only(project: Path) -> Iterator[Callable[[], None]]:
 
 
 @pytest.mark.parametrize("script", ["bootstrap", "demo", "test", "lint", "lab", "bench", "plugin"])
-def test_read_only_checkout_is_explained(
-    project: Path, one_package: LockedPackage, make_project_read_only: Callable[[], None], script: str
+def test_read_only_checkout_fails_with_a_hint_to_copy_it(
+    project: Path, locked_package: LockedPackage, make_project_read_only: Callable[[], None], script: str
 ) -> None:
     make_project_read_only()
-    environ = packages.build_environ(one_package.wheel_directory, PYTHONDONTWRITEBYTECODE="1")
+    environ = packages.build_environ(locked_package.wheel_directory, PYTHONDONTWRITEBYTECODE="1")
     result = subprocess.run(
         [project / "script" / script], env=environ, cwd="/", capture_output=True, text=True, check=False
     )
@@ -243,13 +253,13 @@ def test_read_only_checkout_is_explained(
 
 
 def test_existing_environment_works_in_a_read_only_checkout(
-    project: Path, one_package: LockedPackage, make_project_read_only: Callable[[], None]
+    project: Path, locked_package: LockedPackage, make_project_read_only: Callable[[], None]
 ) -> None:
     """Only the tests and linters need to write to the checkout."""
-    environ = packages.build_environ(one_package.wheel_directory, PYTHONDONTWRITEBYTECODE="1")
-    assert finish(start(project, environ, "dev")).code == 0
+    environ = packages.build_environ(locked_package.wheel_directory, PYTHONDONTWRITEBYTECODE="1")
+    assert wait_for_result(start_bootstrap(project, environ, "dev")).code == 0
     make_project_read_only()
-    assert finish(start(project, environ)) == SILENT_SUCCESS
-    code, errors = finish(start(project, environ, "dev"))
+    assert wait_for_result(start_bootstrap(project, environ)) == SILENT_SUCCESS
+    code, stderr = wait_for_result(start_bootstrap(project, environ, "dev"))
     assert code == 1
-    assert "cannot create" in errors
+    assert "cannot create" in stderr

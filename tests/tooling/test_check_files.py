@@ -12,7 +12,7 @@ ROOT = Path(__file__).resolve().parents[2]
 SCRIPT = ROOT / "script/support/check_files.py"
 
 
-def check(directory: Path, name: str, content: bytes) -> subprocess.CompletedProcess[str]:
+def run_check_files_on(directory: Path, name: str, content: bytes) -> subprocess.CompletedProcess[str]:
     """Write a file into ``directory``, and run a copy of ``check_files.py`` that treats it as the project."""
     copy = directory / "script/support/check_files.py"
     copy.parent.mkdir(parents=True, exist_ok=True)
@@ -38,7 +38,7 @@ def check(directory: Path, name: str, content: bytes) -> subprocess.CompletedPro
     ids=["tool", "home", "merge", "binary", "big", "page", "tracker", "title", "notes", "directory"],
 )
 def test_forbidden_content_is_reported(tmp_path: Path, content: bytes, expected: str) -> None:
-    process = check(tmp_path, "notes.txt", content)
+    process = run_check_files_on(tmp_path, "notes.txt", content)
     assert process.returncode == 1
     assert expected in process.stdout
 
@@ -46,22 +46,22 @@ def test_forbidden_content_is_reported(tmp_path: Path, content: bytes, expected:
 def test_class_names_must_be_unique(tmp_path: Path) -> None:
     (tmp_path / "configdb_sync/a").mkdir(parents=True)
     (tmp_path / "configdb_sync/a/first.py").write_text("class Node:\n    pass\n")
-    assert check(tmp_path, "configdb_sync/second.py", b"class Nodes:\n    pass\n").returncode == 0
-    process = check(tmp_path, "configdb_sync/second.py", b"class Node:\n    pass\n")
+    assert run_check_files_on(tmp_path, "configdb_sync/second.py", b"class Nodes:\n    pass\n").returncode == 0
+    process = run_check_files_on(tmp_path, "configdb_sync/second.py", b"class Node:\n    pass\n")
     assert process.returncode == 1
     assert "class Node is also defined in configdb_sync/a/first.py" in process.stdout
 
 
-def test_ordinary_paths_pass(tmp_path: Path) -> None:
+def test_paths_that_are_not_machine_specific_are_accepted(tmp_path: Path) -> None:
     content = b"/etc/hiera/astute.yaml and /srv/work/x and /workers/y and $HOME/x and https://host/work/items"
-    assert check(tmp_path, "notes.txt", content).returncode == 0
+    assert run_check_files_on(tmp_path, "notes.txt", content).returncode == 0
 
 
 def test_existing_pages_may_be_cited(tmp_path: Path) -> None:
     page = "guide" + ".md"
     (tmp_path / "docs").mkdir()
     (tmp_path / "docs" / page).write_text(f"See [this page]({page}), its facts, and https://host/other.md.\n")
-    assert check(tmp_path, "notes.txt", f"docs/{page}".encode()).returncode == 0
+    assert run_check_files_on(tmp_path, "notes.txt", f"docs/{page}".encode()).returncode == 0
 
 
 @pytest.mark.parametrize(
@@ -74,7 +74,7 @@ def test_existing_pages_may_be_cited(tmp_path: Path) -> None:
         ('print("x")\n', "T201"),
     ],
 )
-def test_pure_code_has_no_clock_and_no_print(code: str, rule: str) -> None:
+def test_ruff_forbids_clocks_randomness_and_print_in_the_sync_package(code: str, rule: str) -> None:
     command = [sys.executable, "-m", "ruff", "check", "--no-cache", "--output-format=concise"]
     command += ["--stdin-filename=configdb_sync/sync/example.py", "-"]
     process = subprocess.run(command, input=code, cwd=ROOT, capture_output=True, text=True, check=False)

@@ -37,32 +37,32 @@ def read_tree(root: Path) -> dict[str, bytes | str]:
     }
 
 
-def check_demo(source: Path, scratch: Path) -> None:
+def assert_demo_is_accurate(source: Path, temp_dir: Path) -> None:
     """Run the demo, and compare what it claims with the files in ``source`` and with Hiera's output."""
     require_programs("ruby", "hiera")
-    scratch.mkdir()
-    original = read_tree(source)
-    result = run_demo(source, TMPDIR=str(scratch))
+    temp_dir.mkdir()
+    original_files = read_tree(source)
+    result = run_demo(source, TMPDIR=str(temp_dir))
     assert (result.returncode, result.stderr) == (0, ""), result.stdout + result.stderr
-    assert read_tree(source) == original
-    assert list(scratch.iterdir()) == []
+    assert read_tree(source) == original_files
+    assert list(temp_dir.iterdir()) == []
 
     def find_lines(pattern: str) -> list[str]:
         return re.findall(f"^{pattern}$", result.stdout, flags=re.MULTILINE)
 
-    texts = b"\n".join(content for content in original.values() if isinstance(content, bytes)).decode()
-    (environment,) = set(re.findall(r"^deployment_id: (\d+)$", texts, flags=re.MULTILINE))
+    all_text = b"\n".join(content for content in original_files.values() if isinstance(content, bytes)).decode()
+    (environment,) = set(re.findall(r"^deployment_id: (\d+)$", all_text, flags=re.MULTILINE))
     summary = f"environment {environment}: {len(list(source.glob('node-*')))} nodes"
-    file_count = sum("/etc/hiera/" in path for path in original)
+    file_count = sum("/etc/hiera/" in path for path in original_files)
     assert find_lines(f"Plan for {summary}, {file_count} documents to upload, 0 files to write.*")
-    (node,) = find_lines(r"Now `debug` is set to \w+ for node (\d+) only.*")
-    before, after = find_lines(rf"debug on node {node}: (\w+)")
-    assert {before, after} == {"true", "false"}
-    assert find_lines(r"\$ .* hiera --config hiera.yaml debug.*\n(.*)") == [before, after]
-    changed_paths = find_lines(rf"nodes/(node-{node}/\S+)\n  - +debug: {before}\n  \+ +debug: {after}")
+    (node_id,) = find_lines(r"Now `debug` is set to \w+ for node (\d+) only.*")
+    old_value, new_value = find_lines(rf"debug on node {node_id}: (\w+)")
+    assert {old_value, new_value} == {"true", "false"}
+    assert find_lines(r"\$ .* hiera --config hiera.yaml debug.*\n(.*)") == [old_value, new_value]
+    changed_paths = find_lines(rf"nodes/(node-{node_id}/\S+)\n  - +debug: {old_value}\n  \+ +debug: {new_value}")
     assert changed_paths
-    assert find_lines(rf"\({len(original) - len(changed_paths)} other files.*")
-    assert all(f"debug: {before}\n" in (source / path).read_text(encoding="utf-8") for path in changed_paths)
+    assert find_lines(rf"\({len(original_files) - len(changed_paths)} other files.*")
+    assert all(f"debug: {old_value}\n" in (source / path).read_text(encoding="utf-8") for path in changed_paths)
     assert find_lines(rf"Synced {summary}, (.*) files? written in .*") == [
         f"{file_count} documents uploaded, 0",
         *[f"0 documents uploaded, {len(changed_paths)}"] * 2,
@@ -78,12 +78,12 @@ def check_demo(source: Path, scratch: Path) -> None:
         *(pytest.param(f"clusters/env-{number}", marks=pytest.mark.long) for number in (7, 13, 16, 37)),
     ],
 )
-def test_real_environments(name: str, tmp_path: Path) -> None:
+def test_demo_works_on_real_environments(name: str, tmp_path: Path) -> None:
     """U25: on the files as they are stored, with YAML aliases, and with links that may have become text files."""
-    check_demo(fixtures.require_data() / name, tmp_path / "scratch")
+    assert_demo_is_accurate(fixtures.require_data() / name, tmp_path / "scratch")
 
 
-def test_absolute_links_and_the_nodes_own_hierarchy(tmp_path: Path) -> None:
+def test_demo_resolves_absolute_links_and_uses_the_hierarchy_of_the_node(tmp_path: Path) -> None:
     """U24: links are absolute in a copy of a real node, and a disabled plugin leaves a file that Hiera ignores."""
     source = shutil.copytree(ROOT / "examples/small-cloud", tmp_path / "cloud", symlinks=True)
     for link in list(source.glob("node-*/etc/hiera/astute.yaml")):
@@ -91,10 +91,10 @@ def test_absolute_links_and_the_nodes_own_hierarchy(tmp_path: Path) -> None:
         link.symlink_to("/etc/astute.yaml")
     (source / "node-2/etc/hiera/plugins").mkdir()
     (source / "node-2/etc/hiera/plugins/disabled.yaml").write_text("debug: false\n", encoding="utf-8")
-    check_demo(source, tmp_path / "scratch")
+    assert_demo_is_accurate(source, tmp_path / "scratch")
 
 
-def test_copy_can_be_kept_and_hiera_is_optional(tmp_path: Path) -> None:
+def test_demo_runs_without_hiera_and_keeps_a_usable_copy(tmp_path: Path) -> None:
     process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path))
     assert process.returncode == 0, process.stdout + process.stderr
     (copy,) = tmp_path.iterdir()

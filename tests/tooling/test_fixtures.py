@@ -34,7 +34,9 @@ def test_links_that_were_stored_as_text_are_restored(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("number", "base"), [(37, "astute"), (13, "astute"), (16, "astute"), (7, "node")])
-def test_copies_are_complete_and_writable(environment: Callable[[int], Path], number: int, base: str) -> None:
+def test_copied_environment_is_complete_and_writable(
+    environment: Callable[[int], Path], number: int, base: str
+) -> None:
     copy = environment(number)
     nodes = list(copy.iterdir())
     assert nodes

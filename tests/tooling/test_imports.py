@@ -27,20 +27,20 @@ def deferred_imports() -> dict[Path, list[ast.stmt]]:
     return {path: find_deferred_imports(path) for path in PACKAGE_DIRECTORY.rglob("*.py")}
 
 
-def test_few_imports_are_deferred(deferred_imports: dict[Path, list[ast.stmt]]) -> None:
+def test_number_of_function_level_imports_is_within_the_limit(deferred_imports: dict[Path, list[ast.stmt]]) -> None:
     assert sum(map(len, deferred_imports.values())) <= MAX_DEFERRED_IMPORTS
 
 
 def test_deferred_imports_have_a_comment(deferred_imports: dict[Path, list[ast.stmt]]) -> None:
-    unexplained = []
+    uncommented_imports = []
     for path, statements in deferred_imports.items():
         lines = path.read_text(encoding="utf-8").splitlines()
-        previous_end = 0
+        previous_end_line = 0
         for statement in statements:
             # One comment covers consecutive imports, which may be separated by a blank line.
-            continues_group = statement.lineno <= previous_end + 2
+            continues_group = statement.lineno <= previous_end_line + 2
             has_comment = "#" in lines[statement.lineno - 2] + lines[statement.lineno - 1]
             if not continues_group and not has_comment:
-                unexplained.append(f"{path.relative_to(PACKAGE_DIRECTORY)}:{statement.lineno}")
-            previous_end = statement.end_lineno or statement.lineno
-    assert unexplained == []
+                uncommented_imports.append(f"{path.relative_to(PACKAGE_DIRECTORY)}:{statement.lineno}")
+            previous_end_line = statement.end_lineno or statement.lineno
+    assert uncommented_imports == []

@@ -16,12 +16,12 @@ import run_tests
 ROOT = Path(__file__).resolve().parents[2]
 
 
-def build_command(exit_code: int, output: str = "") -> list[str | Path]:
+def build_fake_linter_command(exit_code: int, output: str = "") -> list[str | Path]:
     return ["sh", "-c", f"echo {output}; exit {exit_code}"]
 
 
 def test_only_failed_linters_are_reported(capsys: pytest.CaptureFixture[str]) -> None:
-    commands = {"lenient": build_command(0, "noise"), "strict": build_command(1, "finding")}
+    commands = {"lenient": build_fake_linter_command(0, "noise"), "strict": build_fake_linter_command(1, "finding")}
     assert not linters.wait_for_all(linters.start(commands))
     output = capsys.readouterr().out
     assert "strict" in output
@@ -39,9 +39,9 @@ def test_linters_run_only_with_the_whole_default_suite(
 ) -> None:
     """The linter always fails with code 1, so an expected code of 0 means that it did not run."""
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
-    monkeypatch.setattr(linters, "COMMANDS", {"strict": build_command(1)})
+    monkeypatch.setattr(linters, "COMMANDS", {"strict": build_fake_linter_command(1)})
     monkeypatch.setattr(peers, "install", lambda *_, **__: None)
-    monkeypatch.setattr(run_tests, "PYTEST", build_command(pytest_code))
+    monkeypatch.setattr(run_tests, "PYTEST", build_fake_linter_command(pytest_code))
     assert run_tests.main(arguments) == expected_code
 
 
@@ -75,5 +75,5 @@ def test_retired_names_are_reported(path: str, text: str) -> None:
     assert len(check_names.check_names(path, text)) == 1
 
 
-def test_ordinary_names_pass() -> None:
+def test_retired_name_inside_a_longer_name_or_a_string_is_accepted() -> None:
     assert check_names.check_names("example.py", "def load(path):\n    was_found = 'one was found'") == []

@@ -60,11 +60,11 @@ def test_escaping_is_reversible(text: str) -> None:
 
 def test_groff_and_bash_accept_the_files_without_warnings(tmp_path: Path) -> None:
     man_page.write(tmp_path)
-    checks = {
+    arguments_by_tool = {
         "groff": ("-man", "-Tutf8", "-ww", "-z", man_page.MAN_PAGE_PATH),
         "bash": ("-n", man_page.COMPLETION_PATH),
     }
-    for tool, arguments in checks.items():
+    for tool, arguments in arguments_by_tool.items():
         if shutil.which(tool):
             process = subprocess.run([tool, *arguments], cwd=tmp_path, capture_output=True, text=True, check=True)
             assert process.stderr == ""

@@ -45,7 +45,7 @@ def cache(tmp_path: Path) -> Path:
     return cache
 
 
-def read_environ(peers: Any, cache: Path, **environ: str) -> dict[str, str]:
+def read_wrapper_environ(peers: Any, cache: Path, **environ: str) -> dict[str, str]:
     """Install the wrapper of ``show-environ``, run it with ``environ``, and return the variables that it sees."""
     (directory,) = peers.install_programs([peers.Program("show-environ", "package")], cache)
     process = subprocess.run([directory / "show-environ"], env=environ, capture_output=True, text=True, check=True)
@@ -54,7 +54,7 @@ def read_environ(peers: Any, cache: Path, **environ: str) -> dict[str, str]:
 
 def test_wrapper_points_to_the_unpacked_libraries(peers: Any, cache: Path) -> None:
     root = cache / "peers"
-    variables = read_environ(peers, cache)
+    variables = read_wrapper_environ(peers, cache)
     assert variables["LD_LIBRARY_PATH"] == f"{root}/usr/lib/x86_64-linux-gnu"
     assert variables["RUBYLIB"].split(":")[0] == f"{root}/usr/lib/x86_64-linux-gnu/ruby/3.3.0"
     assert {f"{root}/usr/lib/ruby/3.3.0", f"{root}/usr/lib/ruby/vendor_ruby"} <= set(variables["RUBYLIB"].split(":"))
@@ -64,10 +64,10 @@ def test_wrapper_points_to_the_unpacked_libraries(peers: Any, cache: Path) -> No
     assert variables["RPM_CONFIGDIR"] == f"{root}/usr/lib/rpm"
 
 
-def test_callers_variables_take_precedence(peers: Any, cache: Path) -> None:
-    defaults = read_environ(peers, cache)
+def test_variables_set_by_the_caller_take_precedence(peers: Any, cache: Path) -> None:
+    defaults = read_wrapper_environ(peers, cache)
     overrides = {name: f"/own/{name}" for name in NAMES} | {"GEM_PATH": "/own/GEM_PATH:"}
-    variables = read_environ(peers, cache, **overrides)
+    variables = read_wrapper_environ(peers, cache, **overrides)
     for name in ("LD_LIBRARY_PATH", "RUBYLIB", "GEM_PATH", "PERL5LIB"):
         assert variables[name] == f"/own/{name}:{defaults[name]}"
     for name in ("RPM_CONFIGDIR", "OPENSSL_CONF"):

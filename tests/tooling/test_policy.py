@@ -19,7 +19,7 @@ def policy_file(tmp_path: Path) -> Path:
     return tmp_path / "policy-rc.d"
 
 
-def test_services_are_denied_and_the_policy_is_removed(policy_file: Path) -> None:
+def test_temporary_policy_denies_service_starts_and_is_removed_afterwards(policy_file: Path) -> None:
     with policy.prevent_service_starts(policy_file):
         assert subprocess.call([policy_file]) == DENIED
     assert list(policy_file.parent.iterdir()) == []

@@ -80,13 +80,13 @@ def test_skipped_module_is_checked(pytester: pytest.Pytester) -> None:
     result.stdout.fnmatch_lines(["test_it.py: no peer (not allowed*"])
 
 
-def test_failures_stay_failures(pytester: pytest.Pytester) -> None:
+def test_skip_policy_keeps_the_exit_code_of_a_failed_test(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(test_it="def test_it(): assert False")
     assert run_pytest(pytester, "", strict=True).ret == pytest.ExitCode.TESTS_FAILED
 
 
 @pytest.mark.parametrize("line", ["no-root | *", "sometimes | * | *", "no-root || *", "python>3 | * | *"])
-def test_a_malformed_rule_is_named(tmp_path: Path, line: str) -> None:
+def test_malformed_rule_is_reported_with_its_line_number(tmp_path: Path, line: str) -> None:
     path = tmp_path / "skips.txt"
     path.write_text(f"always | * | *\n{line}\n", encoding="utf-8")
     with pytest.raises(pytest.UsageError, match=r"skips\.txt, line 2"):
@@ -111,7 +111,7 @@ def test_condition_depends_on_the_machine_and_python_version(
     assert skips.is_condition_met(condition, {"always", "no-root"}, version) is expected
 
 
-def test_tests_that_need_root_may_be_skipped_without_it() -> None:
+def test_skips_txt_allows_skipping_every_test_that_needs_root() -> None:
     rules = skips.load_rules(ROOT / "tests/skips.txt")
     paths = [path for path in (ROOT / "tests").rglob("test_*.py") if '"no root"' in path.read_text(encoding="utf-8")]
     assert len(paths) > 4

@@ -41,6 +41,7 @@ def call_agent(tree: Tree, agent: str, action: object, data: Mapping[str, Any]) 
 
 
 def _execute_command(tree: Tree, data: Mapping[str, Any]) -> AgentReply:
+    """Simulate the action ``execute`` of the agent ``execute_shell_command``."""
     command = data.get("cmd")
     if command is None:
         return AgentReply(_INVALID_DATA, "Action execute needs a cmd argument", _build_empty_outputs())
@@ -69,7 +70,8 @@ def _build_empty_outputs() -> dict[str, None]:
 
 
 def _upload(tree: Tree, data: Mapping[str, Any]) -> AgentReply:
-    error = _validate_upload(data)
+    """Simulate the action ``upload`` of the agent ``uploadfile``."""
+    error = _find_upload_error(data)
     if error is not None:
         return AgentReply(_INVALID_DATA, error, {"msg": None})
     path = data["path"].decode("utf-8", "surrogateescape")
@@ -88,7 +90,8 @@ def _upload(tree: Tree, data: Mapping[str, Any]) -> AgentReply:
     return AgentReply(_OK, data={"msg": "File was uploaded!"})
 
 
-def _validate_upload(data: Mapping[str, Any]) -> str | None:
+def _find_upload_error(data: Mapping[str, Any]) -> str | None:
+    """Return the real agent's error message for invalid upload arguments, or None if they are valid."""
     for name in _UPLOAD_INPUTS:
         if data.get(name) is None:
             return f"Action upload needs a {name} argument"

@@ -49,13 +49,13 @@ class Simulator:
             while (message := connection.receive(self.settings.limits.connect_timeout)) is not None:
                 if message.destination.endswith(_READY_KEY):
                     break
-                self._handle_request(connection, message)
+                self._reply_to_request(connection, message)
             on_ready()
             while not should_stop():
                 self._send_due_replies(connection)
                 message = connection.receive(self._get_wait_seconds())
                 if message is not None:
-                    self._handle_request(connection, message)
+                    self._reply_to_request(connection, message)
         finally:
             connection.close()
 
@@ -71,9 +71,10 @@ class Simulator:
     def _send_due_replies(self, connection: BrokerConnection) -> None:
         while self._get_next_send_time() <= self.clock.monotonic():
             _, _, reply_to, reply = heapq.heappop(self._delayed_replies)
-            self._send(connection, reply_to, reply)
+            self._send_reply(connection, reply_to, reply)
 
-    def _handle_request(self, connection: BrokerConnection, message: Message) -> None:
+    def _reply_to_request(self, connection: BrokerConnection, message: Message) -> None:
+        """Send the simulated nodes' replies to a message. Replies of nodes with a delay fault are queued instead."""
         if message.body is None or not message.reply_to:
             return
         exchange, _, routing_key = message.destination.rpartition("/")
@@ -84,8 +85,8 @@ class Simulator:
                 send_at = self.clock.monotonic() + reply.delay
                 heapq.heappush(self._delayed_replies, (send_at, next(self._sequence), message.reply_to, reply))
             else:
-                self._send(connection, message.reply_to, reply)
+                self._send_reply(connection, message.reply_to, reply)
 
-    def _send(self, connection: BrokerConnection, reply_to: str, reply: OutgoingReply) -> None:
+    def _send_reply(self, connection: BrokerConnection, reply_to: str, reply: OutgoingReply) -> None:
         headers = {"expiration": _EXPIRATION_MILLISECONDS, "mc_sender": reply.sender}
         connection.send(Destination(reply_to, headers), encode(reply.body, use_base64=self.settings.base64))

@@ -71,6 +71,7 @@ class SimulatedNodes:
         return self._last_request
 
     def _reply_as_node(self, request: Envelope, node_id: str, now: int) -> Iterator[OutgoingReply]:
+        """Yield one node's replies to a request: usually one, but none or two if it has such a fault."""
         fault = self.faults.get(node_id, _NO_FAULT)
         if fault.kind is FaultKind.SILENT:
             return
@@ -109,7 +110,9 @@ class SimulatedNodes:
             return None
         reply = _build_faulty_reply(rpc_request, fault)
         if reply is None:
-            reply = agents.call_agent(tree, request.agent, rpc_request.action, _apply_upload_fault(rpc_request, fault))
+            reply = agents.call_agent(
+                tree, request.agent, rpc_request.action, _truncate_upload_if_faulty(rpc_request, fault)
+            )
         if reply is None:
             return None
         body = node_messages.build_rpc_reply(reply.code, reply.text, reply.data)
@@ -129,6 +132,7 @@ def _get_delay(fault: Fault) -> float:
 
 
 def _build_faulty_reply(rpc_request: node_messages.RpcRequest, fault: Fault) -> AgentReply | None:
+    """Return the reply that a fault substitutes for the agent's, or None if the agent should run normally."""
     if fault.kind is FaultKind.CODE:
         return AgentReply(int(fault.number), f"simulated failure {fault.number:g}")
     if rpc_request.agent != "execute_shell_command":
@@ -144,7 +148,8 @@ def _build_faulty_reply(rpc_request: node_messages.RpcRequest, fault: Fault) -> 
     return AgentReply(0, data={"stdout": outputs[fault.kind], "stderr": "", "exit_code": exit_code})
 
 
-def _apply_upload_fault(rpc_request: node_messages.RpcRequest, fault: Fault) -> Mapping[str, Any]:
+def _truncate_upload_if_faulty(rpc_request: node_messages.RpcRequest, fault: Fault) -> Mapping[str, Any]:
+    """Return the request's arguments, with the uploaded content truncated if the node has the fault ``partial``."""
     content = rpc_request.data.get("content")
     if fault.kind is FaultKind.PARTIAL and isinstance(content, bytes):
         return {**rpc_request.data, "content": content[:-1] or b"?"}

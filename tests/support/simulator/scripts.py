@@ -27,10 +27,10 @@ _HIERA_YAML_PATH_COUNT = 3
 def read(tree: Tree, arguments: Sequence[str]) -> bytes:
     """Return the output of ``read.sh``."""
     _, max_output, *_ = arguments
-    return _compress(_build_listing(tree, arguments))[: int(max_output)]
+    return _gzip_and_base64(_build_listing(tree, arguments))[: int(max_output)]
 
 
-def _compress(content: bytes) -> bytes:
+def _gzip_and_base64(content: bytes) -> bytes:
     return base64.b64encode(gzip.compress(content, 1, mtime=0))
 
 
@@ -52,7 +52,7 @@ def _build_listing(tree: Tree, arguments: Sequence[str]) -> bytes:
         target = resolved_path if resolved_path and isinstance(tree.find(directory), Directory) else ""
         records.append(_encode(f"t {directory}\0{target}\0"))
         names += _walk(tree, directory, 0)
-    _append_entries(tree, names, int(max_size), records, with_contents=printer == "cat")
+    _append_path_records(tree, names, int(max_size), records, with_contents=printer == "cat")
     return b"".join(records) + b"end"
 
 
@@ -73,7 +73,9 @@ def _walk(tree: Tree, path: str, depth: int) -> list[str]:
     return paths
 
 
-def _append_entries(tree: Tree, paths: list[str], max_size: int, records: list[bytes], *, with_contents: bool) -> None:
+def _append_path_records(
+    tree: Tree, paths: list[str], max_size: int, records: list[bytes], *, with_contents: bool
+) -> None:
     """Append the records of ``read.sh`` for these paths: link targets, file states, checksums and contents."""
     yaml_files: list[tuple[str, bytes]] = []
     for path in paths:
@@ -84,9 +86,9 @@ def _append_entries(tree: Tree, paths: list[str], max_size: int, records: list[b
         if isinstance(entry, File) and len(entry.content) > max_size and not is_symlink:
             records.append(_encode(f"x {path}\0"))
             continue
-        state = _format_state(tree, path)
-        if state:
-            records.append(_encode(f"f {state} {path}\0"))
+        stat_line = _format_stat_line(tree, path)
+        if stat_line:
+            records.append(_encode(f"f {stat_line} {path}\0"))
         if path.endswith(_YAML_SUFFIX) and isinstance(entry, File) and len(entry.content) <= max_size:
             yaml_files.append((path, entry.content))
     if not yaml_files:
@@ -100,7 +102,7 @@ def _append_entries(tree: Tree, paths: list[str], max_size: int, records: list[b
     records += [content for _, content in yaml_files] if with_contents else []
 
 
-def _format_state(tree: Tree, path: str) -> str:
+def _format_stat_line(tree: Tree, path: str) -> str:
     """Return a path's kind, mode, owner, group, size, time, device and inode as ``find -printf`` prints them."""
     entry = tree.find(path)
     if isinstance(entry, File):
@@ -117,12 +119,12 @@ def read_chunks(tree: Tree, arguments: Sequence[str]) -> bytes:
     lines: list[bytes] = []
     for index in range(0, len(arguments) - 2, 3):
         path, offset, length = arguments[index], int(arguments[index + 1]), int(arguments[index + 2])
-        entry, state = tree.find(path), _encode(_format_state(tree, path))
+        entry, stat_line = tree.find(path), _encode(_format_stat_line(tree, path))
         if isinstance(entry, File):
             digest = b"" if offset else hashlib.sha256(entry.content).hexdigest().encode()
-            lines += [state, digest, _compress(entry.content[offset : offset + length]), state, b""]
+            lines += [stat_line, digest, _gzip_and_base64(entry.content[offset : offset + length]), stat_line, b""]
         else:
-            lines += [state, b"", b"", b"", b""]
+            lines += [stat_line, b"", b"", b"", b""]
     return b"".join(line + b"\n" for line in lines)
 
 
@@ -144,7 +146,8 @@ def _compute_digest(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
-def _get_current_file(tree: Tree, path: str, target: str) -> File:
+def _require_file_at_target(tree: Tree, path: str, target: str) -> File:
+    """Return the file that ``path`` resolves to. Exits the script with ``changed`` unless that is ``target``."""
     entry = tree.get_entry(target)
     if tree.resolve(path) != target or not isinstance(entry, File):
         raise ScriptExitError("changed")
@@ -159,22 +162,25 @@ def _remove_stale_temp_dirs(tree: Tree, directory: str, temp_name: str) -> None:
             tree.remove(f"{directory}/{name}")
 
 
-def _create_temp_dir(tree: Tree, directory: str, temp_name: str, parts: Sequence[str]) -> None:
+def _create_temp_dir(tree: Tree, directory: str, temp_name: str, chunk_names: Sequence[str]) -> None:
+    """Create the staging directory of a write, with an empty file for each chunk to upload."""
     _remove_stale_temp_dirs(tree, directory, temp_name)
     tree.put(f"{directory}/{temp_name}", Directory(0o700, inode=tree.tick()))
-    for part in ("new", *parts):
-        tree.put(f"{directory}/{temp_name}/{part}", File(b"", 0o600, time=tree.tick(), inode=tree.tick()))
+    for chunk_name in ("new", *chunk_names):
+        tree.put(f"{directory}/{temp_name}/{chunk_name}", File(b"", 0o600, time=tree.tick(), inode=tree.tick()))
 
 
-def _join_parts(tree: Tree, staging: str, new_sha256: str, parts: Sequence[str], abort: Callable[..., None]) -> File:
-    """Join the uploaded parts into one file and verify its digest. A part named ``*p`` ends in a padding byte."""
-    new_file = tree.get_entry(f"{staging}/new")
+def _join_uploaded_chunks(
+    tree: Tree, staging_dir: str, new_sha256: str, chunk_names: Sequence[str], abort: Callable[..., None]
+) -> File:
+    """Join the uploaded chunks into one file and verify its digest. A name ending in ``p`` marks a padding byte."""
+    new_file = tree.get_entry(f"{staging_dir}/new")
     content = new_file.content if isinstance(new_file, File) else b""
-    if parts:
-        part_files = [(part, tree.get_entry(f"{staging}/{part}")) for part in parts]
+    if chunk_names:
+        chunk_files = [(chunk_name, tree.get_entry(f"{staging_dir}/{chunk_name}")) for chunk_name in chunk_names]
         content = b"".join(
-            entry.content[:-1] if part.endswith("p") else entry.content
-            for part, entry in part_files
+            entry.content[:-1] if chunk_name.endswith("p") else entry.content
+            for chunk_name, entry in chunk_files
             if isinstance(entry, File)
         )
     if _compute_digest(content) != new_sha256:
@@ -183,14 +189,15 @@ def _join_parts(tree: Tree, staging: str, new_sha256: str, parts: Sequence[str],
 
 
 def _build_written_exit(file: File) -> ScriptExitError:
+    """Return the exit with which a script reports a successful write, and the file's mode, owner and digest."""
     return ScriptExitError("written", f"{file.mode:o} {file.owner} {file.group} {_compute_digest(file.content)}")
 
 
-def _prune_directories(tree: Tree, base: str, path: str) -> None:
+def _prune_directories(tree: Tree, hiera_dir: str, path: str) -> None:
     """Remove the parent directories of ``path`` that a run created and that are now empty except for the marker."""
-    directory = posixpath.dirname(f"{base}/{path}")
+    directory = posixpath.dirname(f"{hiera_dir}/{path}")
     while (
-        directory != base
+        directory != hiera_dir
         and isinstance(tree.get_entry(directory), Directory)
         and tree.list_names(directory) == [MARKER_FILE]
     ):
@@ -199,20 +206,22 @@ def _prune_directories(tree: Tree, base: str, path: str) -> None:
 
 
 def _begin_replace(tree: Tree, arguments: list[str]) -> None:
-    path, target, sha256, temp_name, link, *parts = arguments
+    """Simulate the script ``replace-begin``: check that the file is unchanged, and create the staging directory."""
+    path, target, sha256, temp_name, link, *chunk_names = arguments
     if link and tree.resolve(link) != target:
         raise ScriptExitError("forbidden")
-    if _compute_digest(_get_current_file(tree, path, target).content) != sha256:
+    if _compute_digest(_require_file_at_target(tree, path, target).content) != sha256:
         raise ScriptExitError("changed")
-    _create_temp_dir(tree, posixpath.dirname(target), temp_name, parts)
+    _create_temp_dir(tree, posixpath.dirname(target), temp_name, chunk_names)
     raise ScriptExitError("ready")
 
 
 def _finish_replace(tree: Tree, arguments: list[str]) -> None:
-    path, target, sha256, new_sha256, temp_name, *parts = arguments
-    current_file = _get_current_file(tree, path, target)
-    staging = f"{posixpath.dirname(target)}/{temp_name}"
-    if tree.get_entry(staging) is None:
+    """Simulate the script ``replace-end``: move the uploaded content over the file if that is still unchanged."""
+    path, target, sha256, new_sha256, temp_name, *chunk_names = arguments
+    current_file = _require_file_at_target(tree, path, target)
+    staging_dir = f"{posixpath.dirname(target)}/{temp_name}"
+    if tree.get_entry(staging_dir) is None:
         raise (
             _build_written_exit(current_file)
             if _compute_digest(current_file.content) == new_sha256
@@ -220,32 +229,33 @@ def _finish_replace(tree: Tree, arguments: list[str]) -> None:
         )
 
     def abort(status: str) -> None:
-        tree.remove(staging)
+        tree.remove(staging_dir)
         raise ScriptExitError(status)
 
-    file = _join_parts(tree, staging, new_sha256, parts, abort)
+    file = _join_uploaded_chunks(tree, staging_dir, new_sha256, chunk_names, abort)
     if _compute_digest(current_file.content) != sha256:
         abort("changed")
     file = replace(file, mode=current_file.mode, owner=current_file.owner, group=current_file.group)
     tree.put(target, file)
-    tree.remove(staging)
+    tree.remove(staging_dir)
     raise _build_written_exit(file)
 
 
 def _begin_create(tree: Tree, arguments: list[str]) -> None:
-    base, path, temp_name, count, *remaining = arguments
-    writable_paths, parts = remaining[: int(count)], remaining[int(count) :]
+    """Simulate the script ``create-begin``: create the missing parent directories and the staging directory."""
+    hiera_dir, path, temp_name, count, *remaining = arguments
+    writable_paths, chunk_names = remaining[: int(count)], remaining[int(count) :]
 
     def check_writable(candidate: str) -> None:
         if not any(candidate == allowed or candidate.startswith(allowed + "/") for allowed in writable_paths):
             raise ScriptExitError("forbidden", path=candidate)
 
     def roll_back(status: str) -> None:
-        _prune_directories(tree, base, path)
+        _prune_directories(tree, hiera_dir, path)
         raise ScriptExitError(status)
 
-    directory = tree.resolve(base) or ""
-    if not isinstance(tree.find(base), Directory):
+    directory = tree.resolve(hiera_dir) or ""
+    if not isinstance(tree.find(hiera_dir), Directory):
         raise ScriptExitError("failed")
     *components, name = path.split("/")
     for component in components:
@@ -266,17 +276,18 @@ def _begin_create(tree: Tree, arguments: list[str]) -> None:
     check_writable(f"{directory}/{name}")
     if tree.get_entry(f"{directory}/{name}") is not None:
         roll_back("dangling" if tree.find(f"{directory}/{name}") is None else "appeared")
-    _create_temp_dir(tree, directory, temp_name, parts)
+    _create_temp_dir(tree, directory, temp_name, chunk_names)
     raise ScriptExitError("ready", path=directory)
 
 
 def _finish_create(tree: Tree, arguments: list[str]) -> None:
-    directory, base, path, new_sha256, mode, temp_name, *parts = arguments
-    target, staging = f"{directory}/{posixpath.basename(path)}", f"{directory}/{temp_name}"
+    """Simulate the script ``create-end``: move the uploaded content into place unless a file has appeared there."""
+    directory, hiera_dir, path, new_sha256, mode, temp_name, *chunk_names = arguments
+    target, staging_dir = f"{directory}/{posixpath.basename(path)}", f"{directory}/{temp_name}"
     parent = tree.get_entry(directory)
     if not isinstance(parent, Directory):
         raise ScriptExitError("changed")
-    if tree.get_entry(staging) is None:
+    if tree.get_entry(staging_dir) is None:
         existing = tree.get_entry(target)
         raise (
             _build_written_exit(existing)
@@ -285,12 +296,12 @@ def _finish_create(tree: Tree, arguments: list[str]) -> None:
         )
 
     def roll_back(status: str) -> None:
-        tree.remove(staging)
-        _prune_directories(tree, base, path)
+        tree.remove(staging_dir)
+        _prune_directories(tree, hiera_dir, path)
         raise ScriptExitError(status)
 
     file = replace(
-        _join_parts(tree, staging, new_sha256, parts, roll_back),
+        _join_uploaded_chunks(tree, staging_dir, new_sha256, chunk_names, roll_back),
         mode=int(mode, 8),
         owner=parent.owner,
         group=parent.group,
@@ -298,23 +309,25 @@ def _finish_create(tree: Tree, arguments: list[str]) -> None:
     if tree.get_entry(target) is not None:
         roll_back("appeared")
     tree.put(target, file)
-    tree.remove(staging)
+    tree.remove(staging_dir)
     raise _build_written_exit(file)
 
 
-def _remove(tree: Tree, arguments: list[str]) -> None:
-    base, path, target, sha256 = arguments
-    if _compute_digest(_get_current_file(tree, f"{base}/{path}", target).content) != sha256:
+def _remove_file(tree: Tree, arguments: list[str]) -> None:
+    """Simulate the script ``remove``: delete the file if it is unchanged, and the directories created for it."""
+    hiera_dir, path, target, sha256 = arguments
+    if _compute_digest(_require_file_at_target(tree, f"{hiera_dir}/{path}", target).content) != sha256:
         raise ScriptExitError("changed")
     tree.remove(target)
-    _prune_directories(tree, base, path)
+    _prune_directories(tree, hiera_dir, path)
     raise ScriptExitError("gone")
 
 
-def _discard(tree: Tree, arguments: list[str]) -> None:
-    directory, temp_name, base, path = arguments
+def _discard_staging_dir(tree: Tree, arguments: list[str]) -> None:
+    """Simulate the script ``discard``: delete what an abandoned write left behind."""
+    directory, temp_name, hiera_dir, path = arguments
     tree.remove(f"{directory}/{temp_name}")
-    _prune_directories(tree, base, path)
+    _prune_directories(tree, hiera_dir, path)
     raise ScriptExitError("gone")
 
 
@@ -323,8 +336,8 @@ WRITE_SCRIPTS: Mapping[str, Callable[[Tree, list[str]], None]] = {
     "replace-end": _finish_replace,
     "create-begin": _begin_create,
     "create-end": _finish_create,
-    "remove": _remove,
-    "discard": _discard,
+    "remove": _remove_file,
+    "discard": _discard_staging_dir,
 }
 
 
