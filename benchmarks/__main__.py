@@ -69,7 +69,7 @@ def print_summary(measurements: Sequence[Measurement]) -> None:
     """Print the summary rows that were measured, and how many limits were missed."""
     measurements_by_row = {measurement.summary: measurement for measurement in measurements}
     width = max(len(row.value) for row in Summary)
-    measurements_with_limits = [m for m in measurements if m.maximum is not None or m.minimum is not None]
+    measurements_with_limits = [result for result in measurements if (result.minimum, result.maximum) != (None, None)]
     met_count = sum(measurement.is_within_limit for measurement in measurements_with_limits)
     if measurements_with_limits:
         print(f"\nSummary: {met_count} of {len(measurements_with_limits)} limits met")

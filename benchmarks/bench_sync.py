@@ -91,7 +91,7 @@ def _measure_idle_sync(directory: Path, node_count: int, rounds: int) -> Iterato
 
 
 def _measure_queries(directory: Path, node_count: int, rounds: int) -> Iterator[Measurement]:
-    """Yield the peak memory of ``sync_usage`` and ``plan_usage``, and the times of ``plan_usage``, ``find`` and ``diff``."""
+    """Yield the peak memory of ``sync`` and ``plan``, and the times of ``plan``, ``find`` and ``diff``."""
     options = _build_sync_options(directory, "state")
     sync_usage, plan_usage = measure_command(*CLI, "sync", *options), measure_command(*CLI, "plan", *options)
     yield Measurement(

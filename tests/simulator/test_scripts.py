@@ -266,8 +266,8 @@ def test_role_file_is_written_only_if_astute_yaml_links_to_it(tmp_path: Path) ->
     trees = TreePair(node)
     for path in ("astute.yaml", "other.yaml"):
         trees.run_and_compare(
-            lambda nodes, path=path: nodes.write("46", path, b"debug: true\n", _read_file(nodes, path))
-        )  # type: ignore[misc]
+            lambda nodes, path=path: nodes.write("46", path, b"debug: true\n", _read_file(nodes, path))  # type: ignore[misc]
+        )
     assert (node / "etc/primary-controller.yaml").read_text() == "debug: true\n"
     assert (node / "etc/other.yaml").read_text() == "uid: '46'\n"
 
