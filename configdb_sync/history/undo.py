@@ -91,9 +91,10 @@ def find_blocks_by_digest(
         key: ABSENT for key, digest in digests_by_key.items() if digest == _ABSENT_DIGEST
     }
     versions = _iter_version_contents(histories, address, kind)
-    while (missing_keys := digests_by_key.keys() - values_by_key.keys()) and (
-        document := next(versions, None)
-    ) is not None:
+    while missing_keys := digests_by_key.keys() - values_by_key.keys():
+        document = next(versions, None)
+        if document is None:
+            break
         values_by_key |= {
             key: document[key]
             for key in missing_keys

@@ -56,13 +56,8 @@ class DocumentVersions:
         if old is None:
             old = next((version.number for version in self.versions if version.number < new), 0)
         masker = self._rule_set.extend_masker(self.documents.manager.masker)
-        return VersionDiff(
-            self.address,
-            self.kind,
-            old,
-            new,
-            diff.diff_documents(self._read_content(old), self._read_content(new), masker),
-        )
+        changes = diff.diff_documents(self._read_content(old), self._read_content(new), masker)
+        return VersionDiff(self.address, self.kind, old, new, changes)
 
     def restore(self, number: int, *, reason: str | None, dry_run: bool) -> RawResult:
         """Store an earlier version's content as a new version. Blocks that came from override rules are left out."""
@@ -79,10 +74,8 @@ class DocumentVersions:
     def undo(self, number: int | None, *, reason: str | None, dry_run: bool) -> RawResult:
         """Reverse what one version changed. Raises ``UndoConflictError`` if a later one changed the same keys."""
         version = self._find_version(number)
-        before, after = (
-            self._read_without_rendered_blocks(version.number - 1),
-            self._read_without_rendered_blocks(version.number),
-        )
+        before = self._read_without_rendered_blocks(version.number - 1)
+        after = self._read_without_rendered_blocks(version.number)
         blocks = describe_blocks(DocumentEdit(self.address, self.kind, before, after))
         if version.comment == RENDER_COMMENT or not blocks:
             raise SettingsError(
@@ -139,9 +132,8 @@ class DocumentVersions:
         """Return the version that gave a key the value it has in version ``number``, or None if that is not known."""
         kept_numbers = {0, *(version.number for version in self.versions)}
         while number - 1 in kept_numbers:
-            if not is_json_equal(
-                self._read_content(number - 1).get(key, ABSENT), self._read_content(number).get(key, ABSENT)
-            ):
+            before, after = self._read_content(number - 1), self._read_content(number)
+            if not is_json_equal(before.get(key, ABSENT), after.get(key, ABSENT)):
                 return self._find_version(number)
             number -= 1
         return None

@@ -464,10 +464,8 @@ def _build_move_comment(client: ConfigDBClient, source_address: DocumentAddress,
         comment += f" at {move.source_path}"
     if not client.keeps_versions:
         return comment
-    last_version = next(
-        iter(client.list_versions(source_address.env, source_address.levels, source_address.definition, OVERRIDES)),
-        None,
-    )
+    versions = client.list_versions(source_address.env, source_address.levels, source_address.definition, OVERRIDES)
+    last_version = versions[0] if versions else None
     if last_version is not None and last_version.author:
         comment += f", set by {last_version.author} on {last_version.time}"
     if last_version is not None and last_version.comment:

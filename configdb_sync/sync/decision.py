@@ -99,12 +99,8 @@ def derive_node_values(
     overridden = {} if record is None else record.overridden
     uncertain_keys = {*file.values, *stored_values} if record is None else set(record.ambiguous_keys)
     values = recover_node_values(_omit_keys(file.values, uncertain_keys), _omit_keys(overridden, uncertain_keys))
-    resolution = resolve_by_leaves(
-        *(
-            _select_keys(document, uncertain_keys)
-            for document in (file.values, stored_values, effective_data, overridden)
-        )
-    )
+    documents = (file.values, stored_values, effective_data, overridden)
+    resolution = resolve_by_leaves(*(_select_keys(document, uncertain_keys) for document in documents))
     if accept is Accept.NEITHER:
         values |= {
             key: value

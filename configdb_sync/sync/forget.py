@@ -206,9 +206,8 @@ class RemovedNodeCleaner:
         nodes_by_id = {node.id: node for node in inventory.nodes if node.id not in present_ids}
         for node_id in sorted(self._records.keys() - present_ids - nodes_by_id.keys()):
             fqdn = next(reversed(self._fqdns.get(node_id, ())), None)
-            nodes_by_id[node_id] = Node(
-                node_id, vacant_levels.pop(addresses.get_level_value(node_id, fqdn) or "", ()), fqdn
-            )
+            levels = vacant_levels.pop(addresses.get_level_value(node_id, fqdn) or "", ())
+            nodes_by_id[node_id] = Node(node_id, levels, fqdn)
         missing_nodes = [
             replace(node, levels=()) if self._is_level_in_use(node.levels) else node for node in nodes_by_id.values()
         ]
@@ -297,9 +296,8 @@ class RemovedNodeCleaner:
             digests = {OVERRIDES: hash_document(overrides)} if overrides else {}
             if removable_keys:
                 digests[VALUES] = hash_document(values)
-            is_recorded = data_source in stored_records or any(
-                data_source in local_records[source] for source in sources
-            )
+            has_local_record = any(data_source in local_records[source] for source in sources)
+            is_recorded = data_source in stored_records or has_local_record
             if digests or is_recorded:
                 raw_keys = tuple(key for key, block in overrides.items() if not ledger.owns(data_source, key, block))
                 last_change = (

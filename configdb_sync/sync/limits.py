@@ -63,9 +63,8 @@ class Deadline:
         """Call the guards, then raise ``OutOfTimeError`` if there is no time for a step of this kind."""
         for guard in self._guards:
             guard()
-        if self.remaining_seconds < self.reserve_seconds + _SAFETY_FACTOR * self._longest_step_seconds.get(
-            step_kind, 0.0
-        ):
+        longest_seconds = self._longest_step_seconds.get(step_kind, 0.0)
+        if self.remaining_seconds < self.reserve_seconds + _SAFETY_FACTOR * longest_seconds:
             raise self.build_error()
 
     @contextmanager

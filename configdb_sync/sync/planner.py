@@ -435,9 +435,8 @@ def _inherit_type_marks(rendering: Rendering, documents: Sequence[DocumentWork])
         marks = {}
         for key in work.decision.target.keys() - work.decision.node_values.values.keys():
             base_source = find_base_source(rendering.data, get_blocks(rendering.data.values, key), work.data_source)
-            if base_source in documents_by_source and (
-                mark := documents_by_source[base_source].get_type_marks().get(key)
-            ):
+            base_marks = documents_by_source[base_source].get_type_marks() if base_source in documents_by_source else {}
+            if mark := base_marks.get(key):
                 marks[key] = mark
         yield replace(work, inherited_marks=marks) if marks else work
 

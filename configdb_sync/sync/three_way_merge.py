@@ -48,9 +48,9 @@ def recover_node_value(overridden_key: OverriddenKey, file_value: JsonOrAbsent) 
         if not is_json_equal(written_value, overridden_key.node_value)
         and _has_written_leaf(written_value, overridden_key.node_value, file_value)
     ]
-    return (
-        _apply_node_edits(overridden_key.node_value, surviving_writes, file_value) if surviving_writes else file_value
-    )
+    if not surviving_writes:
+        return file_value
+    return _apply_node_edits(overridden_key.node_value, surviving_writes, file_value)
 
 
 def _apply_node_edits(

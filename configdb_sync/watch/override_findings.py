@@ -97,9 +97,8 @@ class OverrideFindings:
             # A rule must work on every node in its scope. A raw override at an outer level is only a default, so it is
             # reported only if it works on no node.
             other_nodes = (node for node in self.plan.nodes if node.node not in messages_by_node)
-            if isinstance(override.scope, Scope) or not any(
-                _was_examined_for_override(node, override) for node in other_nodes
-            ):
+            is_rule = isinstance(override.scope, Scope)
+            if is_rule or not any(_was_examined_for_override(node, override) for node in other_nodes):
                 noun = "node" if len(messages_by_node) == 1 else "nodes"
                 first_message = next(iter(messages_by_node.values()))
                 text = f"{noun} {format_names(messages_by_node)}: {first_message}"
