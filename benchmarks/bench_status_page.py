@@ -12,7 +12,7 @@ from benchmarks.measurement import Measurement, main, require
 from benchmarks.processes import time_call
 from benchmarks.servers import run_tenant_service
 from tests.peers import browser
-from tests.status_page.filled_environment import fill
+from tests.status_page.filled_environment import create_environment_records
 
 SMALL_NODE_COUNT, LARGE_NODE_COUNT = 10, 1000
 """Node counts, which are also the IDs of the two environments."""
@@ -30,7 +30,7 @@ def measure(full: bool) -> Iterator[Measurement]:
     with tempfile.TemporaryDirectory() as directory:
         state = Path(directory, "state")
         for node_count in (SMALL_NODE_COUNT, LARGE_NODE_COUNT):
-            fill(state, node_count, node_count)
+            create_environment_records(state, node_count, node_count)
         with run_tenant_service(state, "--admin-rate", "0") as server:
 
             def time_response(path: str) -> float:

@@ -15,9 +15,14 @@ from configdb_sync.common.clock import from_microseconds
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import BusyError, SettingsError
 from configdb_sync.tenants.moves import MoveItem, MovePreview, MoveSummary
-from configdb_sync.tenants.outbox_worker import Outbox, check_clock, check_movable, purge_expired
+from configdb_sync.tenants.outbox_worker import (
+    Outbox,
+    check_clock_before_purge,
+    check_move_support,
+    purge_expired_tenants,
+)
 from configdb_sync.tenants.paths import ResourcePath, validate_data_source, validate_tenant_id
-from configdb_sync.tenants.reconcile import find_adoptable
+from configdb_sync.tenants.reconcile import find_adoptable_definitions
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.results import (
     DEFAULT_RETENTION_DAYS,
@@ -151,7 +156,7 @@ class Tenants:
                     collect_items(registry.preview_move(path, destination))
                 return _build_transfer(items_by_path.values(), [])
             with self._session.open_client() as client:
-                check_movable(client)
+                check_move_support(client)
                 registry.move(self._build_change_info(), paths, destination, collect_items)
                 return _build_transfer(items_by_path.values(), self._apply_queued_changes(registry, client))
 
@@ -163,7 +168,9 @@ class Tenants:
         if environment is None:
             environment = self._get_default_environment()
         with self._open_registry() as registry, self._session.open_client() as client:
-            unowned_sources = find_adoptable(client, environment, registry.list_owned(environment))
+            unowned_sources = find_adoptable_definitions(
+                client, environment, registry.read_owned_definition_ids(environment)
+            )
             definition_ids = {candidate.name: candidate.definition for candidate in unowned_sources}
             if unknown_names := [name for name in data_sources if name not in definition_ids]:
                 raise SettingsError(
@@ -187,8 +194,8 @@ class Tenants:
         session = self._session
         with self._open_registry() as registry, session.open_client() as client:
             if not clock_is_right:
-                check_clock(registry, session.clock)
-            tenant_ids = purge_expired(registry, session.clock, session.author, _ORIGIN)
+                check_clock_before_purge(registry, session.clock)
+            tenant_ids = purge_expired_tenants(registry, session.clock, session.author, _ORIGIN)
             return TenantPurge(tenant_ids, self._apply_queued_changes(registry, client))
 
     def repair(self) -> list[OutboxResult]:
@@ -226,7 +233,7 @@ class Tenants:
     def _apply_queued_changes(self, registry: Registry, client: ConfigDBClient) -> list[OutboxResult]:
         """Carry out the changes in ConfigDB that the registry has queued."""
         try:
-            return Outbox(registry, lambda: client, self._session.clock).process()
+            return Outbox(registry, lambda: client, self._session.clock).apply_pending()
         except BusyError:
             return []  # Another process is working through the queue, and will apply our entries too.
 

@@ -18,7 +18,7 @@ from oslo_policy.policy import RuleDefault
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.errors import SettingsError
-from configdb_sync.policy.files import find_references, get_file_stamp, read_policy_file
+from configdb_sync.policy.files import find_referenced_rules, get_file_stamp, read_policy_file
 from configdb_sync.web.access import Caller
 
 log = logging.getLogger(__name__)
@@ -49,7 +49,7 @@ class Policy:
         self._defaults = defaults
         self._lock = threading.Lock()
         self._decisions_lock = threading.Lock()
-        self._rules = self._load()
+        self._rules = self._load_rules()
         self._checked_at = clock.monotonic()
 
     def needs_ownership(self, rule: str) -> bool:
@@ -58,15 +58,17 @@ class Policy:
 
     def is_allowed(self, rule: str, caller: Caller, *, is_owner: bool) -> bool:
         """Return whether a rule allows a request. ``is_owner`` means that the caller is a user of the tenant."""
-        rules, key = self._get_rules(), (rule, caller, is_owner)
+        rules, cache_key = self._get_rules(), (rule, caller, is_owner)
         with self._decisions_lock:
-            decision = rules.decisions.get(key)
-            if decision is None:
+            is_allowed = rules.decisions.get(cache_key)
+            if is_allowed is None:
                 credentials = {"roles": sorted(caller.roles), "user_name": caller.name}
                 if caller.project is not None:
                     credentials["project_id"] = caller.project
-                decision = rules.decisions[key] = rules.enforcer.authorize(rule, {"own": str(is_owner)}, credentials)
-            return decision
+                is_allowed = rules.decisions[cache_key] = rules.enforcer.authorize(
+                    rule, {"own": str(is_owner)}, credentials
+                )
+            return is_allowed
 
     def _get_rules(self) -> _LoadedPolicy:
         """Return the current rules, first reloading the file if it is due for a check and has changed."""
@@ -78,27 +80,29 @@ class Policy:
             self._checked_at = self._clock.monotonic()
             try:
                 if get_file_stamp(self._path.stat()) != self._rules.file_stamp:
-                    self._rules = self._load()
+                    self._rules = self._load_rules()
                     log.warning("reloaded the changed policy file %s", self._path)
             except (SettingsError, OSError) as error:
                 log.error("keeping the previous policy: %s", error)
             return self._rules
 
-    def _load(self) -> _LoadedPolicy:
-        checks = {rule.name: rule.check_str for rule in self._defaults}
-        stamp = None
+    def _load_rules(self) -> _LoadedPolicy:
+        checks_by_rule = {rule.name: rule.check_str for rule in self._defaults}
+        file_stamp = None
         if self._path is not None:
-            file_checks, stamp = read_policy_file(self._path, self._defaults)
-            checks |= file_checks
+            file_checks, file_stamp = read_policy_file(self._path, self._defaults)
+            checks_by_rule |= file_checks
         configuration = cfg.ConfigOpts()
         configuration([], project="configdb-sync", default_config_files=[], default_config_dirs=[])
         enforcer = policy.Enforcer(configuration)
         enforcer.register_defaults(self._defaults)
-        enforcer.set_rules(policy.Rules.from_dict(checks), overwrite=True, use_conf=False)
-        ownership_rules = frozenset(name for name in checks if _depends_on_ownership(checks, name))
-        return _LoadedPolicy(enforcer, ownership_rules, stamp, LRUCache(_MAX_CACHED_DECISIONS))
+        enforcer.set_rules(policy.Rules.from_dict(checks_by_rule), overwrite=True, use_conf=False)
+        ownership_rules = frozenset(name for name in checks_by_rule if _depends_on_ownership(checks_by_rule, name))
+        return _LoadedPolicy(enforcer, ownership_rules, file_stamp, LRUCache(_MAX_CACHED_DECISIONS))
 
 
-def _depends_on_ownership(checks: Mapping[str, str], name: str) -> bool:
+def _depends_on_ownership(checks_by_rule: Mapping[str, str], rule_name: str) -> bool:
     """Return whether a rule, or any rule that it refers to, may use the ``%(own)s`` attribute."""
-    return any("own" in checks.get(rule, "") for rule in {name, *find_references(checks, name)})
+    return any(
+        "own" in checks_by_rule.get(rule, "") for rule in {rule_name, *find_referenced_rules(checks_by_rule, rule_name)}
+    )

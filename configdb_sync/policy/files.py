@@ -59,13 +59,15 @@ def read_policy_file(path: Path, defaults: Iterable[RuleDefault]) -> tuple[dict[
     if len(content) > _MAX_FILE_BYTES:
         raise SettingsError(f"the policy file {path} is larger than {_MAX_FILE_BYTES} bytes", hint=_FILE_HINT)
     try:
-        node = yaml.compose(content, Loader=yaml.SafeLoader)
+        root_node = yaml.compose(content, Loader=yaml.SafeLoader)
     except RecursionError:
         raise _build_file_error(path, 1, "the YAML is nested too deeply") from None
     except yaml.YAMLError as error:
-        mark = getattr(error, "problem_mark", None)
-        raise _build_file_error(path, 1 if mark is None else mark.line + 1, "invalid YAML") from None
-    return _parse_rules(path, node, {rule.name: rule.check_str for rule in defaults}), get_file_stamp(file_stat)
+        error_position = getattr(error, "problem_mark", None)
+        raise _build_file_error(
+            path, 1 if error_position is None else error_position.line + 1, "invalid YAML"
+        ) from None
+    return _parse_rules(path, root_node, {rule.name: rule.check_str for rule in defaults}), get_file_stamp(file_stat)
 
 
 def _check_file_safety(path: Path, file_stat: os.stat_result) -> None:
@@ -81,33 +83,33 @@ def _check_file_safety(path: Path, file_stat: os.stat_result) -> None:
         )
 
 
-def _parse_rules(path: Path, node: yaml.Node | None, defaults: Mapping[str, str]) -> dict[str, str]:
+def _parse_rules(path: Path, root_node: yaml.Node | None, default_checks: Mapping[str, str]) -> dict[str, str]:
     """Return the check string of each rule in a YAML node, by rule name. Raises ``SettingsError``."""
-    if node is None:
+    if root_node is None:
         return {}
-    if not isinstance(node, yaml.MappingNode):
-        raise _build_file_error(path, node.start_mark.line + 1, "expected a mapping of rule names to rules")
+    if not isinstance(root_node, yaml.MappingNode):
+        raise _build_file_error(path, root_node.start_mark.line + 1, "expected a mapping of rule names to rules")
     checks: dict[str, str] = {}
     line_numbers: dict[str, int] = {}
-    for key, value in node.value:
-        line = key.start_mark.line + 1
-        if key.tag != "tag:yaml.org,2002:str" or value.tag != "tag:yaml.org,2002:str":
-            raise _build_file_error(path, line, "rule names and rules must be strings")
-        name, check = str(key.value), str(value.value)
+    for name_node, check_node in root_node.value:
+        line_number = name_node.start_mark.line + 1
+        if name_node.tag != "tag:yaml.org,2002:str" or check_node.tag != "tag:yaml.org,2002:str":
+            raise _build_file_error(path, line_number, "rule names and rules must be strings")
+        name, check = str(name_node.value), str(check_node.value)
         if name in checks:
-            raise _build_file_error(path, line, f"rule {name!r} is already defined on line {line_numbers[name]}")
-        problem = _find_rule_problem(name, check, defaults)
+            raise _build_file_error(path, line_number, f"rule {name!r} is already defined on line {line_numbers[name]}")
+        problem = _find_rule_problem(name, check, default_checks)
         if problem is not None:
-            raise _build_file_error(path, line, problem)
-        checks[name], line_numbers[name] = check, line
-    all_checks = {**defaults, **checks}
+            raise _build_file_error(path, line_number, problem)
+        checks[name], line_numbers[name] = check, line_number
+    all_checks = {**default_checks, **checks}
     for name, check in checks.items():
         for reference in _RULE_REFERENCE.findall(check):
             if reference not in all_checks:
                 raise _build_file_error(
                     path, line_numbers[name], f"rule {name!r} refers to {reference!r}, which does not exist"
                 )
-        references = find_references(all_checks, name)
+        references = find_referenced_rules(all_checks, name)
         if name in references:
             raise _build_file_error(path, line_numbers[name], f"rule {name!r} refers to itself")
         if len(references) > _MAX_DEPTH:
@@ -117,50 +119,50 @@ def _parse_rules(path: Path, node: yaml.Node | None, defaults: Mapping[str, str]
     return checks
 
 
-def _find_rule_problem(name: str, check: str, defaults: Mapping[str, str]) -> str | None:
+def _find_rule_problem(rule_name: str, check_string: str, default_checks: Mapping[str, str]) -> str | None:
     """Return why an entry of the policy file is invalid, or None if it is valid."""
-    if ":" in name and name not in defaults:
-        return f"unknown rule {name!r}; the names of custom rules must not contain a colon"
-    if not check.strip():
-        return f"rule {name!r} is empty; use @ to allow everyone or ! to allow no one"
-    problem = _find_evaluation_problem(check)
+    if ":" in rule_name and rule_name not in default_checks:
+        return f"unknown rule {rule_name!r}; the names of custom rules must not contain a colon"
+    if not check_string.strip():
+        return f"rule {rule_name!r} is empty; use '@' to allow everyone or '!' to allow no one"
+    problem = _find_evaluation_problem(check_string)
     if problem is not None:
-        return f"rule {name!r} {problem}"
+        return f"rule {rule_name!r} {problem}"
     # oslo.policy turns what it cannot parse into "!" (deny), and only reports that in its log.
     logging.getLogger("oslo_policy").setLevel(logging.CRITICAL)
-    if str(policy.Rules.from_dict({"rule": check})["rule"]).count("!") != check.count("!"):
-        return f"rule {name!r} cannot be parsed: {check[:80]!r}"
+    if str(policy.Rules.from_dict({"rule": check_string})["rule"]).count("!") != check_string.count("!"):
+        return f"rule {rule_name!r} cannot be parsed: {check_string[:80]!r}"
     return None
 
 
-def _find_evaluation_problem(check: str) -> str | None:
+def _find_evaluation_problem(check_string: str) -> str | None:
     """Return why a rule would fail or misbehave when it is evaluated, or None."""
-    if _REMOTE_CHECK.search(check):
+    if _REMOTE_CHECK.search(check_string):
         return "is an HTTP check, which is not supported"
-    unknown_attributes = [attribute for attribute in _TARGET_ATTRIBUTE.findall(check) if attribute != "own"]
+    unknown_attributes = [attribute for attribute in _TARGET_ATTRIBUTE.findall(check_string) if attribute != "own"]
     if unknown_attributes:
-        return f"uses the attribute {unknown_attributes[0]!r}, but only %(own)s is available"
-    literal_text = _VALID_PLACEHOLDER.sub("", check)
+        return f"uses the attribute {unknown_attributes[0]!r}, but only '%(own)s' is available"
+    literal_text = _VALID_PLACEHOLDER.sub("", check_string)
     if "%" in literal_text:
-        return "has a % that is neither %(own)s nor %%"
+        return "has a '%' that is not part of '%(own)s'; write '%%' for a literal percent sign"
     if literal_text.count("(") > _MAX_DEPTH:
         return f"has more than {_MAX_DEPTH} parentheses; split it into several rules"
     return None
 
 
-def find_references(checks: Mapping[str, str], name: str) -> set[str]:
+def find_referenced_rules(checks_by_rule: Mapping[str, str], rule_name: str) -> set[str]:
     """Return the rules that a rule refers to, directly or indirectly."""
-    references, pending_names = set[str](), [name]
+    references, pending_names = set[str](), [rule_name]
     while pending_names:
-        for reference in _RULE_REFERENCE.findall(checks.get(pending_names.pop(), "")):
+        for reference in _RULE_REFERENCE.findall(checks_by_rule.get(pending_names.pop(), "")):
             if reference not in references:
                 references.add(reference)
                 pending_names.append(reference)
     return references
 
 
-def _build_file_error(path: Path, line: int, problem: str) -> SettingsError:
+def _build_file_error(path: Path, line_number: int, problem: str) -> SettingsError:
     return SettingsError(
-        f"the policy file {path}, line {line}: {problem}",
+        f"the policy file {path}, line {line_number}: {problem}",
         hint="run `configdb-sync tenant policy` to see the default rules",
     )

@@ -54,25 +54,25 @@ def format_override_marker(override: OverrideItem) -> str:
 def filter_overrides(overrides: Iterable[OverrideItem], query: OverridesQuery) -> list[OverrideItem]:
     """Return the overrides that match the ``text`` and ``only`` parameters."""
 
-    def is_match(override: OverrideItem) -> bool:
+    def matches_query(override: OverrideItem) -> bool:
         if query.only == "ineffective" and not override.ineffective:
             return False
         if query.only == "temporary" and override.expires_at is None:
             return False
-        fields = [override.applies_to, override.data_source, override.author, override.reason]
-        return _contains_text(
-            [*fields, format_key(override.key), json.dumps(override.value, ensure_ascii=False)], query.text
+        searchable_fields = [override.applies_to, override.data_source, override.author, override.reason]
+        return _any_field_contains(
+            [*searchable_fields, format_key(override.key), json.dumps(override.value, ensure_ascii=False)], query.text
         )
 
-    return list(filter(is_match, overrides))
+    return list(filter(matches_query, overrides))
 
 
 def build_finding_items(
     stored_findings: Iterable[StoredFinding],
     visible_sources: Collection[str] | None,
-    changes: Mapping[str, Sequence[str]],
+    changes_by_finding: Mapping[str, Sequence[str]],
 ) -> list[FindingItem]:
-    """Return the representations of the visible findings. ``changes`` has the file differences by finding ID."""
+    """Return the representations of the visible findings, with the file differences from ``changes_by_finding``."""
     return [
         FindingItem(
             kind=stored.finding.kind.value,
@@ -82,13 +82,13 @@ def build_finding_items(
             level=stored.finding.level or None,
             key=stored.finding.key or None,
             count=stored.finding.count,
-            changes=list(changes.get(stored.finding.id, ())),
+            changes=list(changes_by_finding.get(stored.finding.id, ())),
             first_seen_at=stored.first_seen,
             last_seen_at=stored.last_seen,
             resolved_at=stored.resolved_at,
         )
         for stored in stored_findings
-        if _is_visible(stored.finding.data_source, visible_sources)
+        if _is_source_visible(stored.finding.data_source, visible_sources)
     ]
 
 
@@ -102,7 +102,7 @@ def filter_findings(findings: Iterable[FindingItem], text: str | None) -> list[F
     return [
         finding
         for finding in findings
-        if _contains_text(
+        if _any_field_contains(
             [
                 finding.kind,
                 finding.text,
@@ -129,7 +129,7 @@ def find_overridden_levels(
     return frozenset(
         format_level_path(parse_level_path(override.level_path)[-1:])
         for override in overrides
-        if _is_visible(override.data_source, visible_sources)
+        if _is_source_visible(override.data_source, visible_sources)
     )
 
 
@@ -144,29 +144,29 @@ def compute_node_marks(
 
     A node counts as overridden if its own level is in ``overridden_levels``.
     """
-    drifted_ids = {
+    drifted_node_ids = {
         stored.finding.node
         for stored in open_findings
-        if stored.finding.kind in _DRIFT_KINDS and _is_visible(stored.finding.data_source, visible_sources)
+        if stored.finding.kind in _DRIFT_KINDS and _is_source_visible(stored.finding.data_source, visible_sources)
     }
-    marks: dict[str, tuple[NodeMark, ...]] = {}
+    marks_by_node: dict[str, tuple[NodeMark, ...]] = {}
     for row in rows:
-        if row.node in drifted_ids:
-            marks[row.node] = ("drifted",)
+        if row.node in drifted_node_ids:
+            marks_by_node[row.node] = ("drifted",)
         levels = addresses.resolve_node(row.node, row.fqdn) if overridden_levels else None
         if levels is None:
             continue
         innermost_level = format_level_path(levels[-1:])
         if innermost_level in overridden_levels:
-            marks[row.node] = (*marks.get(row.node, ()), "overridden")
-    return marks
+            marks_by_node[row.node] = (*marks_by_node.get(row.node, ()), "overridden")
+    return marks_by_node
 
 
-def _contains_text(fields: Iterable[str | None], text: str | None) -> bool:
+def _any_field_contains(fields: Iterable[str | None], text: str | None) -> bool:
     return not text or any(text.casefold() in field.casefold() for field in fields if field)
 
 
-def _is_visible(data_source: str, visible_sources: Collection[str] | None) -> bool:
+def _is_source_visible(data_source: str, visible_sources: Collection[str] | None) -> bool:
     return visible_sources is None or data_source in visible_sources
 
 

@@ -62,16 +62,18 @@ class StatusHistory:
         return RunStore(self.database, self.clock)
 
     def get_addresses(
-        self, environment_id: int, get_client: Callable[[], ConfigDBClient] | None, stamp: object
+        self, environment_id: int, get_client: Callable[[], ConfigDBClient] | None, cache_stamp: object
     ) -> Addresses:
         """Return the mapping from nodes to ConfigDB levels that the environment's runs recorded.
 
-        Uses ``default_levels`` if none is recorded or ConfigDB is unavailable. ``stamp`` must change after a run.
+        Uses ``default_levels`` if none is recorded or ConfigDB is unavailable. ``cache_stamp`` must change after a run.
         """
         levels = self.default_levels
         if get_client is not None:
             with contextlib.suppress(ConfigDBSyncError):
                 return self.cache.get_or_compute(
-                    ("levels", environment_id), stamp, lambda: load_addresses(get_client(), environment_id, levels)
+                    ("levels", environment_id),
+                    cache_stamp,
+                    lambda: load_addresses(get_client(), environment_id, levels),
                 )
         return Addresses(environment_id, levels)

@@ -1,6 +1,6 @@
 """Reads the status from the state database, the tenant registry and ConfigDB.
 
-A ``scope`` is the ID of the tenant whose data may be shown, or None for operators, who see everything.
+A ``tenant_id`` limits a query to the data that this tenant may see. It is None for operators, who see everything.
 """
 
 from __future__ import annotations
@@ -66,17 +66,21 @@ class VersionChanges:
 
 
 def list_environments(
-    connection: Connection, scope: str | None, marker: int | None, limit: int, only_id: int | None = None
+    connection: Connection,
+    tenant_id: str | None,
+    marker: int | None,
+    limit: int,
+    only_environment_id: int | None = None,
 ) -> Page[EnvironmentHoldings]:
-    """Return a page of environments, ordered by ID. ``only_id`` restricts it to one environment."""
+    """Return a page of environments, ordered by ID. ``only_environment_id`` restricts it to one environment."""
     holdings_with_tenants = HOLDINGS.join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
     conditions = [IS_LIVE, TENANTS.c.deleted.is_(None)]
-    if scope is not None:
-        conditions.append(TENANTS.c.id == scope)
+    if tenant_id is not None:
+        conditions.append(TENANTS.c.id == tenant_id)
     if marker is not None:
         conditions.append(HOLDINGS.c.environment > marker)
-    if only_id is not None:
-        conditions.append(HOLDINGS.c.environment == only_id)
+    if only_environment_id is not None:
+        conditions.append(HOLDINGS.c.environment == only_environment_id)
     id_query = sa.select(HOLDINGS.c.environment).select_from(holdings_with_tenants).where(*conditions).distinct()
     page = build_page(list(connection.scalars(id_query.order_by(HOLDINGS.c.environment).limit(limit + 1))), limit, str)
     holding_query = (
@@ -85,19 +89,20 @@ def list_environments(
         .where(*conditions, HOLDINGS.c.environment.in_(page.items))
         .order_by(TENANTS.c.id)
     )
-    holdings: dict[int, dict[str, Holding]] = defaultdict(dict)
-    for tenant_id, *holding_columns in connection.execute(holding_query):
+    holdings_by_environment: dict[int, dict[str, Holding]] = defaultdict(dict)
+    for owner_id, *holding_columns in connection.execute(holding_query):
         holding = parse_holding(holding_columns)
-        holdings[holding.environment][tenant_id] = holding
+        holdings_by_environment[holding.environment][owner_id] = holding
     return Page(
-        [EnvironmentHoldings(environment_id, holdings[environment_id]) for environment_id in page.items], page.marker
+        [EnvironmentHoldings(environment_id, holdings_by_environment[environment_id]) for environment_id in page.items],
+        page.marker,
     )
 
 
-def read_owners(connection: Connection, environment_id: int, scope: str | None) -> dict[str, SourceOwner]:
+def read_owners(connection: Connection, environment_id: int, tenant_id: str | None) -> dict[str, SourceOwner]:
     """Return the owners of an environment's data sources, by data source name.
 
-    ``scope`` limits the result to one tenant. Without it, tenants that are marked for deletion are included.
+    ``tenant_id`` limits the result to one tenant. Without it, tenants that are marked for deletion are included.
     """
     query = (
         sa.select(TENANTS.c.id, RESOURCES)
@@ -106,30 +111,32 @@ def read_owners(connection: Connection, environment_id: int, scope: str | None) 
         .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
         .where(RESOURCES.c.environment == environment_id)
     )
-    if scope is not None:
-        query = query.where(TENANTS.c.id == scope)
-    owners = [SourceOwner(tenant_id, parse_resource(columns)) for tenant_id, *columns in connection.execute(query)]
+    if tenant_id is not None:
+        query = query.where(TENANTS.c.id == tenant_id)
+    owners = [SourceOwner(owner_id, parse_resource(columns)) for owner_id, *columns in connection.execute(query)]
     return {owner.resource.name: owner for owner in owners}
 
 
 def read_node_matrix(
-    history: StatusHistory, data_sources: Collection[str], environment_id: int, scope: str | None
+    history: StatusHistory, data_sources: Collection[str], environment_id: int, tenant_id: str | None
 ) -> tuple[SyncMatrix, object]:
     """Return the state of each node and data source, and a stamp that changes whenever the matrix may have changed.
 
     A tenant gets only ``data_sources`` and the nodes that have one of them. Operators also get unowned data sources.
     """
-    stamp = read_matrix_version(history.database, history.runs, environment_id)
-    names = tuple(sorted(data_sources))
+    cache_stamp = read_matrix_version(history.database, history.runs, environment_id)
+    source_names = tuple(sorted(data_sources))
     matrix = history.cache.get_or_compute(
-        ("matrix", environment_id, names, scope is None),
-        stamp,
-        lambda: read_matrix(history.database, history.runs, environment_id, names, include_recorded=scope is None),
+        ("matrix", environment_id, source_names, tenant_id is None),
+        cache_stamp,
+        lambda: read_matrix(
+            history.database, history.runs, environment_id, source_names, include_recorded=tenant_id is None
+        ),
     )
-    if scope is not None:
+    if tenant_id is not None:
         rows = (row for row in matrix.rows if any(state is not None for state in row.states))
         matrix = replace(matrix, rows=tuple(_redact_problems(row, data_sources) for row in rows))
-    return matrix, stamp
+    return matrix, cache_stamp
 
 
 def _redact_problems(row: NodeRow, data_sources: Collection[str]) -> NodeRow:
@@ -159,31 +166,33 @@ def list_version_changes(
     kind: str,
     *,
     masker: Masker,
-    before: int | None,
+    before_version: int | None,
     limit: int,
 ) -> Page[VersionChanges]:
-    """Return a page of a document's versions with their changes, newest first, starting below version ``before``.
+    """Return a page of a document's versions with their changes, newest first, starting below ``before_version``.
 
     Raises ``ConfigDBError`` or ``StateError``.
     """
     versions = [
-        version for version in provider.list_versions(address, kind) if before is None or version.number < before
+        version
+        for version in provider.list_versions(address, kind)
+        if before_version is None or version.number < before_version
     ]
     # One more version than the page holds is needed to compute the changes of the last one.
     contents = [provider.get_version(address, kind, version.number) for version in versions[: limit + 1]]
     page = build_page(versions, limit, lambda version: str(version.number))
-    entries = []
+    versions_with_changes = []
     for index, version in enumerate(page.items):
         has_previous = index + 1 < len(contents)
         if has_previous or version.number == 1:
             previous_content = contents[index + 1] if has_previous else {}
             changes = diff_documents(previous_content, contents[index], masker)
-            entries.append(
+            versions_with_changes.append(
                 VersionChanges(version, changes[:MAX_LISTED_CHANGES], max(0, len(changes) - MAX_LISTED_CHANGES))
             )
         else:
-            entries.append(VersionChanges(version, None))
-    return Page(entries, page.marker)
+            versions_with_changes.append(VersionChanges(version, None))
+    return Page(versions_with_changes, page.marker)
 
 
 @dataclass(frozen=True)
@@ -204,26 +213,26 @@ class EnvironmentRuns:
         if self.data_sources is None:
             return self.runs.list_recent(self.environment_id, limit, before)
         return self._restrict_to_visible_nodes(
-            self.runs.list_recent(self.environment_id, limit, before, nodes=self._visible_nodes)
+            self.runs.list_recent(self.environment_id, limit, before, nodes=self._visible_nodes_query)
         )
 
-    def get_visible_part(self, run: StoredRun) -> tuple[StoredRun, list[RunNode]] | None:
+    def get_run_with_visible_nodes(self, run: StoredRun) -> tuple[StoredRun, list[RunNode]] | None:
         """Return a run and its results for the visible nodes, or None if the run is not visible."""
-        nodes = self.runs.list_nodes(run.id)
+        node_results = self.runs.list_nodes(run.id)
         if self.data_sources is None:
-            return run, nodes
-        visible_ids = self.database.read(lambda connection: set(connection.scalars(self._visible_nodes)))
-        nodes = [node for node in nodes if node.node in visible_ids]
-        return (self._restrict_to_visible_nodes([run])[0], nodes) if nodes else None
+            return run, node_results
+        visible_ids = self.database.read(lambda connection: set(connection.scalars(self._visible_nodes_query)))
+        node_results = [node for node in node_results if node.node in visible_ids]
+        return (self._restrict_to_visible_nodes([run])[0], node_results) if node_results else None
 
     def count_failed_nodes(self, runs: Sequence[StoredRun]) -> dict[str, int]:
         """Return the number of visible nodes that failed, by run ID."""
         if self.data_sources is None:
             return self.runs.count_failed_nodes([run.id for run in runs])
-        return {run_id: counts[FAILED] for run_id, counts in self._count_outcomes(runs).items()}
+        return {run_id: counts[FAILED] for run_id, counts in self._count_node_outcomes(runs).items()}
 
     @property
-    def _visible_nodes(self) -> sa.Select[Any]:
+    def _visible_nodes_query(self) -> sa.Select[Any]:
         """A subquery for the IDs of the nodes that have a document or a problem in one of ``data_sources``."""
         names = sorted(self.data_sources or ())
         queries = [
@@ -234,20 +243,20 @@ class EnvironmentRuns:
 
     def _restrict_to_visible_nodes(self, runs: list[StoredRun]) -> list[StoredRun]:
         """Return copies of the runs whose node count and outcome cover only the visible nodes."""
-        counts = self._count_outcomes(runs)
+        outcome_counts = self._count_node_outcomes(runs)
 
         def compute_outcome(run: StoredRun) -> str:
             if run.outcome in _UNFINISHED_OUTCOMES:
                 return run.outcome
-            return (ExitCode.PARTIAL if counts[run.id][FAILED] else ExitCode.OK).name
+            return (ExitCode.PARTIAL if outcome_counts[run.id][FAILED] else ExitCode.OK).name
 
-        return [replace(run, nodes=counts[run.id].total(), outcome=compute_outcome(run)) for run in runs]
+        return [replace(run, nodes=outcome_counts[run.id].total(), outcome=compute_outcome(run)) for run in runs]
 
-    def _count_outcomes(self, runs: Sequence[StoredRun]) -> dict[str, Counter[str]]:
+    def _count_node_outcomes(self, runs: Sequence[StoredRun]) -> dict[str, Counter[str]]:
         """Return the number of visible nodes by run ID and outcome."""
         query = (
             sa.select(RUN_NODES.c.run, RUN_NODES.c.outcome, sa.func.count())
-            .where(RUN_NODES.c.run.in_([run.id for run in runs]), RUN_NODES.c.node.in_(self._visible_nodes))
+            .where(RUN_NODES.c.run.in_([run.id for run in runs]), RUN_NODES.c.node.in_(self._visible_nodes_query))
             .group_by(RUN_NODES.c.run, RUN_NODES.c.outcome)
         )
         counts: dict[str, Counter[str]] = {run.id: Counter() for run in runs}

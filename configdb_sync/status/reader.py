@@ -1,7 +1,7 @@
 """The status queries. The JSON routes return their results; the pages and the ``status`` command render them.
 
-The methods take validated queries and let domain errors propagate. ``scope`` is the ID of the tenant whose data may be
-shown, or None for operators.
+The methods take validated queries and let domain errors propagate. ``tenant_id`` limits a result to the data that this
+tenant may see, and is None for operators.
 """
 
 from __future__ import annotations
@@ -100,11 +100,13 @@ class StatusReader:
     def _findings(self) -> FindingStore:
         return FindingStore(self.history.database, self.clock)
 
-    def list_environments(self, query: NumberedPageQuery, scope: str | None = None) -> EnvironmentPage:
+    def list_environments(self, query: NumberedPageQuery, tenant_id: str | None = None) -> EnvironmentPage:
         """Return a page of environments with their last runs."""
         limit = self.limits.select_page_size(query.limit)
-        page = self.registry.read(lambda connection: queries.list_environments(connection, scope, query.marker, limit))
-        last_runs = self._read_last_runs([environment.environment_id for environment in page.items], scope)
+        page = self.registry.read(
+            lambda connection: queries.list_environments(connection, tenant_id, query.marker, limit)
+        )
+        last_runs = self._read_last_runs([environment.environment_id for environment in page.items], tenant_id)
         finding_counts = {
             environment_id: sum(count for count, _ in counts_by_kind.values())
             for environment_id, counts_by_kind in self._findings.count_open().items()
@@ -114,7 +116,7 @@ class StatusReader:
                 environment,
                 last_runs.get(environment.environment_id),
                 finding_counts.get(environment.environment_id, 0),
-                scope,
+                tenant_id,
             )
             for environment in page.items
         ]
@@ -122,87 +124,95 @@ class StatusReader:
             environments=environments, environments_next=build_next_url("/environments", page.marker, limit=limit)
         )
 
-    def get_matrix(self, scope: str | None, environment_id: int, query: MatrixQuery) -> MatrixResult:
+    def get_matrix(self, tenant_id: str | None, environment_id: int, query: MatrixQuery) -> MatrixResult:
         """Return the status of each node and data source. Without ``limit``, the largest allowed page is returned."""
         limits, cache = self.limits, self.history.cache
         limit = limits.select_page_size(query.limit, limits.max_page_size)
-        is_fresh = self._refresh_status(scope, environment_id)
-        owners = self.read_owners(environment_id, scope)
-        matrix, matrix_stamp = queries.read_node_matrix(self.history, owners, environment_id, scope)
-        if scope is None and not matrix.data_sources and matrix.latest_run is None:
+        is_fresh = self._poll_status_drivers(tenant_id, environment_id)
+        owners = self.read_owners(environment_id, tenant_id)
+        matrix, matrix_stamp = queries.read_node_matrix(self.history, owners, environment_id, tenant_id)
+        if tenant_id is None and not matrix.data_sources and matrix.latest_run is None:
             self._check_environment_exists(environment_id)
         get_client = None if self.documents is None else self.documents.get_client
         addresses = self.history.get_addresses(environment_id, get_client, matrix_stamp)
-        marks = self._compute_marks(environment_id, scope, owners, matrix.rows, addresses)
+        marks_by_node = self._compute_node_marks(environment_id, tenant_id, owners, matrix.rows, addresses)
 
-        def build_rows() -> tuple[list[MatrixRow], str | None]:
+        def build_page_rows() -> tuple[list[MatrixRow], str | None]:
             rows = sorted(
-                queries.filter_rows(matrix.rows, query.node, query.status), key=lambda row: _rank_node(row, marks)
+                queries.filter_rows(matrix.rows, query.node, query.status),
+                key=lambda row: _rank_node_by_urgency(row, marks_by_node),
             )
             page = _paginate(rows, query.marker, limit, lambda row: row.node)
-            return representations.build_matrix_rows(page.items, addresses, marks), page.marker
+            return representations.build_matrix_rows(page.items, addresses, marks_by_node), page.marker
 
         data_stamp = (matrix_stamp, tuple(owners))
         page_key = (addresses.levels, limit, query.node, query.status, query.marker)
-        page_stamp = (data_stamp, tuple(marks.items()))
-        nodes, marker = cache.get_or_compute(("nodes", environment_id, scope, page_key), page_stamp, build_rows)
+        page_stamp = (data_stamp, tuple(marks_by_node.items()))
+        nodes, next_marker = cache.get_or_compute(
+            ("nodes", environment_id, tenant_id, page_key), page_stamp, build_page_rows
+        )
         view = MatrixView(
             environment=environment_id,
             node_count=len(matrix.rows),
             document_counts=cache.get_or_compute(
-                ("counts", environment_id, scope), data_stamp, lambda: representations.count_documents(matrix.rows)
+                ("counts", environment_id, tenant_id), data_stamp, lambda: representations.count_documents(matrix.rows)
             ),
-            last_run=self._read_last_runs([environment_id], scope).get(environment_id),
+            last_run=self._read_last_runs([environment_id], tenant_id).get(environment_id),
             data_sources=[representations.build_matrix_column(name, owners.get(name)) for name in matrix.data_sources],
             nodes=nodes,
-            nodes_next=_build_next_url(f"{build_environment_url(scope, environment_id)}/matrix", query, marker),
+            nodes_next=_build_next_url(
+                f"{build_environment_url(tenant_id, environment_id)}/matrix", query, next_marker
+            ),
         )
         return MatrixResult(view, is_fresh, (page_stamp, page_key))
 
-    def list_runs(self, scope: str | None, environment_id: int, query: NumberedPageQuery) -> RunPage:
+    def list_runs(self, tenant_id: str | None, environment_id: int, query: NumberedPageQuery) -> RunPage:
         """Return a page of an environment's runs, newest first."""
         limit = self.limits.select_page_size(query.limit)
-        visible_runs = self._get_visible_runs(environment_id, scope)
+        visible_runs = self._get_visible_runs(environment_id, tenant_id)
         page = build_page(visible_runs.list_newest(limit + 1, query.marker), limit, lambda run: str(run.number))
-        if not page.items and scope is None:
+        if not page.items and tenant_id is None:
             self._check_environment_exists(environment_id)
         failure_counts = visible_runs.count_failed_nodes(page.items)
         return RunPage(
-            runs=[representations.build_run_item(run, failure_counts, scope) for run in page.items],
-            runs_next=_build_next_url(f"{build_environment_url(scope, environment_id)}/runs", query, page.marker),
+            runs=[representations.build_run_item(run, failure_counts, tenant_id) for run in page.items],
+            runs_next=_build_next_url(f"{build_environment_url(tenant_id, environment_id)}/runs", query, page.marker),
         )
 
-    def get_run(self, scope: str | None, environment_id: int, run_id: str) -> RunView:
+    def get_run(self, tenant_id: str | None, environment_id: int, run_id: str) -> RunView:
         """Return one run of an environment."""
-        visible_runs = self._get_visible_runs(environment_id, scope)
+        visible_runs = self._get_visible_runs(environment_id, tenant_id)
         stored_run = self._find_run(environment_id, run_id)
-        visible_part = None if stored_run is None else visible_runs.get_visible_part(stored_run)
-        if visible_part is None:
+        run_with_nodes = None if stored_run is None else visible_runs.get_run_with_visible_nodes(stored_run)
+        if run_with_nodes is None:
             raise StatusNotFoundError(f"run not found in environment {environment_id}")
-        run, nodes = visible_part
-        stored_report = self.history.runs.get_report(run_id) if scope is None else None
+        run, node_results = run_with_nodes
+        stored_report = self.history.runs.get_report(run_id) if tenant_id is None else None
         report = None if stored_report is None else ReportOutput.from_stored(stored_report["json"])
-        run_item = representations.build_run_item(run, visible_runs.count_failed_nodes([run]), scope)
+        run_item = representations.build_run_item(run, visible_runs.count_failed_nodes([run]), tenant_id)
         return representations.build_run_view(
-            run_item, nodes, report, load_fqdns(self.history.database, environment_id), scope
+            run_item, node_results, report, load_fqdns(self.history.database, environment_id), tenant_id
         )
 
-    def list_overrides(self, scope: str | None, environment_id: int, query: OverridesQuery) -> OverridePage:
+    def list_overrides(self, tenant_id: str | None, environment_id: int, query: OverridesQuery) -> OverridePage:
         """Return a page of an environment's rules and raw overrides with their states (U25, U27).
 
         This reads the documents of every node.
         """
-        owners = self.read_owners(environment_id, scope)
-        if scope is None and not owners:
+        owners = self.read_owners(environment_id, tenant_id)
+        if tenant_id is None and not owners:
             self._check_environment_exists(environment_id)
         statuses: Sequence[OverrideStatus] = ()
         if self.documents is not None:
             with contextlib.suppress(NotFoundError):
                 statuses = self.documents.list_overrides(
-                    environment_id, expiring=query.expiring or None, data_sources=None if scope is None else owners
+                    environment_id, expiring=query.expiring or None, data_sources=None if tenant_id is None else owners
                 )
         overrides = environment_lists.filter_overrides(
-            (environment_lists.build_override_item(status, owners, is_tenant=scope is not None) for status in statuses),
+            (
+                environment_lists.build_override_item(status, owners, is_tenant=tenant_id is not None)
+                for status in statuses
+            ),
             query,
         )
         limit = self.limits.select_page_size(query.limit)
@@ -212,19 +222,19 @@ class StatusReader:
             count=len(overrides),
             overrides=list(page.items),
             overrides_next=_build_next_url(
-                f"{build_environment_url(scope, environment_id)}/overrides", query, page.marker
+                f"{build_environment_url(tenant_id, environment_id)}/overrides", query, page.marker
             ),
         )
 
     def list_findings(
-        self, scope: str | None, environment_id: int, query: SearchQuery, since: datetime | None = None
+        self, tenant_id: str | None, environment_id: int, query: SearchQuery, since: datetime | None = None
     ) -> FindingPage:
         """Return a page of open findings, and those resolved since ``since`` or in the last seven days (U29)."""
-        owners = self.read_owners(environment_id, scope)
-        last_round = self._findings.read_rounds().get(environment_id) if scope is None else None
-        if scope is None and not owners and last_round is None:
+        owners = self.read_owners(environment_id, tenant_id)
+        last_round = self._findings.read_rounds().get(environment_id) if tenant_id is None else None
+        if tenant_id is None and not owners and last_round is None:
             self._check_environment_exists(environment_id)
-        visible_sources = None if scope is None else owners
+        visible_sources = None if tenant_id is None else owners
         changes = self._findings.read_changes(environment_id)
         findings = environment_lists.build_finding_items(
             self._findings.list_open(environment_id), visible_sources, changes
@@ -240,27 +250,27 @@ class StatusReader:
             last_round=None if last_round is None else representations.build_round_item(last_round),
             findings=list(page.items),
             findings_next=_build_next_url(
-                f"{build_environment_url(scope, environment_id)}/findings", query, page.marker
+                f"{build_environment_url(tenant_id, environment_id)}/findings", query, page.marker
             ),
             resolved=environment_lists.build_finding_items(resolved_findings, visible_sources, changes),
         )
 
     def lookup(self, environment_id: int, query: LookupQuery) -> LookupView:
         """Return the value that Puppet reads for a key on a node, and where it comes from (U24). For operators only."""
-        explanation = self.get_documents().explain(environment_id, query)
+        explanation = self.require_document_reader().explain(environment_id, query)
         return LookupView(**msgspec.structs.asdict(explanation), environment=environment_id, merge=query.merge.value)
 
     def get_layers(self, path: ResourcePath, resource: Resource, query: DataSourceQuery) -> LayersView:
         """Return a page of a data source's keys at a level, each with its value, override and effective value."""
-        address = self._resolve_document(resource, query)
-        client = self.get_documents().get_client()
+        address = self._resolve_document_address(resource, query)
+        client = self.require_document_reader().get_client()
         all_leaves = list_leaves(*read_levels(client, address.env, address.levels, address.definition))
         leaves = all_leaves
         if query.key:
             leaves = [leaf for leaf in leaves if query.key.casefold() in format_key(leaf.path).casefold()]
         limit = self.limits.select_page_size(query.limit, self.limits.max_page_size)
         page = _paginate(leaves, query.marker, limit, lambda leaf: environment_lists.format_marker(leaf.path))
-        masker = self.get_documents().load_masker(address.env, address.levels)
+        masker = self.require_document_reader().load_masker(address.env, address.levels)
         return LayersView(
             **msgspec.structs.asdict(build_data_source_view(path.tenant, resource)),
             level=dict(address.levels),
@@ -272,56 +282,57 @@ class StatusReader:
 
     def get_history(self, path: ResourcePath, resource: Resource, query: DataSourceQuery) -> HistoryView:
         """Return a page of the versions of a data source's overrides or values at a level."""
-        address = self._resolve_document(resource, query)
+        address = self._resolve_document_address(resource, query)
         kind = query.kind or OVERRIDES
         if query.marker is not None and not _VERSION_NUMBER.fullmatch(query.marker):
             raise SettingsError(
-                "the marker of a history must be a version number", hint="omit `marker` to start at the newest version"
+                "the 'marker' parameter of a version history must be a version number",
+                hint="omit `marker` to start at the newest version",
             )
         page = queries.list_version_changes(
-            self.get_documents().get_history_provider(),
+            self.require_document_reader().get_history_provider(),
             address,
             kind,
-            masker=self.get_documents().load_masker(address.env, address.levels),
-            before=None if query.marker is None else int(query.marker),
+            masker=self.require_document_reader().load_masker(address.env, address.levels),
+            before_version=None if query.marker is None else int(query.marker),
             limit=self.limits.select_page_size(query.limit, _VERSIONS_PER_PAGE),
         )
         return HistoryView(
             **msgspec.structs.asdict(build_data_source_view(path.tenant, resource)),
             level=dict(address.levels),
             kind=kind,
-            versions=[representations.build_version_item(entry) for entry in page.items],
+            versions=[representations.build_version_item(version) for version in page.items],
             versions_next=_build_next_url(build_url(path), query, page.marker),
         )
 
-    def read_owners(self, environment_id: int, scope: str | None) -> dict[str, SourceOwner]:
+    def read_owners(self, environment_id: int, tenant_id: str | None) -> dict[str, SourceOwner]:
         """Return the owners of an environment's data sources, by data source name."""
-        return self.registry.read(lambda connection: queries.read_owners(connection, environment_id, scope))
+        return self.registry.read(lambda connection: queries.read_owners(connection, environment_id, tenant_id))
 
-    def get_documents(self) -> DocumentReader:
+    def require_document_reader(self) -> DocumentReader:
         """Return ``documents``. Raises ``StatusNotFoundError`` if there is no connection to ConfigDB."""
         if self.documents is None:
             raise StatusNotFoundError("this service is not connected to ConfigDB")
         return self.documents
 
-    def _resolve_document(self, resource: Resource, query: DataSourceQuery) -> DocumentAddress:
+    def _resolve_document_address(self, resource: Resource, query: DataSourceQuery) -> DocumentAddress:
         if query.level is None:
             raise SettingsError(
-                "the parameter show requires a level, such as level=nodes=46, or level= for the root",
+                "the 'level' parameter is missing; add 'level=nodes=46' for node 46, or an empty 'level=' for the root",
                 hint="pass `level`",
             )
-        return self.get_documents().resolve(build_document_address(resource, parse_level(query.level)))
+        return self.require_document_reader().resolve(build_document_address(resource, parse_level(query.level)))
 
-    def _compute_marks(
+    def _compute_node_marks(
         self,
         environment_id: int,
-        scope: str | None,
-        owners: Collection[str],
+        tenant_id: str | None,
+        owned_sources: Collection[str],
         rows: Iterable[NodeRow],
         addresses: Addresses,
     ) -> dict[str, tuple[NodeMark, ...]]:
-        """Return the labels "drifted" and "overridden" by node ID. ``owners`` names the owned data sources."""
-        visible_sources = None if scope is None else owners
+        """Return the labels "drifted" and "overridden" by node ID. ``owned_sources`` names the owned data sources."""
+        visible_sources = None if tenant_id is None else owned_sources
 
         def fetch_overridden_levels() -> frozenset[str]:
             if self.documents is not None:
@@ -331,36 +342,37 @@ class StatusReader:
             return frozenset()
 
         # The stamp changes every few seconds, which makes the cache entry expire.
-        stamp = (self.clock.monotonic() // _OVERRIDE_CACHE_SECONDS, tuple(owners))
-        levels = self.history.cache.get_or_compute(
-            ("overridden", environment_id, scope), stamp, fetch_overridden_levels
+        cache_stamp = (self.clock.monotonic() // _OVERRIDE_CACHE_SECONDS, tuple(owned_sources))
+        overridden_levels = self.history.cache.get_or_compute(
+            ("overridden", environment_id, tenant_id), cache_stamp, fetch_overridden_levels
         )
         open_findings = self._findings.list_open(environment_id)
-        return environment_lists.compute_node_marks(rows, open_findings, levels, addresses, visible_sources)
+        return environment_lists.compute_node_marks(rows, open_findings, overridden_levels, addresses, visible_sources)
 
-    def _refresh_status(self, scope: str | None, environment_id: int) -> bool:
+    def _poll_status_drivers(self, tenant_id: str | None, environment_id: int) -> bool:
         """Ask the status drivers about the environment, and return whether all of them responded."""
         if self.drivers is None:
             return True
-        tenants = self._list_tenants(environment_id) if scope is None else [scope]
+        owner_ids = self._list_owner_ids(environment_id) if tenant_id is None else [tenant_id]
         # Build a list, so that all() cannot stop before every tenant has been refreshed.
-        refresh_results = [self.drivers.refresh(ResourcePath(tenant, environment_id)) for tenant in tenants]
+        refresh_results = [self.drivers.refresh(ResourcePath(owner_id, environment_id)) for owner_id in owner_ids]
         return all(refresh_results)
 
-    def _list_tenants(self, environment_id: int) -> list[str]:
+    def _list_owner_ids(self, environment_id: int) -> list[str]:
+        """Return the IDs of the tenants that own a share of an environment."""
         page = self.registry.read(
             lambda connection: queries.list_environments(
-                connection, scope=None, marker=None, limit=1, only_id=environment_id
+                connection, tenant_id=None, marker=None, limit=1, only_environment_id=environment_id
             )
         )
-        return [tenant for environment in page.items for tenant in environment.holdings]
+        return [owner_id for environment in page.items for owner_id in environment.holdings]
 
     def _check_environment_exists(self, environment_id: int) -> None:
-        if not self._list_tenants(environment_id):
+        if not self._list_owner_ids(environment_id):
             raise StatusNotFoundError(f"environment {environment_id} not found")
 
-    def _get_visible_runs(self, environment_id: int, scope: str | None) -> EnvironmentRuns:
-        visible_sources = None if scope is None else self.read_owners(environment_id, scope)
+    def _get_visible_runs(self, environment_id: int, tenant_id: str | None) -> EnvironmentRuns:
+        visible_sources = None if tenant_id is None else self.read_owners(environment_id, tenant_id)
         return EnvironmentRuns(self.history.runs, self.history.database, environment_id, visible_sources)
 
     def _find_run(self, environment_id: int, run_id: str) -> StoredRun | None:
@@ -373,27 +385,27 @@ class StatusReader:
             return None
         return run if run.environment == environment_id else None
 
-    def _read_last_runs(self, environment_ids: list[int], scope: str | None) -> dict[int, RunItem]:
+    def _read_last_runs(self, environment_ids: list[int], tenant_id: str | None) -> dict[int, RunItem]:
         """Return the last visible run of each environment that has one."""
-        if scope is None:
+        if tenant_id is None:
             runs = list(self.history.runs.get_latest_by_environment(environment_ids).values())
             failure_counts = self.history.runs.count_failed_nodes([run.id for run in runs])
         else:
             runs, failure_counts = [], {}
             for environment_id in environment_ids:
-                visible_runs = self._get_visible_runs(environment_id, scope)
+                visible_runs = self._get_visible_runs(environment_id, tenant_id)
                 newest_runs = visible_runs.list_newest(1)
                 runs += newest_runs
                 failure_counts |= visible_runs.count_failed_nodes(newest_runs)
-        return {run.environment: representations.build_run_item(run, failure_counts, scope) for run in runs}
+        return {run.environment: representations.build_run_item(run, failure_counts, tenant_id) for run in runs}
 
 
-def _rank_node(row: NodeRow, marks: Mapping[str, Collection[str]]) -> int:
+def _rank_node_by_urgency(row: NodeRow, marks_by_node: Mapping[str, Collection[str]]) -> int:
     """Return a sort key that puts failed nodes first, then drifted ones, then overridden ones."""
     if row.failed or row.problems or SyncState.ERROR in row.states:
         return 0
-    if row.node in marks:
-        return 1 if "drifted" in marks[row.node] else 2
+    if row.node in marks_by_node:
+        return 1 if "drifted" in marks_by_node[row.node] else 2
     return 3
 
 

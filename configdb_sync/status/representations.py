@@ -1,7 +1,7 @@
 """The response bodies of the status API, which the HTML pages render too.
 
-``scope`` is a tenant ID, or None for operators. Fields that default to ``UNSET`` are shown only to operators, unless
-their class says otherwise.
+``tenant_id`` names the tenant that a body is built for, and is None for operators. Fields that default to ``UNSET`` are
+shown only to operators, unless their class says otherwise.
 """
 
 from __future__ import annotations
@@ -285,17 +285,19 @@ class HistoryView(DataSourceView, kw_only=True):
     versions_next: str | None
 
 
-def build_environment_url(scope: str | None, environment_id: int) -> str:
+def build_environment_url(tenant_id: str | None, environment_id: int) -> str:
     """Return the base URL of an environment's status resources, for operators or for a tenant."""
-    return f"/environments/{environment_id}" if scope is None else build_url(ResourcePath(scope, environment_id))
+    return (
+        f"/environments/{environment_id}" if tenant_id is None else build_url(ResourcePath(tenant_id, environment_id))
+    )
 
 
 def build_environment_status(
-    environment: EnvironmentHoldings, last_run: RunItem | None, finding_count: int, scope: str | None
+    environment: EnvironmentHoldings, last_run: RunItem | None, finding_count: int, tenant_id: str | None
 ) -> EnvironmentStatus:
     """Return the status of an environment."""
     environment_id, counts = environment.environment_id, environment.counts
-    url = build_environment_url(scope, environment_id)
+    url = build_environment_url(tenant_id, environment_id)
     return EnvironmentStatus(
         environment=environment_id,
         status=format_status(counts.status),
@@ -303,23 +305,23 @@ def build_environment_status(
         data_source_count=counts.size,
         tenants=[
             TenantShare(
-                tenant=tenant,
+                tenant=owner_id,
                 home=holding.home,
                 data_source_count=holding.counts.size,
                 status=format_status(holding.status),
-                links=SelfLink(self=build_environment_url(tenant, environment_id)),
+                links=SelfLink(self=build_environment_url(owner_id, environment_id)),
             )
-            for tenant, holding in environment.holdings.items()
+            for owner_id, holding in environment.holdings.items()
         ],
         last_run=last_run,
         links=EnvironmentLinks(
             matrix=f"{url}/matrix", runs=f"{url}/runs", overrides=f"{url}/overrides", findings=f"{url}/findings"
         ),
-        finding_count=finding_count if scope is None else UNSET,
+        finding_count=finding_count if tenant_id is None else UNSET,
     )
 
 
-def build_run_item(run: StoredRun, failure_counts: Mapping[str, int], scope: str | None) -> RunItem:
+def build_run_item(run: StoredRun, failure_counts: Mapping[str, int], tenant_id: str | None) -> RunItem:
     """Return the summary of a run. ``failure_counts`` has the number of failed nodes by run ID."""
     tenant_item = RunItem(
         id=run.id,
@@ -332,9 +334,9 @@ def build_run_item(run: StoredRun, failure_counts: Mapping[str, int], scope: str
         outcome=run.outcome,
         node_count=run.nodes,
         failed_node_count=failure_counts.get(run.id, 0),
-        links=SelfLink(self=f"{build_environment_url(scope, run.environment)}/runs/{run.id}"),
+        links=SelfLink(self=f"{build_environment_url(tenant_id, run.environment)}/runs/{run.id}"),
     )
-    if scope is not None:
+    if tenant_id is not None:
         return tenant_item
     return msgspec.structs.replace(
         tenant_item,
@@ -352,25 +354,25 @@ def build_run_item(run: StoredRun, failure_counts: Mapping[str, int], scope: str
 
 def build_run_view(
     run: RunItem,
-    nodes: Sequence[RunNode],
+    node_results: Sequence[RunNode],
     report: ReportOutput | None,
-    fqdns: Mapping[str, Sequence[str]],
-    scope: str | None,
+    fqdns_by_node: Mapping[str, Sequence[str]],
+    tenant_id: str | None,
 ) -> RunView:
-    """Return a run with its result on each node. ``fqdns`` has the known names of each node."""
+    """Return a run with its result on each node. ``fqdns_by_node`` has the known names of each node."""
     node_items = [
         RunNodeItem(
             node=node.node,
-            fqdn=next(iter(fqdns.get(node.node, ())), None),
+            fqdn=next(iter(fqdns_by_node.get(node.node, ())), None),
             outcome=node.outcome,
-            uploads=node.uploads if scope is None else UNSET,
-            writes=node.writes if scope is None else UNSET,
-            problem_count=node.problems if scope is None else UNSET,
+            uploads=node.uploads if tenant_id is None else UNSET,
+            writes=node.writes if tenant_id is None else UNSET,
+            problem_count=node.problems if tenant_id is None else UNSET,
         )
-        for node in nodes
+        for node in node_results
     ]
     tenant_view = RunView(**msgspec.structs.asdict(run), nodes=node_items)
-    if scope is not None:
+    if tenant_id is not None:
         return tenant_view
     node_reports = report.nodes if report else []
     return msgspec.structs.replace(
@@ -401,7 +403,7 @@ def build_matrix_column(name: str, owner: SourceOwner | None) -> MatrixColumn:
 
 
 def build_matrix_rows(
-    rows: Sequence[NodeRow], addresses: Addresses, marks: Mapping[str, tuple[NodeMark, ...]]
+    rows: Sequence[NodeRow], addresses: Addresses, marks_by_node: Mapping[str, tuple[NodeMark, ...]]
 ) -> list[MatrixRow]:
     """Return nodes as rows of the matrix."""
 
@@ -422,7 +424,7 @@ def build_matrix_rows(
             run=row.run,
             run_started_at=row.time,
             run_failed=row.failed,
-            marks=marks.get(row.node, ()),
+            marks=marks_by_node.get(row.node, ()),
             problems=[
                 NodeProblemItem(data_source=problem.data_source, message=problem.message) for problem in row.problems
             ],
@@ -464,19 +466,20 @@ def build_leaf_item(leaf: Leaf, masker: Masker) -> LeafItem:
     )
 
 
-def build_version_item(entry: VersionChanges) -> VersionItem:
+def build_version_item(version_changes: VersionChanges) -> VersionItem:
     """Return the representation of a version."""
     changes = None
-    if entry.changes is not None:
+    if version_changes.changes is not None:
         changes = [
-            KeyChangeItem(key=list(change.path), before=change.before, after=change.after) for change in entry.changes
+            KeyChangeItem(key=list(change.path), before=change.before, after=change.after)
+            for change in version_changes.changes
         ]
     return VersionItem(
-        version=entry.version.number,
-        time=datetime.fromisoformat(entry.version.time),
-        author=entry.version.author,
-        run=entry.version.run,
-        comment=entry.version.comment,
+        version=version_changes.version.number,
+        time=datetime.fromisoformat(version_changes.version.time),
+        author=version_changes.version.author,
+        run=version_changes.version.run,
+        comment=version_changes.version.comment,
         changes=changes,
-        omitted_change_count=entry.omitted_count,
+        omitted_change_count=version_changes.omitted_count,
     )

@@ -54,10 +54,10 @@ def build_error_response(error: HTTPError, request_id: str) -> ApiResponse:
     details = ErrorDetails(
         code=error.status, title=HTTPStatus(error.status).phrase, message=error.message, request_id=request_id
     )
-    return _finalize_response(respond(ErrorBody(error=details), error.status, error.headers), request_id)
+    return _set_request_id_and_reason_phrase(respond(ErrorBody(error=details), error.status, error.headers), request_id)
 
 
-def _finalize_response(response: ApiResponse, request_id: str) -> ApiResponse:
+def _set_request_id_and_reason_phrase(response: ApiResponse, request_id: str) -> ApiResponse:
     response.headers["X-Openstack-Request-Id"] = request_id
     # Werkzeug would write the reason phrase in capitals.
     response.status = f"{response.status_code} {HTTPStatus(response.status_code).phrase}"
@@ -83,25 +83,27 @@ class TenantsApplication:
         """Handle one request."""
         logged_request = LoggedRequest(generate_request_id())
         started_at = self.context.clock.monotonic()
-        token = CURRENT_REQUEST.set(logged_request)
+        context_token = CURRENT_REQUEST.set(logged_request)
         try:
             if self.behind_proxy:
                 environ["REMOTE_ADDR"] = get_client_address(environ, behind_proxy=True)
-            response, match = self._handle(environ, logged_request)
-            _finalize_response(response, logged_request.request_id)
+            response, match = self._respond_to_request(environ, logged_request)
+            _set_request_id_and_reason_phrase(response, logged_request.request_id)
             if response.status_code >= 400 and environ["REQUEST_METHOD"] != "GET":
                 discard_body(environ, 2 * self.context.limits.max_body_bytes)
-            seconds = self.context.clock.monotonic() - started_at
-            self._record_usage(environ["REQUEST_METHOD"], match, response, logged_request.request_id, seconds)
+            elapsed_seconds = self.context.clock.monotonic() - started_at
+            self._record_usage(environ["REQUEST_METHOD"], match, response, logged_request.request_id, elapsed_seconds)
             return response(environ, start_response)
         finally:
-            CURRENT_REQUEST.reset(token)
+            CURRENT_REQUEST.reset(context_token)
 
     def close(self) -> None:
         """Release the database connections."""
         self.context.registry.close()
 
-    def _handle(self, environ: WSGIEnvironment, logged_request: LoggedRequest) -> tuple[ApiResponse, Match | None]:
+    def _respond_to_request(
+        self, environ: WSGIEnvironment, logged_request: LoggedRequest
+    ) -> tuple[ApiResponse, Match | None]:
         """Return the response and the URL's match, which is None if no route matched. Errors become responses."""
         match, is_page = None, False
         try:
@@ -125,8 +127,8 @@ class TenantsApplication:
         """Authenticate, authorize and validate a request, then call its handler."""
         route = self._select_route(match, environ["REQUEST_METHOD"])
         caller = _ANONYMOUS if route.rules is None else self._authenticate(environ, route, match, target)
-        parse = pages.parse_form_query if route.is_page else parse_query
-        parameters = parse(target.query, frozenset(route.query.__struct_fields__))
+        parse_parameters = pages.parse_form_query if route.is_page else parse_query
+        parameters = parse_parameters(target.query, frozenset(route.query.__struct_fields__))
         caller = self._authorize(caller, route, match, parameters)
         query = convert_query(parameters, route.query)
         conditions = read_preconditions(environ) if route.is_conditional else Preconditions()
@@ -162,10 +164,10 @@ class TenantsApplication:
         else:
             caller = self.access.authenticate(environ, match.resource)
         if self.buckets is not None:
-            self.buckets.take(self._get_bucket_name(caller))
+            self.buckets.take(self._get_rate_limit_key(caller))
         return caller
 
-    def _get_bucket_name(self, caller: Caller) -> str:
+    def _get_rate_limit_key(self, caller: Caller) -> str:
         """Return the key of the rate limit. On the public endpoint, all users of a tenant share it."""
         if not self.public:
             return caller.name
@@ -176,18 +178,18 @@ class TenantsApplication:
         rule = route.select_rule(parameter_names, public=self.public)
         if rule is None:
             return caller
-        is_owner = match.tenant is not None and self._is_owner(caller, match.tenant, rule)
+        is_owner = match.tenant is not None and self._is_user_of_tenant(caller, match.tenant, rule)
         if not self.policy.is_allowed(rule, caller, is_owner=is_owner):
             if self.public:
                 # The same message whether or not the tenant exists.
-                raise http_error(403, "this token does not give access to this tenant's resource")
-            raise http_error(403, f"the policy rule {rule} does not allow this user to make this request")
+                raise http_error(403, "this token does not give access to the requested tenant")
+            raise http_error(403, f"the policy rule {rule!r} does not allow this user to make this request")
         is_operator = not self.public and self.policy.is_allowed(OPERATOR_RULE, caller, is_owner=is_owner)
         if route.is_page and match.tenant is None and not is_operator:
             raise http_error(404, NOT_FOUND_MESSAGE)  # These pages show all tenants.
         return caller if caller.admin is is_operator else replace(caller, admin=is_operator)
 
-    def _is_owner(self, caller: Caller, tenant_id: str, rule: str) -> bool:
+    def _is_user_of_tenant(self, caller: Caller, tenant_id: str, rule: str) -> bool:
         """Return whether the caller is a user of the tenant. Queries the registry only if ``rule`` needs it."""
         if caller.tenant is not None:
             return caller.tenant == tenant_id

@@ -71,6 +71,6 @@ class ServiceContext:
         if self.worker is not None:
             self.worker.wake()
 
-    def refresh(self, path: ResourcePath) -> bool:
+    def refresh_status(self, path: ResourcePath) -> bool:
         """Update the stored status of a path. Return False if it may be stale because a driver failed."""
         return self.drivers is None or self.drivers.refresh(path)

@@ -12,10 +12,10 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.common.jsonvalues import Document, hash_document
 from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.errors import UnavailableError
-from configdb_sync.tenant_service.handlers import describe_change, refresh_status
+from configdb_sync.tenant_service.handlers import build_request_change_info, refresh_status
 from configdb_sync.tenant_service.messages import encode_body, read_json, respond, respond_conditionally
 from configdb_sync.tenant_service.parameters import LevelQuery
-from configdb_sync.tenant_service.representations import EffectiveView, build_state_headers, compute_row_etag
+from configdb_sync.tenant_service.representations import EffectiveView, build_metadata_headers, compute_row_etag
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenant_service.status_page import handlers as status_handlers
 from configdb_sync.tenants.ownership import MAX_AUDITED_NAMES
@@ -34,37 +34,37 @@ def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:
     if query.show is not None:
         return status_handlers.show_document(request)
     if (query.kind, query.key, query.marker) != (None, None, None):
-        raise http_error(400, "the parameters kind, key and marker require show=layers or show=history")
+        raise http_error(400, "'kind', 'key' and 'marker' are only allowed with 'show=layers' or 'show=history'")
     if query.level is not None and context.documents is not None:
-        return _show_effective(request, context.documents, query.level)
+        return _show_effective_data(request, context.documents, query.level)
     is_fresh = refresh_status(request, query.fields)
     resource = context.registry.get_data_source(path)
     etag = compute_row_etag(path.tenant, resource)
     return respond_conditionally(
         request,
         etag,
-        build_state_headers(path.tenant, resource, etag),
+        build_metadata_headers(path.tenant, resource, etag),
         lambda: encode_body(build_data_source_view(path.tenant, resource), query.fields),
         is_fresh=is_fresh,
     )
 
 
-def _show_effective(request: Request[DataSourceQuery], documents: ServiceApi, level: str) -> ApiResponse:
+def _show_effective_data(request: Request[DataSourceQuery], documents: ServiceApi, level: str) -> ApiResponse:
     """Show a data source with its effective data at a level, or without the data (203) if ConfigDB is unavailable."""
     tenant_id, levels = request.resource.tenant, parse_level(level)
     resource = request.context.registry.get_data_source(request.resource)
     data_source_fields = msgspec.structs.asdict(build_data_source_view(tenant_id, resource))
     try:
         address = documents.resolve(build_document_address(resource, levels))
-        effective = documents.read_effective(address)
+        effective_data = documents.read_effective(address)
     except UnavailableError:
         # Respond with the last known status. The service keeps no documents, so it never shows stale values (T2).
-        headers = build_state_headers(tenant_id, resource, compute_row_etag(tenant_id, resource))
+        headers = build_metadata_headers(tenant_id, resource, compute_row_etag(tenant_id, resource))
         return respond(EffectiveView(**data_source_fields, level=dict(levels)), 203, headers)
-    view = EffectiveView(**data_source_fields, level=dict(address.levels), effective=dict(effective))
-    etag = _compute_effective_etag(tenant_id, resource, address, effective)
+    view = EffectiveView(**data_source_fields, level=dict(address.levels), effective=dict(effective_data))
+    etag = _compute_effective_etag(tenant_id, resource, address, effective_data)
     return respond_conditionally(
-        request, etag, build_state_headers(tenant_id, resource, etag), lambda: encode_body(view)
+        request, etag, build_metadata_headers(tenant_id, resource, etag), lambda: encode_body(view)
     )
 
 
@@ -79,19 +79,21 @@ def put_overrides(request: Request[LevelQuery]) -> ApiResponse:
     resource = context.registry.get_data_source(path)
     address = context.documents.resolve(build_document_address(resource, levels))
 
-    def check_preconditions(effective: Document) -> None:
-        request.conditions.check(_compute_effective_etag(path.tenant, resource, address, effective))
+    def check_preconditions(effective_data: Document) -> None:
+        request.conditions.check(_compute_effective_etag(path.tenant, resource, address, effective_data))
 
     context.documents.put_overrides(
         address, overrides, author=request.caller.name, run=request.id, check=check_preconditions
     )
-    details = {"level": dict(address.levels), "keys": sorted(overrides)[:MAX_AUDITED_NAMES]}
+    audit_details = {"level": dict(address.levels), "keys": sorted(overrides)[:MAX_AUDITED_NAMES]}
     context.registry.write(
-        describe_change(request),
-        lambda transaction: transaction.audit(path.tenant, path.relative, "override", **details),
+        build_request_change_info(request),
+        lambda transaction: transaction.add_audit_entry(path.tenant, path.relative, "override", **audit_details),
     )
     return ApiResponse(204)
 
 
-def _compute_effective_etag(tenant_id: str, resource: Resource, address: DocumentAddress, effective: Document) -> str:
-    return compute_etag(compute_row_etag(tenant_id, resource), *address.levels, hash_document(effective))
+def _compute_effective_etag(
+    tenant_id: str, resource: Resource, address: DocumentAddress, effective_data: Document
+) -> str:
+    return compute_etag(compute_row_etag(tenant_id, resource), *address.levels, hash_document(effective_data))

@@ -28,13 +28,13 @@ from configdb_sync.tenant_service.representations import (
     Health,
     TenantBody,
     TenantPage,
-    build_state_headers,
+    build_metadata_headers,
     compute_row_etag,
 )
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenants.errors import MoveUnsupportedError
 from configdb_sync.tenants.moves import MovePreview
-from configdb_sync.tenants.outbox_worker import check_movable
+from configdb_sync.tenants.outbox_worker import check_move_support
 from configdb_sync.tenants.parameters import NumberedPageQuery, PageQuery, Query, ShowQuery
 from configdb_sync.tenants.rows import ChangeInfo, Tenant, read_microseconds
 from configdb_sync.tenants.status import format_status
@@ -47,7 +47,7 @@ _STATUS_FIELDS = frozenset({"status", "status_details"})
 _NO_STORE = ("Cache-Control", "no-store, no-transform")
 
 
-def describe_change(request: Request[Any]) -> ChangeInfo:
+def build_request_change_info(request: Request[Any]) -> ChangeInfo:
     """Return the audit information for the changes that a request makes."""
     origin = str(request.environ.get("REMOTE_ADDR") or "")
     return ChangeInfo(request.caller.name, origin, request.id, read_microseconds(request.context.clock))
@@ -57,7 +57,7 @@ def refresh_status(request: Request[Any], fields: str | None) -> bool:
     """Poll the status drivers, unless ``fields`` omits the status (S6). Return False if the status may be stale."""
     if fields is not None and _STATUS_FIELDS.isdisjoint(fields.split(",")):
         return True
-    return request.context.refresh(request.resource)
+    return request.context.refresh_status(request.resource)
 
 
 def read_tenant_page(request: Request[TenantListQuery]) -> TenantPage:
@@ -83,7 +83,7 @@ def show_tenant(request: Request[ShowQuery]) -> ApiResponse:
     return respond_conditionally(
         request,
         etag,
-        build_state_headers(tenant.id, tenant, etag),
+        build_metadata_headers(tenant.id, tenant, etag),
         lambda: encode_body(representations.build_tenant_view(tenant, holdings, limit), query.fields),
         is_fresh=is_fresh,
     )
@@ -95,14 +95,16 @@ def put_tenant(request: Request[Query]) -> ApiResponse:
     body = _read_tenant_body(request)
 
     def check_preconditions(tenant: Tenant | None) -> None:
-        _check_conditions(request.conditions, tenant)
+        _check_tenant_preconditions(request.conditions, tenant)
         if body is not None:
             _check_status_unchanged(body, tenant)
 
     metadata = None if body is None else body.metadata
-    tenant, is_new = registry.put(describe_change(request), request.resource.tenant, metadata, check_preconditions)
+    tenant, is_new = registry.put(
+        build_request_change_info(request), request.resource.tenant, metadata, check_preconditions
+    )
     view = representations.build_tenant_view(tenant, registry.list_holdings(tenant.number, None, limit), limit)
-    headers = build_state_headers(tenant.id, tenant, compute_row_etag(tenant.id, tenant))
+    headers = build_metadata_headers(tenant.id, tenant, compute_row_etag(tenant.id, tenant))
     if is_new:
         return respond(view, 201, (*headers, ("Location", build_url(request.resource))))
     return respond(view, 202, headers)
@@ -122,11 +124,11 @@ def _read_tenant_body(request: Request[Query]) -> TenantBody | None:
     except UnicodeError:
         raise http_error(400, "the body contains an unpaired surrogate") from None
     if body.id not in (UNSET, request.resource.tenant):
-        raise http_error(400, f"the id {quote_value(body.id)} in the body does not match the URL")
+        raise http_error(400, f"the body's 'id' is {quote_value(body.id)}, which differs from the tenant ID in the URL")
     return body
 
 
-def _check_conditions(conditions: Preconditions, tenant: Tenant | None) -> None:
+def _check_tenant_preconditions(conditions: Preconditions, tenant: Tenant | None) -> None:
     if tenant is None:
         conditions.check()
     else:
@@ -137,17 +139,17 @@ def _check_status_unchanged(body: TenantBody, tenant: Tenant | None) -> None:
     """Reject a body that tries to change the status, which only the service sets (S4)."""
     status, details = (None, None) if tenant is None else (format_status(tenant.status), tenant.details)
     if body.status not in (UNSET, status) or body.status_details not in (UNSET, details):
-        raise http_error(400, "status and status_details are read-only; omit them or send their current values")
+        raise http_error(400, "'status' and 'status_details' are read-only; omit them or send their current values")
 
 
 def delete_tenant(request: Request[Query]) -> ApiResponse:
     """Mark a tenant for deletion (T5)."""
     reject_body(request)
     request.context.registry.mark_deleted(
-        describe_change(request),
+        build_request_change_info(request),
         request.resource.tenant,
         request.context.limits.retention,
-        lambda tenant: _check_conditions(request.conditions, tenant),
+        lambda tenant: _check_tenant_preconditions(request.conditions, tenant),
     )
     request.context.wake_worker()
     return ApiResponse(204)
@@ -156,7 +158,7 @@ def delete_tenant(request: Request[Query]) -> ApiResponse:
 def recover_tenant(request: Request[Query]) -> ApiResponse:
     """Recover a tenant that is marked for deletion (T6)."""
     reject_body(request)
-    request.context.registry.recover(describe_change(request), request.resource.tenant)
+    request.context.registry.recover(build_request_change_info(request), request.resource.tenant)
     return ApiResponse(204)
 
 
@@ -181,7 +183,7 @@ def show_environment(request: Request[ShowQuery]) -> ApiResponse:
         return encode_body(view, request.query.fields)
 
     etag = compute_row_etag(path.tenant, holding)
-    headers = build_state_headers(path.tenant, holding, etag)
+    headers = build_metadata_headers(path.tenant, holding, etag)
     return respond_conditionally(request, etag, headers, build_body, is_fresh=is_fresh)
 
 
@@ -203,7 +205,7 @@ def list_data_sources(request: Request[PageQuery]) -> ApiResponse:
     return respond(representations.build_data_source_list(request.resource, page, limit))
 
 
-def show_move(request: Request[MoveQuery]) -> ApiResponse:
+def show_move_preview(request: Request[MoveQuery]) -> ApiResponse:
     """Show the stored state that a move would affect, as JSON or XML (T10)."""
     action = representations.build_move_action(
         request.context.registry.preview_move(request.resource, request.query.dest)
@@ -217,13 +219,13 @@ def show_move(request: Request[MoveQuery]) -> ApiResponse:
     return respond_conditionally(request, etag, headers, lambda: body, content_type=content_type)
 
 
-def move(request: Request[MoveQuery]) -> ApiResponse:
+def move_resources(request: Request[MoveQuery]) -> ApiResponse:
     """Move resources to another tenant, and redirect to their new URL (T7, T8, T11)."""
     context, destination = request.context, request.query.dest
     reject_body(request)
     if context.client is not None:
         try:
-            check_movable(context.client())
+            check_move_support(context.client())
         except MoveUnsupportedError:
             raise
         except ConfigDBSyncError as error:
@@ -233,12 +235,15 @@ def move(request: Request[MoveQuery]) -> ApiResponse:
     def check_preconditions(preview: MovePreview) -> None:
         # The client's ETag may be that of the JSON preview or of the XML preview.
         action = representations.build_move_action(preview)
-        bodies = encode_body(action), move_xml.render_move(action.move)
-        request.conditions.check(*map(compute_body_etag, bodies))
+        preview_bodies = encode_body(action), move_xml.render_move(action.move)
+        request.conditions.check(*map(compute_body_etag, preview_bodies))
 
     is_conditional = request.conditions != Preconditions()
     context.registry.move(
-        describe_change(request), [request.resource], destination, check_preconditions if is_conditional else None
+        build_request_change_info(request),
+        [request.resource],
+        destination,
+        check_preconditions if is_conditional else None,
     )
     context.wake_worker()
     return ApiResponse(303, headers=(("Location", build_url(request.resource.with_tenant(destination))), _NO_STORE))

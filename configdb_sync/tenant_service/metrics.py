@@ -73,7 +73,7 @@ class RequestMetrics:
         self, endpoint: str, method: str, *, status: int, tenant: str | None, body_bytes: int, seconds: float
     ) -> None:
         """Count a finished request."""
-        label = self._select_label(tenant, is_successful=status < 400)
+        label = self._select_tenant_label(tenant, is_successful=status < 400)
         self._requests.labels(endpoint, method if method in _METHODS else "other", status).inc()
         self._tenant_requests.labels(label, f"{status // 100}xx").inc()
         self._tenant_bytes.labels(label).inc(body_bytes)
@@ -90,22 +90,23 @@ class RequestMetrics:
         registry.register(_OutboxCollector(outbox_size))
         return generate_latest(registry)
 
-    def _select_label(self, tenant: str | None, *, is_successful: bool) -> str:
-        if tenant is None:
+    def _select_tenant_label(self, tenant_id: str | None, *, is_successful: bool) -> str:
+        """Return a tenant's metric label. Its first successful request reserves a separate label, if one is left."""
+        if tenant_id is None:
             return NO_TENANT
-        if is_successful and tenant not in self._labeled_tenants and len(self._labeled_tenants) < self._max_tenants:
-            self._claim_label(tenant)
-        return tenant if tenant in self._labeled_tenants else OTHER_TENANTS
+        if is_successful and tenant_id not in self._labeled_tenants and len(self._labeled_tenants) < self._max_tenants:
+            self._reserve_tenant_label(tenant_id)
+        return tenant_id if tenant_id in self._labeled_tenants else OTHER_TENANTS
 
-    def _claim_label(self, tenant: str) -> None:
+    def _reserve_tenant_label(self, tenant_id: str) -> None:
         """Add a tenant to the list that the workers share, unless the list is full."""
         with (self._directory / "tenants").open("a+", encoding="ascii") as file:
             fcntl.flock(file, fcntl.LOCK_EX)
             file.seek(0)
             tenants = {json.loads(line) for line in file}
-            if tenant not in tenants and len(tenants) < self._max_tenants:
-                file.write(json.dumps(tenant) + "\n")
-                tenants.add(tenant)
+            if tenant_id not in tenants and len(tenants) < self._max_tenants:
+                file.write(json.dumps(tenant_id) + "\n")
+                tenants.add(tenant_id)
             self._labeled_tenants = frozenset(tenants)
 
 

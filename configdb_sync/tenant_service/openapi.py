@@ -69,7 +69,7 @@ def build_openapi(router: Router, *, public: bool = False) -> JsonObject:
     }
 
 
-def _list_alternatives(annotation: Any) -> list[Any]:
+def _list_union_members(annotation: Any) -> list[Any]:
     """Return the members of a union other than None, or the type itself if it is not a union."""
     is_union = typing.get_origin(annotation) in (typing.Union, types.UnionType)
     members = typing.get_args(annotation) if is_union else [annotation]
@@ -85,17 +85,20 @@ class _Schemas:
             annotations += [route.body, *route.responses.values()]
             annotations += [field.type for field in msgspec.structs.fields(route.query)]
         # msgspec only supports unions of tagged structs, so each alternative gets a separate schema.
-        self._types = [member for annotation in annotations for member in _list_alternatives(annotation)]
+        self._types = [member for annotation in annotations for member in _list_union_members(annotation)]
         self._schemas, self.components = msgspec.json.schema_components(self._types, ref_template=_REFERENCE)
 
     def get(self, annotation: Any) -> JsonObject:
         """Return the JSON schema of a type."""
-        schemas = [self._schemas[self._types.index(member)] for member in _list_alternatives(annotation)]
+        schemas = [self._schemas[self._types.index(member)] for member in _list_union_members(annotation)]
         return schemas[0] if len(schemas) == 1 else {"anyOf": schemas}
 
-    def allow_field_selection(self, annotation: Any) -> JsonObject:
-        """Return the schema of a response whose first alternative may be reduced by the ``fields`` parameter."""
-        schemas = [self.get(member) for member in _list_alternatives(annotation)]
+    def add_partial_schema(self, annotation: Any) -> JsonObject:
+        """Register a copy of the type's first schema without required fields, and return a schema that allows both.
+
+        This describes responses that the ``fields`` parameter can reduce.
+        """
+        schemas = [self.get(member) for member in _list_union_members(annotation)]
         full_name = schemas[0]["$ref"].removeprefix(_REFERENCE.format(name=""))
         partial_name = f"{full_name}Fields"
         self.components[partial_name] = {**self.components[full_name], "title": partial_name, "required": []}
@@ -155,7 +158,7 @@ def _build_success_response(route: Route, status: int, schemas: _Schemas) -> Jso
     content = {}
     if (annotation := route.responses[status]) is not None:
         has_fields = "fields" in route.query.__struct_fields__
-        schema = schemas.allow_field_selection(annotation) if has_fields else schemas.get(annotation)
+        schema = schemas.add_partial_schema(annotation) if has_fields else schemas.get(annotation)
         content["application/json"] = {"schema": schema}
     if route.media_type is not None:
         content[route.media_type] = {"schema": {"type": "string"}}

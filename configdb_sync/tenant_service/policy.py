@@ -18,11 +18,13 @@ from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import Environ
 
 
-def _list_operations(rule: str) -> list[Operation]:
+def _list_guarded_operations(rule_name: str) -> list[Operation]:
     return [
         Operation(path=route.path, method=route.method)
         for route in ROUTES
-        if any(rules is not None and rule in (rules.admin, rules.public) for rules in (route.rules, route.value_rules))
+        if any(
+            rules is not None and rule_name in (rules.admin, rules.public) for rules in (route.rules, route.value_rules)
+        )
     ]
 
 
@@ -30,7 +32,7 @@ def list_rules() -> list[RuleDefault]:
     """Return the default rules with the routes that they guard. This is the entry point for oslo.policy's tools."""
     return [
         DocumentedRuleDefault(rule.name, rule.check_str, rule.description or "", operations)
-        if (operations := _list_operations(rule.name))
+        if (operations := _list_guarded_operations(rule.name))
         else rule
         for rule in build_default_rules()
     ]
@@ -42,9 +44,9 @@ class TenantTokenAccess:
 
     key: bytes = field(repr=False)
 
-    def derive_token(self, tenant: str) -> str:
+    def derive_token(self, tenant_id: str) -> str:
         """Return a tenant's token."""
-        return derive_token(self.key, tenant)
+        return derive_token(self.key, tenant_id)
 
     def authenticate(self, environ: Environ, resource: ResourcePath | None = None) -> Caller:
         """Return a user of the tenant in the URL. Raises ``HTTPError`` 401."""

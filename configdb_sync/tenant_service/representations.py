@@ -298,7 +298,7 @@ def compute_row_etag(tenant_id: str, row: Tenant | Holding | Resource) -> str:
     return compute_etag(type(row).__name__, tenant_id, row.number, row.created_at, row.version)
 
 
-def build_state_headers(tenant_id: str, row: Tenant | Holding | Resource, etag: str) -> HeaderLines:
+def build_metadata_headers(tenant_id: str, row: Tenant | Holding | Resource, etag: str) -> HeaderLines:
     """Return the metadata headers of GET and HEAD (T3)."""
     headers = (
         ("ETag", f'"{etag}"'),

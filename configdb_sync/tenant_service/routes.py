@@ -40,46 +40,55 @@ _TENANT_ERRORS = (404, 410)
 _RESOURCE_ERRORS = (301, 404, 410)
 
 
-def _build_move_routes(path: str, errors: tuple[int, ...]) -> list[Route]:
+def _build_move_routes(path: str, error_statuses: tuple[int, ...]) -> list[Route]:
     """Return the move action of a tenant, an environment or a data source."""
     return [
         Route(
             "GET",
             f"{path}/action/move",
-            handlers.show_move,
+            handlers.show_move_preview,
             PolicyRules("admin:get_move"),
             MoveQuery,
             responses={200: bodies.MoveAction},
             media_type=move_xml.MEDIA_TYPE,
-            errors=errors,
+            errors=error_statuses,
             is_conditional=True,
         ),
         Route(
             "POST",
             f"{path}/action/move",
-            handlers.move,
+            handlers.move_resources,
             PolicyRules("admin:move"),
             MoveQuery,
             responses={303: None},
-            errors=(*errors, 409, 501),
+            errors=(*error_statuses, 409, 501),
             is_conditional=True,
         ),
     ]
 
 
-def _build_status_routes(subpath: str, handler: Handler, query: type[Query], responses: dict[int, Any]) -> list[Route]:
+def _build_status_routes(
+    subpath: str, handler: Handler, query_type: type[Query], responses: dict[int, Any]
+) -> list[Route]:
     """Return a status route of an environment twice: for operators, and below a tenant."""
     route = Route(
-        "GET", _ANY_ENVIRONMENT + subpath, handler, _READ_STATUS, query, responses, errors=(404,), is_conditional=True
+        "GET",
+        _ANY_ENVIRONMENT + subpath,
+        handler,
+        _READ_STATUS,
+        query_type,
+        responses,
+        errors=(404,),
+        is_conditional=True,
     )
     return [route, replace(route, path=_ENVIRONMENT + subpath, rules=_READ_TENANT_STATUS, errors=_RESOURCE_ERRORS)]
 
 
-def _build_environment_pages(subpath: str, handler: Handler, query: type[Query]) -> list[Route]:
+def _build_environment_page_routes(subpath: str, handler: Handler, query_type: type[Query]) -> list[Route]:
     """Return a page of an environment twice: for operators, and below a tenant."""
     return [
-        Route("GET", "/status" + _ANY_ENVIRONMENT + subpath, handler, _READ_STATUS, query, is_page=True),
-        Route("GET", _TENANT_PAGE + _ANY_ENVIRONMENT + subpath, handler, _READ_TENANT_STATUS, query, is_page=True),
+        Route("GET", "/status" + _ANY_ENVIRONMENT + subpath, handler, _READ_STATUS, query_type, is_page=True),
+        Route("GET", _TENANT_PAGE + _ANY_ENVIRONMENT + subpath, handler, _READ_TENANT_STATUS, query_type, is_page=True),
     ]
 
 
@@ -229,11 +238,11 @@ ROUTES = (
     Route("GET", "/status/tenants", pages.list_tenants, _LIST_TENANTS, TenantListQuery, is_page=True),
     Route("GET", "/status/audit", pages.list_audit_entries, _READ_AUDIT, NumberedPageQuery, is_page=True),
     Route("GET", _TENANT_PAGE, pages.list_environments, _READ, NumberedPageQuery, is_page=True),
-    *_build_environment_pages("", pages.show_matrix, MatrixQuery),
-    *_build_environment_pages("/runs", pages.list_runs, NumberedPageQuery),
-    *_build_environment_pages("/runs/{run}", pages.show_run, Query),
-    *_build_environment_pages("/overrides", pages.list_overrides, OverridesQuery),
-    *_build_environment_pages("/findings", pages.list_findings, SearchQuery),
+    *_build_environment_page_routes("", pages.show_matrix, MatrixQuery),
+    *_build_environment_page_routes("/runs", pages.list_runs, NumberedPageQuery),
+    *_build_environment_page_routes("/runs/{run}", pages.show_run, Query),
+    *_build_environment_page_routes("/overrides", pages.list_overrides, OverridesQuery),
+    *_build_environment_page_routes("/findings", pages.list_findings, SearchQuery),
     Route(
         "GET",
         "/status/environments/{environment}/lookup",

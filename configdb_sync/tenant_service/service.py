@@ -82,10 +82,10 @@ def check_listeners(service: TenantsService) -> None:
             )
 
 
-def serve(service: TenantsService, announce: Callable[[list[str]], None]) -> None:
+def serve(service: TenantsService, on_ready: Callable[[list[str]], None]) -> None:
     """Serve until SIGTERM or SIGINT, then raise ``SystemExit``.
 
-    ``announce`` receives the URLs once the self-check has passed. Raises ``SettingsError`` or ``StateError`` before it
+    ``on_ready`` receives the URLs once the self-check has passed. Raises ``SettingsError`` or ``StateError`` before it
     starts listening.
     """
     check_listeners(service)
@@ -101,7 +101,7 @@ def serve(service: TenantsService, announce: Callable[[list[str]], None]) -> Non
     def start_self_check(worker_age: int, ports: list[int]) -> None:
         # gunicorn numbers its workers from 1 and calls that number their age. Only the first one runs the check.
         if worker_age == 1:
-            arguments = (list(zip(addresses, ports, strict=True)), service.transport, announce)
+            arguments = (list(zip(addresses, ports, strict=True)), service.transport, on_ready)
             threading.Thread(target=_run_self_check, args=arguments, daemon=True).start()
 
     with metrics.create_metrics_directory() as metrics_directory:
@@ -130,7 +130,9 @@ def _create_application(
     def create_endpoint(access: Access, *, public: bool) -> TenantsApplication:
         endpoint_context = context
         if status_page is not None:
-            endpoint_context = status_page.add_to(context, access, public=public, workers=service.transport.workers)
+            endpoint_context = status_page.enable_in_context(
+                context, access, public=public, workers=service.transport.workers
+            )
         buckets = create_rate_limiter(context.clock, service.rate if public else service.admin_rate)
         return TenantsApplication(endpoint_context, access, policy, public, buckets, service.transport.behind_proxy)
 
@@ -142,6 +144,7 @@ def _create_application(
 
 
 def _create_context(service: TenantsService, metrics_directory: Path) -> ServiceContext:
+    """Open the registry and, if ConfigDB is configured, load the status drivers and start the outbox worker."""
     database = open_registry(service.database_url, connections=service.transport.threads + 1)
     registry = Registry(database, max_listed=service.max_listed)
     request_metrics = metrics.RequestMetrics(metrics_directory, service.metrics_tenants)
@@ -173,9 +176,9 @@ class PortDispatcher:
 
 
 def _run_self_check(
-    listeners: list[tuple[ListenAddress, int]], transport: GunicornOptions, announce: Callable[[list[str]], None]
+    listeners: list[tuple[ListenAddress, int]], transport: GunicornOptions, on_ready: Callable[[list[str]], None]
 ) -> None:
-    """Announce the URLs if the server passes raw request targets through; otherwise stop the service (T1)."""
+    """Call ``on_ready`` with the URLs if raw request targets reach the application; otherwise stop the service (T1)."""
     for address, port in listeners:
         try:
             problem = find_proxy_problem(address.host, port, tls=transport.certificate is not None, check_proxy=False)
@@ -185,4 +188,4 @@ def _run_self_check(
             log.error("the service failed its self-check: %s", problem)
             sys.stderr.flush()
             os._exit(_BOOT_ERROR_EXIT_CODE)
-    announce([f"{transport.scheme}://{address.format(port)}" for address, port in listeners])
+    on_ready([f"{transport.scheme}://{address.format(port)}" for address, port in listeners])

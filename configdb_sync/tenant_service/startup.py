@@ -145,16 +145,20 @@ class _Authentication:
     def create_admin_sessions(self, access: Access) -> Sessions | None:
         """Return the sign-in for operators, or None if the pages need none."""
         if self.options.auth == "keystone":
-            return _create_keystone_sessions(self.session.environ, access, tenants=False)
-        operators = self._create_operator_access()
-        return TokenSessions(operators, lambda _: operators.token) if isinstance(operators, TokenAccess) else None
+            return _create_keystone_sessions(self.session.environ, access, per_tenant=False)
+        operator_access = self._create_operator_access()
+        return (
+            TokenSessions(operator_access, lambda _: operator_access.token)
+            if isinstance(operator_access, TokenAccess)
+            else None
+        )
 
     def create_public_sessions(self, access: Access) -> Sessions:
         """Return the sign-in for the users of tenants."""
         if self.options.auth == "keystone":
-            return _create_keystone_sessions(self._get_public_environ(), access, tenants=True)
-        users = TenantTokenAccess(self.session.state.read_tenants_key())
-        return TokenSessions(users, lambda tenant: users.derive_token(tenant or ""), per_tenant=True)
+            return _create_keystone_sessions(self._get_public_environ(), access, per_tenant=True)
+        tenant_access = TenantTokenAccess(self.session.state.read_tenants_key())
+        return TokenSessions(tenant_access, lambda tenant: tenant_access.derive_token(tenant or ""), per_tenant=True)
 
     def _create_operator_access(self) -> Access:
         options, session = self.options, self.session
@@ -178,5 +182,5 @@ class _Authentication:
         return unrelated_variables | {"OS_CLOUD": self.options.public_cloud}
 
 
-def _create_keystone_sessions(environ: Mapping[str, str], access: Access, *, tenants: bool) -> Sessions:
-    return KeystoneSessions(clouds.read(environ), access, log_in, tenants, lambda token: revoke(environ, token))
+def _create_keystone_sessions(environ: Mapping[str, str], access: Access, *, per_tenant: bool) -> Sessions:
+    return KeystoneSessions(clouds.read(environ), access, log_in, per_tenant, lambda token: revoke(environ, token))

@@ -70,11 +70,11 @@ def _add_method(resource: ET.Element, method: str, operation: JsonObject) -> Non
     if "requestBody" in operation:
         ET.SubElement(request, "representation", mediaType="application/json")
     # Group the statuses by media type, and keep errors apart from successes.
-    groups: dict[tuple[bool, tuple[str, ...]], list[str]] = {}
+    statuses_by_response_kind: dict[tuple[bool, tuple[str, ...]], list[str]] = {}
     for status, response in operation["responses"].items():
         is_error, media_types = int(status) >= 400, tuple(response.get("content", ()))
-        groups.setdefault((is_error, media_types), []).append(status)
-    for (_, media_types), statuses in groups.items():
+        statuses_by_response_kind.setdefault((is_error, media_types), []).append(status)
+    for (_, media_types), statuses in statuses_by_response_kind.items():
         response_element = ET.SubElement(element, "response", status=" ".join(statuses))
         for media_type in media_types:
             representation = ET.SubElement(response_element, "representation", mediaType=media_type)

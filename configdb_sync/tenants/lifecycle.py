@@ -31,7 +31,7 @@ from configdb_sync.tenants.rows import (
     find_tenant,
     parse_tenant,
     require_existing_tenant,
-    require_tenant,
+    require_undeleted_tenant,
 )
 
 MAX_METADATA_KEYS = 64
@@ -81,16 +81,16 @@ def create_tenant(
     """Create a tenant. Raises ``TenantExistsError`` or ``InvalidMetadataError``."""
     tenant = _insert_tenant(transaction, tenant_id, metadata or {}, updatable=updatable)
     if tenant is None:
-        raise _build_exists_error(_lock_existing(transaction, tenant_id))
+        raise _build_exists_error(_lock_existing_tenant(transaction, tenant_id))
     return tenant
 
 
 def ensure_tenant(transaction: RegistryTransaction, tenant_id: str) -> Tenant:
     """Lock and return a tenant, creating it if it does not exist."""
     return (
-        transaction.lock_one(tenant_id)
+        transaction.lock_tenant(tenant_id)
         or _insert_tenant(transaction, tenant_id, {})
-        or _lock_existing(transaction, tenant_id)
+        or _lock_existing_tenant(transaction, tenant_id)
     )
 
 
@@ -98,7 +98,7 @@ def put_tenant(
     transaction: RegistryTransaction,
     tenant_id: str,
     metadata: Mapping[str, str] | None,
-    check: TenantCheck = lambda _: None,
+    check_preconditions: TenantCheck = lambda _: None,
 ) -> tuple[Tenant, bool]:
     """Create a tenant or replace its metadata. Return the tenant and whether it was created (T4).
 
@@ -106,13 +106,13 @@ def put_tenant(
     raises ``TenantNotUpdatableError`` and ``InvalidMetadataError``.
     """
     if find_tenant(transaction.connection, tenant_id) is None:
-        check(None)
+        check_preconditions(None)
         if tenant := _insert_tenant(transaction, tenant_id, metadata or {}):
             return tenant, True
-    tenant = _lock_existing(transaction, tenant_id)
+    tenant = _lock_existing_tenant(transaction, tenant_id)
     if tenant.is_deleted:
         raise _build_exists_error(tenant)
-    check(tenant)
+    check_preconditions(tenant)
     if metadata is None:
         raise _build_exists_error(tenant)
     return _replace_metadata(transaction, tenant, metadata), False
@@ -125,7 +125,7 @@ def update_metadata(
 
     Raises ``TenantNotFoundError``, ``TenantDeletedError``, ``TenantNotUpdatableError`` or ``InvalidMetadataError``.
     """
-    tenant = require_tenant(transaction.lock_one(tenant_id), tenant_id)
+    tenant = require_undeleted_tenant(transaction.lock_tenant(tenant_id), tenant_id)
     metadata = {key: value for key, value in tenant.metadata.items() if key not in removed_keys} | dict(updates)
     return tenant, _replace_metadata(transaction, tenant, metadata)
 
@@ -145,13 +145,13 @@ def _insert_tenant(
     row = transaction.connection.execute(statement.on_conflict_do_nothing().returning(TENANTS)).first()
     if row is None:
         return None
-    transaction.audit(tenant_id, "", "create", metadata=metadata)
+    transaction.add_audit_entry(tenant_id, "", "create", metadata=metadata)
     return parse_tenant(row)
 
 
-def _lock_existing(transaction: RegistryTransaction, tenant_id: str) -> Tenant:
+def _lock_existing_tenant(transaction: RegistryTransaction, tenant_id: str) -> Tenant:
     """Lock and return a tenant that was just seen to exist. Raises ``ConcurrentPurgeError`` if it has been purged."""
-    tenant = transaction.lock_one(tenant_id)
+    tenant = transaction.lock_tenant(tenant_id)
     if tenant is None:
         raise ConcurrentPurgeError(f"tenant {tenant_id!r} has just been purged", hint="try again")
     return tenant
@@ -186,8 +186,8 @@ def _replace_metadata(transaction: RegistryTransaction, tenant: Tenant, metadata
         tag=TENANTS.c.tag + 1,
         updated=transaction.time,
     )
-    transaction.audit(tenant.id, "", "modify", before=tenant.metadata, after=metadata)
-    return _lock_existing(transaction, tenant.id)
+    transaction.add_audit_entry(tenant.id, "", "modify", before=tenant.metadata, after=metadata)
+    return _lock_existing_tenant(transaction, tenant.id)
 
 
 def _update_tenant(transaction: RegistryTransaction, tenant: Tenant, **columns: object) -> None:
@@ -195,19 +195,22 @@ def _update_tenant(transaction: RegistryTransaction, tenant: Tenant, **columns: 
 
 
 def mark_deleted(
-    transaction: RegistryTransaction, tenant_id: str, retention: int, check: TenantCheck = lambda _: None
+    transaction: RegistryTransaction,
+    tenant_id: str,
+    retention_microseconds: int,
+    check_preconditions: TenantCheck = lambda _: None,
 ) -> Deletion:
-    """Mark a tenant for deletion. It can be recovered for ``retention`` microseconds (T5).
+    """Mark a tenant for deletion. It can be recovered until the retention period ends (T5).
 
     Raises ``TenantNotFoundError`` or ``TenantDeletedError``.
     """
-    tenant = require_tenant(transaction.lock_one(tenant_id), tenant_id)
-    check(tenant)
+    tenant = require_undeleted_tenant(transaction.lock_tenant(tenant_id), tenant_id)
+    check_preconditions(tenant)
     # Count from the newest audit entry if that is later, so that a slow clock cannot shorten the retention period.
-    last_change = transaction.connection.execute(sa.select(sa.func.max(AUDIT.c.time))).scalar() or 0
-    purge_after = max(transaction.time, last_change) + retention
+    last_change_time = transaction.connection.execute(sa.select(sa.func.max(AUDIT.c.time))).scalar() or 0
+    purge_after = max(transaction.time, last_change_time) + retention_microseconds
     _update_tenant(transaction, tenant, deleted=transaction.time, purge_after=purge_after)
-    transaction.audit(tenant_id, "", "delete", data_sources=tenant.counts.size)
+    transaction.add_audit_entry(tenant_id, "", "delete", data_sources=tenant.counts.size)
     return Deletion(find_live_holdings(transaction.connection, tenant.number), purge_after)
 
 
@@ -216,19 +219,19 @@ def recover_tenant(transaction: RegistryTransaction, tenant_id: str) -> list[Hol
 
     Raises ``TenantNotFoundError`` or ``TenantNotDeletedError``.
     """
-    tenant = require_existing_tenant(transaction.lock_one(tenant_id), tenant_id)
+    tenant = require_existing_tenant(transaction.lock_tenant(tenant_id), tenant_id)
     if not tenant.is_deleted:
         raise TenantNotDeletedError(
             f"tenant {tenant_id!r} is not marked for deletion",
             hint="run `configdb-sync tenant list --recoverable` to see the deleted tenants",
         )
     _update_tenant(transaction, tenant, deleted=None, purge_after=None)
-    transaction.audit(tenant_id, "", "recover")
+    transaction.add_audit_entry(tenant_id, "", "recover")
     return find_live_holdings(transaction.connection, tenant.number)
 
 
-def find_expired(connection: Connection, time: int) -> dict[str, int]:
-    """Return the tenants whose retention period is over at ``time``, with that period in microseconds."""
+def find_expired_tenants(connection: Connection, time: int) -> dict[str, int]:
+    """Return the retention period in microseconds, by tenant ID, of each tenant that can be purged at ``time``."""
     statement = (
         sa.select(TENANTS.c.id, (TENANTS.c.purge_after - TENANTS.c.deleted).label("retention"))
         .where(TENANTS.c.purge_after <= time)
@@ -243,7 +246,7 @@ def purge_tenant(transaction: RegistryTransaction, tenant_id: str) -> bool:
 
     Return False if the tenant is gone or has been recovered in the meantime.
     """
-    tenant = transaction.lock_one(tenant_id)
+    tenant = transaction.lock_tenant(tenant_id)
     if tenant is None or tenant.purge_after is None or tenant.purge_after > transaction.time:
         return False
     connection = transaction.connection
@@ -257,7 +260,7 @@ def purge_tenant(transaction: RegistryTransaction, tenant_id: str) -> bool:
     for row in rows:
         definitions_by_environment[row.environment].append((row.definition, row.name))
     for environment, definitions in definitions_by_environment.items():
-        transaction.enqueue(environment, PURGE, {"tenant": tenant_id, "definitions": definitions})
+        transaction.add_outbox_entry(environment, PURGE, {"tenant": tenant_id, "definitions": definitions})
     owned_resources = sa.select(RESOURCES.c.number).where(is_owned)
     connection.execute(
         sa.delete(FORMER_HOMES).where(
@@ -265,5 +268,5 @@ def purge_tenant(transaction: RegistryTransaction, tenant_id: str) -> bool:
         )
     )
     connection.execute(sa.delete(TENANTS).where(TENANTS.c.number == tenant.number))
-    transaction.audit(tenant_id, "", "purge", data_sources=tenant.counts.size)
+    transaction.add_audit_entry(tenant_id, "", "purge", data_sources=tenant.counts.size)
     return True

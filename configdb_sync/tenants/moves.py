@@ -23,7 +23,7 @@ from configdb_sync.tenants.rows import (
     find_holding,
     find_live_holdings,
 )
-from configdb_sync.tenants.status import Status, StatusCounts, count_status
+from configdb_sync.tenants.status import Status, StatusCounts, count_one_data_source
 
 
 @dataclass(frozen=True)
@@ -64,35 +64,35 @@ class _MoveScope:
     @property
     def counts(self) -> StatusCounts:
         if self.resource is not None:
-            return count_status(self.resource.status)
+            return count_one_data_source(self.resource.status)
         return (self.holding or self.source).counts
 
 
-def preview_move(connection: Connection, path: ResourcePath, destination: str, max_listed: int) -> MovePreview:
+def preview_move(connection: Connection, path: ResourcePath, destination_id: str, max_listed: int) -> MovePreview:
     """Return what a move would affect.
 
     Raises ``InvalidMoveError``, and the errors of ``queries.locate`` for the path and the destination.
     """
-    return _build_preview(connection, _resolve_move(connection, path, destination), max_listed)
+    return _build_preview(connection, _resolve_move(connection, path, destination_id), max_listed)
 
 
 def move(
     transaction: RegistryTransaction,
     path: ResourcePath,
-    destination: str,
-    check: Callable[[MovePreview], None] | None,
+    destination_id: str,
+    check_preconditions: Callable[[MovePreview], None] | None,
     max_listed: int,
 ) -> int:
     """Move a path to another tenant and return the number of data sources moved.
 
-    ``check`` is called under the lock, and raises to cancel the move. Raises ``ResourceBusyError`` and the errors of
-    ``preview_move``.
+    ``check_preconditions`` is called under the lock, and raises to cancel the move. Raises ``ResourceBusyError`` and
+    the errors of ``preview_move``.
     """
     connection = transaction.connection
-    transaction.lock([path.tenant, destination])
-    scope = _resolve_move(connection, path, destination)
-    if check is not None:
-        check(_build_preview(connection, scope, max_listed))
+    transaction.lock_tenants([path.tenant, destination_id])
+    scope = _resolve_move(connection, path, destination_id)
+    if check_preconditions is not None:
+        check_preconditions(_build_preview(connection, scope, max_listed))
     if scope.counts.build:
         raise ResourceBusyError(
             f"{path.describe()} cannot be moved while a run is in progress (status BUILD)",
@@ -106,35 +106,37 @@ def move(
         _move_holdings(transaction, scope.source, [scope.holding], scope.destination)
     else:
         _move_resource(transaction, scope.source, scope.holding, scope.resource, scope.destination)
-    details = {"from": path.tenant, "to": destination, "data_sources": scope.counts.size}
-    transaction.audit(path.tenant, path.relative, "move", **details)
-    transaction.audit(destination, path.relative, "arrive", **details)
+    audit_details = {"from": path.tenant, "to": destination_id, "data_sources": scope.counts.size}
+    transaction.add_audit_entry(path.tenant, path.relative, "move", **audit_details)
+    transaction.add_audit_entry(destination_id, path.relative, "arrive", **audit_details)
     return scope.counts.size
 
 
-def _resolve_move(connection: Connection, path: ResourcePath, destination: str) -> _MoveScope:
+def _resolve_move(connection: Connection, path: ResourcePath, destination_id: str) -> _MoveScope:
     """Look up the two tenants of a move and the rows at ``path``."""
-    if path.tenant == destination:
+    if path.tenant == destination_id:
         raise InvalidMoveError(
-            f"the source and the destination are both tenant {destination!r}", hint="choose another destination"
+            f"the source and the destination are both tenant {destination_id!r}", hint="choose another destination"
         )
     source = queries.get_tenant(connection, path.tenant)
     if path.environment is None:
-        return _MoveScope(source, queries.get_tenant(connection, destination))
+        return _MoveScope(source, queries.get_tenant(connection, destination_id))
     try:
         location = queries.locate(connection, path)
     except ResourceMovedError as error:
         # If the new owner is marked for deletion, report that rather than point to it.
         queries.get_tenant(connection, error.owner)
         raise
-    return _MoveScope(source, queries.get_tenant(connection, destination), location.holding, location.resource)
+    return _MoveScope(source, queries.get_tenant(connection, destination_id), location.holding, location.resource)
 
 
 def _build_preview(connection: Connection, scope: _MoveScope, max_listed: int) -> MovePreview:
-    return MovePreview(scope.source, scope.destination, _list_affected(connection, scope, max_listed))
+    return MovePreview(scope.source, scope.destination, _list_affected_resources(connection, scope, max_listed))
 
 
-def _list_affected(connection: Connection, scope: _MoveScope, max_listed: int) -> list[MoveItem] | MoveSummary:
+def _list_affected_resources(
+    connection: Connection, scope: _MoveScope, max_listed: int
+) -> list[MoveItem] | MoveSummary:
     """Return the environments and data sources that a move affects, or a summary if they exceed ``max_listed``."""
     tenant = scope.source
 
@@ -161,19 +163,19 @@ def _list_affected(connection: Connection, scope: _MoveScope, max_listed: int) -
 
 
 def _move_resource(
-    transaction: RegistryTransaction, tenant: Tenant, holding: Holding, resource: Resource, destination: Tenant
+    transaction: RegistryTransaction, source: Tenant, holding: Holding, resource: Resource, destination: Tenant
 ) -> None:
     """Move one data source to another tenant, and update the counters of both tenants."""
-    counts = count_status(resource.status)
-    target = transaction.ensure_holding(destination, resource.environment)
+    counts = count_one_data_source(resource.status)
+    target_holding = transaction.ensure_holding(destination, resource.environment)
     is_moving = RESOURCES.c.number == resource.number
-    _record_former_owners(transaction, holding, target, is_moving)
-    _assign_resources(transaction, is_moving, target)
+    _record_former_owners(transaction, holding, target_holding, is_moving)
+    _assign_resources(transaction, is_moving, target_holding)
     transaction.add_counts(holding, -counts)
-    transaction.add_counts(target, counts)
-    transaction.add_counts(tenant, -counts)
+    transaction.add_counts(target_holding, counts)
+    transaction.add_counts(source, -counts)
     transaction.add_counts(destination, counts)
-    transaction.enqueue(resource.environment)
+    transaction.add_outbox_entry(resource.environment)
 
 
 def _assign_resources(transaction: RegistryTransaction, condition: sa.ColumnElement[bool], target: Holding) -> None:
@@ -183,53 +185,55 @@ def _assign_resources(transaction: RegistryTransaction, condition: sa.ColumnElem
 
 
 def _move_holdings(
-    transaction: RegistryTransaction, tenant: Tenant, holdings: list[Holding], destination: Tenant
+    transaction: RegistryTransaction, source: Tenant, holdings: list[Holding], destination: Tenant
 ) -> None:
     """Give a tenant's shares of environments to the destination, merging them with any shares that it already has."""
-    total = StatusCounts()
+    moved_counts = StatusCounts()
     for holding in holdings:
-        total += holding.counts
-        target = find_holding(transaction.connection, destination.number, holding.environment)
-        if target is None:
-            _transfer_holding(transaction, tenant, holding, destination)
+        moved_counts += holding.counts
+        target_holding = find_holding(transaction.connection, destination.number, holding.environment)
+        if target_holding is None:
+            _transfer_holding(transaction, source, holding, destination)
         else:
-            _merge_holding(transaction, tenant, holding, target)
-        transaction.enqueue(holding.environment)
+            _merge_holding(transaction, source, holding, target_holding)
+        transaction.add_outbox_entry(holding.environment)
     if holdings:
-        transaction.add_counts(tenant, -total)
-        transaction.add_counts(destination, total)
+        transaction.add_counts(source, -moved_counts)
+        transaction.add_counts(destination, moved_counts)
 
 
-def _transfer_holding(transaction: RegistryTransaction, tenant: Tenant, holding: Holding, destination: Tenant) -> None:
+def _transfer_holding(transaction: RegistryTransaction, source: Tenant, holding: Holding, destination: Tenant) -> None:
     """Give a tenant's share of an environment to a destination that has no share of that environment yet."""
-    version = holding.version + 1
-    _clear_redirects(transaction, holding.environment, tenant.number, destination.number)
+    new_version = holding.version + 1
+    _clear_redirects(transaction, holding.environment, source.number, destination.number)
     transaction.connection.execute(
         sa.delete(FORMER_HOLDERS).where(
             FORMER_HOLDERS.c.tenant == destination.number, FORMER_HOLDERS.c.holding == holding.number
         )
     )
-    _record_former_holder(transaction, tenant.number, holding.number, cutoff_version=version, moved_at=transaction.time)
+    _record_former_holder(
+        transaction, source.number, holding.number, cutoff_version=new_version, moved_at=transaction.time
+    )
     transaction.connection.execute(
         sa.update(HOLDINGS)
         .where(HOLDINGS.c.number == holding.number)
-        .values(tenant=destination.number, version=version, tag=HOLDINGS.c.tag + 1, updated=transaction.time)
+        .values(tenant=destination.number, version=new_version, tag=HOLDINGS.c.tag + 1, updated=transaction.time)
     )
 
 
-def _merge_holding(transaction: RegistryTransaction, tenant: Tenant, holding: Holding, target: Holding) -> None:
+def _merge_holding(transaction: RegistryTransaction, source: Tenant, holding: Holding, target: Holding) -> None:
     """Move all data sources of ``holding`` into ``target``, another tenant's share of the same environment.
 
     Environment URLs that redirected to ``holding`` then redirect to ``target``.
     """
-    _clear_redirects(transaction, holding.environment, tenant.number, target.tenant)
+    _clear_redirects(transaction, holding.environment, source.number, target.tenant)
     _record_former_owners(transaction, holding, target, sa.true())
     _assign_resources(transaction, RESOURCES.c.holding == holding.number, target)
     former_holders = transaction.connection.execute(
         sa.select(FORMER_HOLDERS.c.tenant, FORMER_HOLDERS.c.moved_at).where(FORMER_HOLDERS.c.holding == holding.number)
     ).all()
     transaction.connection.execute(sa.delete(FORMER_HOLDERS).where(FORMER_HOLDERS.c.holding == holding.number))
-    for tenant_number, moved_at in [*former_holders, (tenant.number, transaction.time)]:
+    for tenant_number, moved_at in [*former_holders, (source.number, transaction.time)]:
         if tenant_number != target.tenant and moved_at:
             # With cutoff_version=0 only the environment's path redirects; the data sources were recorded above.
             _record_former_holder(transaction, tenant_number, target.number, cutoff_version=0, moved_at=moved_at)
@@ -245,23 +249,23 @@ def _record_former_owners(
     ``condition`` selects the data sources. The receiving tenant is not recorded, because it is now their owner.
     """
     is_leaving = sa.and_(RESOURCES.c.holding == holding.number, condition)
-    current_owner = sa.select(sa.literal(holding.tenant, sa.BigInteger), RESOURCES.c.number).where(is_leaving)
-    earlier_owners = (
+    select_current_owner = sa.select(sa.literal(holding.tenant, sa.BigInteger), RESOURCES.c.number).where(is_leaving)
+    select_earlier_owners = (
         sa.select(FORMER_HOLDERS.c.tenant, RESOURCES.c.number)
         .join(RESOURCES, RESOURCES.c.holding == FORMER_HOLDERS.c.holding)
         .where(
             is_leaving, FORMER_HOLDERS.c.cutoff_version > RESOURCES.c.entered, FORMER_HOLDERS.c.tenant != target.tenant
         )
     )
-    for owners in (current_owner, earlier_owners):
-        statement = transaction.database.insert(FORMER_HOMES).from_select(["tenant", "resource"], owners)
+    for select_owners in (select_current_owner, select_earlier_owners):
+        statement = transaction.database.insert(FORMER_HOMES).from_select(["tenant", "resource"], select_owners)
         transaction.connection.execute(statement.on_conflict_do_nothing())
 
 
-def _clear_redirects(transaction: RegistryTransaction, environment: int, *tenant_numbers: int) -> None:
+def _clear_redirects(transaction: RegistryTransaction, environment_id: int, *tenant_numbers: int) -> None:
     """Stop redirecting these tenants' URLs of an environment. Redirects of single data sources are kept."""
     is_in_environment = FORMER_HOLDERS.c.holding.in_(
-        sa.select(HOLDINGS.c.number).where(HOLDINGS.c.environment == environment)
+        sa.select(HOLDINGS.c.number).where(HOLDINGS.c.environment == environment_id)
     )
     transaction.connection.execute(
         sa.update(FORMER_HOLDERS)

@@ -52,7 +52,7 @@ class Outbox:
     get_client: Callable[[], ConfigDBClient]
     clock: Clock
 
-    def process(self) -> list[OutboxResult]:
+    def apply_pending(self) -> list[OutboxResult]:
         """Apply all entries. A failed entry stays in the outbox and blocks the later ones of its environment.
 
         Raises ``BusyError`` if another process is applying them.
@@ -61,7 +61,9 @@ class Outbox:
             return []
         host = socket.gethostname()
         holder = f"{host}/{os.getpid()}/{generate_message_id()}"
-        lease = Lease(self.registry.database, "outbox", holder, host, self.clock, _has_exited, trust_expiry=True)
+        lease = Lease(
+            self.registry.database, "outbox", holder, host, self.clock, _has_lease_holder_exited, trust_expiry=True
+        )
         current_lease = lease.try_acquire()
         if current_lease is not None:
             raise BusyError(
@@ -69,29 +71,30 @@ class Outbox:
                 hint="wait for that process to finish applying all pending changes",
             )
         with lease.keep_alive():
-            return self._process_entries(lease)
+            return self._apply_entries(lease)
 
     def repair(self) -> list[OutboxResult]:
         """Apply all entries, then correct every environment in which ConfigDB disagrees with the registry."""
-        results = self.process()
+        results = self.apply_pending()
         failed_environments = {result.environment for result in results if result.failure is not None}
-        for environment in self._list_environments():
+        for environment in self._list_environment_ids():
             if environment in failed_environments:
                 continue
             try:
-                results.append(OutboxResult(environment, tuple(self._reconcile(environment))))
+                results.append(OutboxResult(environment, tuple(self._reconcile_environment(environment))))
             except ConfigDBSyncError as error:
                 results.append(OutboxResult(environment, (), str(error)))
         return results
 
-    def _process_entries(self, lease: Lease) -> list[OutboxResult]:
+    def _apply_entries(self, lease: Lease) -> list[OutboxResult]:
+        """Apply the entries in order, skipping the rest of an environment's entries after one of them fails."""
         results: list[OutboxResult] = []
         blocked_environments: set[int] = set()
         last_number = 0
         while (row := self._find_next_entry(last_number, blocked_environments)) is not None:
             last_number = row.number
             lease.check()
-            result = self._process_entry(row)
+            result = self._apply_entry(row)
             results.append(result)
             if result.failure is not None:
                 blocked_environments.add(row.environment)
@@ -106,7 +109,7 @@ class Outbox:
         )
         return self.registry.read(lambda connection: connection.execute(statement).first())
 
-    def _process_entry(self, row: sa.Row[Any]) -> OutboxResult:
+    def _apply_entry(self, row: sa.Row[Any]) -> OutboxResult:
         """Apply one outbox entry to ConfigDB. Delete the entry if that succeeds, and otherwise record the failure."""
         actions: list[str] = []
         failure = None
@@ -114,7 +117,7 @@ class Outbox:
             if row.kind == PURGE:
                 actions = purge_definitions(self.get_client(), row.environment, json.loads(row.body), self.clock.now())
             else:
-                actions = self._reconcile(row.environment)
+                actions = self._reconcile_environment(row.environment)
         except UnsupportedError as error:
             # Retrying would not help, and the definitions remain usable where they are.
             actions = [f"skipped: {error}"]
@@ -127,21 +130,21 @@ class Outbox:
         failpoints.hit("outbox-done")
         return OutboxResult(row.environment, tuple(actions), failure)
 
-    def _reconcile(self, environment: int) -> list[str]:
+    def _reconcile_environment(self, environment_id: int) -> list[str]:
         """Bring an environment in sync, repeating if the registry changed meanwhile. Return the actions taken."""
         actions: list[str] = []
         while True:
-            owners = self.registry.read(lambda connection: read_desired_owners(connection, environment))
+            owners = self.registry.read(lambda connection: read_desired_owners(connection, environment_id))
             actions += reconcile_owners(self.get_client(), owners)
-            if self.registry.read(lambda connection: read_desired_owners(connection, environment)) == owners:
+            if self.registry.read(lambda connection: read_desired_owners(connection, environment_id)) == owners:
                 return actions
 
-    def _list_environments(self) -> list[int]:
+    def _list_environment_ids(self) -> list[int]:
         statement = sa.select(HOLDINGS.c.environment).distinct().order_by(HOLDINGS.c.environment)
         return self.registry.read(lambda connection: list(connection.scalars(statement)))
 
 
-def _has_exited(holder: str) -> bool:
+def _has_lease_holder_exited(holder: str) -> bool:
     """Return whether the local process that holds a lease has exited. ``holder`` is ``host/pid/nonce``."""
     _host, pid, _nonce = holder.rsplit("/", 2)
     return not process_exists(int(pid))
@@ -180,16 +183,16 @@ class PurgeDelay:
         self._clock = clock
         self._observations: dict[str, tuple[float, int]] = {}
 
-    def confirm(self, retentions: Mapping[str, int]) -> list[str]:
+    def confirm_expired(self, retention_by_tenant: Mapping[str, int]) -> list[str]:
         """Record which tenants are expired now, and return those that have stayed expired for long enough.
 
-        ``retentions`` maps each expired tenant's ID to its retention period in microseconds. A tenant with a period of
-        0 is confirmed at once.
+        ``retention_by_tenant`` maps each expired tenant's ID to its retention period in microseconds. A tenant with a
+        period of 0 is confirmed at once.
         """
         now = self._clock.monotonic()
         previous_observations, self._observations = self._observations, {}
         confirmed_ids = []
-        for tenant_id, retention in retentions.items():
+        for tenant_id, retention in retention_by_tenant.items():
             first_seen, check_count = previous_observations.get(tenant_id, (now, 0))
             check_count += 1
             self._observations[tenant_id] = (first_seen, check_count)
@@ -199,23 +202,23 @@ class PurgeDelay:
         return confirmed_ids
 
 
-def check_clock(registry: Registry, clock: Clock) -> None:
+def check_clock_before_purge(registry: Registry, clock: Clock) -> None:
     """Raise ``SettingsError`` if a purge would rely on a clock that is a day or more ahead of the audit trail."""
     now = read_microseconds(clock)
-    tenant_ids = sorted(tenant_id for tenant_id, retention in registry.find_expired(now).items() if retention)
-    last_change = max(
-        (entry.time for entry in registry.list_audit_entries(tenant=None, marker=None, limit=1).items), default=now
+    tenant_ids = sorted(tenant_id for tenant_id, retention in registry.find_expired_tenants(now).items() if retention)
+    last_change_time = max(
+        (entry.time for entry in registry.list_audit_entries(tenant_id=None, marker=None, limit=1).items), default=now
     )
-    if tenant_ids and now - last_change >= MICROSECONDS_PER_DAY:
+    if tenant_ids and now - last_change_time >= MICROSECONDS_PER_DAY:
         raise SettingsError(
             f"purging {', '.join(map(repr, tenant_ids))} relies on this machine's clock, which may be wrong: it shows"
             f" {from_microseconds(now):%Y-%m-%d %H:%M} UTC, and no tenant has changed since"
-            f" {from_microseconds(last_change):%Y-%m-%d %H:%M} UTC",
+            f" {from_microseconds(last_change_time):%Y-%m-%d %H:%M} UTC",
             hint="check the clock, then pass `clock_is_right`",
         )
 
 
-def purge_expired(
+def purge_expired_tenants(
     registry: Registry, clock: Clock, actor: str, origin: str, delay: PurgeDelay | None = None
 ) -> list[str]:
     """Purge the tenants whose retention period is over, and return their IDs.
@@ -225,12 +228,12 @@ def purge_expired(
     purged_ids: list[str] = []
     while True:
         change = build_change_info(clock, actor, origin)
-        retentions = registry.find_expired(change.time)
-        expired_ids = retentions if delay is None else delay.confirm(retentions)
-        batch = [tenant_id for tenant_id in expired_ids if registry.purge(change, tenant_id)]
-        if not batch:
+        retention_by_tenant = registry.find_expired_tenants(change.time)
+        expired_ids = retention_by_tenant if delay is None else delay.confirm_expired(retention_by_tenant)
+        newly_purged_ids = [tenant_id for tenant_id in expired_ids if registry.purge(change, tenant_id)]
+        if not newly_purged_ids:
             return purged_ids
-        purged_ids += batch
+        purged_ids += newly_purged_ids
 
 
 class OutboxWorker:
@@ -242,24 +245,28 @@ class OutboxWorker:
         self._purge_delay = PurgeDelay(clock)
         self._outbox = Outbox(registry, client, clock)
         self._wake_event = threading.Event()
-        threading.Thread(target=self._run, name="outbox", daemon=True).start()
+        threading.Thread(target=self._poll_forever, name="outbox", daemon=True).start()
 
     def wake(self) -> None:
         """Process the outbox now instead of at the next poll."""
         self._wake_event.set()
 
-    def _run(self) -> None:
-        interval = 0.0
+    def _poll_forever(self) -> None:
+        wait_seconds = 0.0
         while True:
-            self._wake_event.wait(interval)
+            self._wake_event.wait(wait_seconds)
             self._wake_event.clear()
-            interval = POLL_SECONDS if self._poll() else min(max(interval, POLL_SECONDS) * 2, MAX_BACKOFF_SECONDS)
+            wait_seconds = (
+                POLL_SECONDS
+                if self._purge_and_apply_outbox()
+                else min(max(wait_seconds, POLL_SECONDS) * 2, MAX_BACKOFF_SECONDS)
+            )
 
-    def _poll(self) -> bool:
+    def _purge_and_apply_outbox(self) -> bool:
         """Purge expired tenants and apply the outbox. Return whether everything succeeded."""
         try:
-            purge_expired(self._registry, self._clock, "service", "service", self._purge_delay)
-            results = self._outbox.process()
+            purge_expired_tenants(self._registry, self._clock, "service", "service", self._purge_delay)
+            results = self._outbox.apply_pending()
         except BusyError:
             return True
         except ConfigDBSyncError as error:
@@ -278,7 +285,7 @@ class OutboxWorker:
         return not any(result.failure for result in results)
 
 
-def check_movable(client: ConfigDBClient) -> None:
+def check_move_support(client: ConfigDBClient) -> None:
     """Raise ``MoveUnsupportedError`` if ConfigDB cannot move definitions, or ``ConfigDBError`` if it is unavailable."""
     # Probe every time: a cached result would hide an outage.
     capabilities = client.probe_capabilities()

@@ -17,16 +17,16 @@ from configdb_sync.tenants.rows import (
     parse_holding,
     parse_resource,
     parse_tenant,
-    require_tenant,
+    require_undeleted_tenant,
 )
-from configdb_sync.tenants.status import Status, StatusCounts, count_status, truncate_details
+from configdb_sync.tenants.status import Status, StatusCounts, count_one_data_source, truncate_details
 
 MAX_AUDITED_NAMES = 50
 StatusUpdate = tuple[Status | None, str | None]
 """A status and its details."""
 
 
-def find_home(connection: Connection, environment: int) -> Tenant | None:
+def find_home_tenant(connection: Connection, environment_id: int) -> Tenant | None:
     """Return the tenant that receives an environment's new data sources (its home), or None.
 
     The tenant may be marked for deletion.
@@ -34,31 +34,31 @@ def find_home(connection: Connection, environment: int) -> Tenant | None:
     row = connection.execute(
         sa.select(TENANTS)
         .join(HOLDINGS, HOLDINGS.c.tenant == TENANTS.c.number)
-        .where(HOLDINGS.c.environment == environment, HOLDINGS.c.home)
+        .where(HOLDINGS.c.environment == environment_id, HOLDINGS.c.home)
     ).first()
     return None if row is None else parse_tenant(row)
 
 
-def ensure_home(transaction: RegistryTransaction, environment: int, tenant_id: str) -> Tenant:
+def ensure_home_tenant(transaction: RegistryTransaction, environment_id: int, tenant_id: str) -> Tenant:
     """Return an environment's home tenant. If it has none, ``tenant_id`` becomes the home and is created if needed."""
-    home = find_home(transaction.connection, environment)
+    home = find_home_tenant(transaction.connection, environment_id)
     if home is not None:
         return home
     tenant = lifecycle.ensure_tenant(transaction, tenant_id)
-    holding = transaction.ensure_holding(tenant, environment)
+    holding = transaction.ensure_holding(tenant, environment_id)
     # Adding empty counts only sets the flag and increases the versions of both rows.
     transaction.add_counts(holding, StatusCounts(), home=True)
     transaction.add_counts(tenant, StatusCounts())
-    transaction.audit(tenant_id, ResourcePath(tenant_id, environment).relative, "home")
-    transaction.enqueue(environment)
-    return transaction.lock([tenant_id])[tenant_id]
+    transaction.add_audit_entry(tenant_id, ResourcePath(tenant_id, environment_id).relative, "home")
+    transaction.add_outbox_entry(environment_id)
+    return transaction.lock_tenants([tenant_id])[tenant_id]
 
 
-def is_registered(connection: Connection, environment: int, definition_ids: Mapping[str, int | None]) -> bool:
+def is_registered(connection: Connection, environment_id: int, definition_ids: Mapping[str, int | None]) -> bool:
     """Return whether the environment has a home tenant, and all these data sources are registered with these IDs."""
-    if find_home(connection, environment) is None:
+    if find_home_tenant(connection, environment_id) is None:
         return False
-    stored_ids = list_owned(connection, environment, definition_ids)
+    stored_ids = read_owned_definition_ids(connection, environment_id, definition_ids)
     return all(
         name in stored_ids and definition_id in (None, stored_ids[name])
         for name, definition_id in definition_ids.items()
@@ -66,7 +66,7 @@ def is_registered(connection: Connection, environment: int, definition_ids: Mapp
 
 
 def register(
-    transaction: RegistryTransaction, tenant_id: str, environment: int, definition_ids: Mapping[str, int | None]
+    transaction: RegistryTransaction, tenant_id: str, environment_id: int, definition_ids: Mapping[str, int | None]
 ) -> list[str]:
     """Give a tenant the data sources that have no owner yet, and return their names.
 
@@ -74,23 +74,23 @@ def register(
     """
     for name in definition_ids:
         paths.validate_data_source(name)
-    tenant = transaction.lock([tenant_id])[tenant_id]
-    stored_ids = list_owned(transaction.connection, environment, definition_ids)
+    tenant = transaction.lock_tenants([tenant_id])[tenant_id]
+    stored_ids = read_owned_definition_ids(transaction.connection, environment_id, definition_ids)
     for name, stored_id in stored_ids.items():
         if definition_ids[name] not in (None, stored_id):
             transaction.connection.execute(
                 sa.update(RESOURCES)
-                .where(RESOURCES.c.environment == environment, RESOURCES.c.name == name)
+                .where(RESOURCES.c.environment == environment_id, RESOURCES.c.name == name)
                 .values(definition=definition_ids[name])
             )
     new_names = [name for name in definition_ids if name not in stored_ids]
     if not new_names:
         return []
-    holding = transaction.ensure_holding(tenant, environment)
+    holding = transaction.ensure_holding(tenant, environment_id)
     rows = [
         {
             "holding": holding.number,
-            "environment": environment,
+            "environment": environment_id,
             "name": name,
             "definition": definition_ids[name],
             "entered": holding.version + 1,
@@ -108,14 +108,16 @@ def register(
     if delta.size:
         transaction.add_counts(holding, delta)
         transaction.add_counts(tenant, delta)
-        path = ResourcePath(tenant_id, environment)
-        transaction.audit(tenant_id, path.relative, "own", data_sources=new_names[:MAX_AUDITED_NAMES])
+        path = ResourcePath(tenant_id, environment_id)
+        transaction.add_audit_entry(tenant_id, path.relative, "own", data_sources=new_names[:MAX_AUDITED_NAMES])
     return new_names
 
 
-def list_owned(connection: Connection, environment: int, names: Iterable[str] | None = None) -> dict[str, int | None]:
+def read_owned_definition_ids(
+    connection: Connection, environment_id: int, names: Iterable[str] | None = None
+) -> dict[str, int | None]:
     """Return the definition IDs of an environment's owned data sources by name, optionally only for ``names``."""
-    statement = sa.select(RESOURCES.c.name, RESOURCES.c.definition).where(RESOURCES.c.environment == environment)
+    statement = sa.select(RESOURCES.c.name, RESOURCES.c.definition).where(RESOURCES.c.environment == environment_id)
     if names is not None:
         statement = statement.where(RESOURCES.c.name.in_(list(names)))
     return {row.name: row.definition for row in connection.execute(statement)}
@@ -128,50 +130,52 @@ def _count_resources(connection: Connection, holding_number: int) -> int:
 
 def set_status(
     transaction: RegistryTransaction,
-    environment: int,
+    environment_id: int,
     updates: Mapping[str, StatusUpdate],
-    run: str | None = None,
+    run_id: str | None = None,
     expected_versions: Mapping[str, int] | None = None,
 ) -> int:
     """Store the status of data sources, update the counters, and return how many changed (S7).
 
-    ``run`` is the run that is processing them. With ``expected_versions``, a data source is only updated if it still
+    ``run_id`` is the run that is processing them. With ``expected_versions``, a data source is only updated if it still
     has that version. Data sources without an owner are skipped.
     """
-    is_updated = sa.and_(RESOURCES.c.environment == environment, RESOURCES.c.name.in_(list(updates)))
+    is_in_updates = sa.and_(RESOURCES.c.environment == environment_id, RESOURCES.c.name.in_(list(updates)))
     select_owners = (
-        sa.select(HOLDINGS.c.tenant).join(RESOURCES, RESOURCES.c.holding == HOLDINGS.c.number).where(is_updated)
+        sa.select(HOLDINGS.c.tenant).join(RESOURCES, RESOURCES.c.holding == HOLDINGS.c.number).where(is_in_updates)
     )
-    tenants: dict[int, Tenant] = {}
+    locked_tenants: dict[int, Tenant] = {}
     # Repeat until all owners are locked: a data source may have been moved while we waited for a lock.
-    while not (owner_numbers := set(transaction.connection.scalars(select_owners))) <= set(tenants):
-        tenants = transaction.lock_by_number(owner_numbers | set(tenants))
-    deltas: dict[int, StatusCounts] = defaultdict(StatusCounts)
+    while not (owner_numbers := set(transaction.connection.scalars(select_owners))) <= set(locked_tenants):
+        locked_tenants = transaction.lock_tenants_by_number(owner_numbers | set(locked_tenants))
+    deltas_by_holding: dict[int, StatusCounts] = defaultdict(StatusCounts)
     changed_holdings: set[int] = set()
     status_changes: list[dict[str, object]] = []
     run_changes: list[dict[str, object]] = []
-    for row in transaction.connection.execute(sa.select(RESOURCES).where(is_updated)).all():
+    for row in transaction.connection.execute(sa.select(RESOURCES).where(is_in_updates)).all():
         resource = parse_resource(row)
         if expected_versions is not None and expected_versions.get(resource.name) != resource.version:
             continue
         status, full_details = updates[resource.name]
         details = truncate_details(full_details)
         if (status, details) == (resource.status, resource.details):
-            if run != resource.run:
-                run_changes.append({"resource_number": resource.number, "new_run": run})
+            if run_id != resource.run:
+                run_changes.append({"resource_number": resource.number, "new_run": run_id})
             continue
-        values = {"new_status": status, "new_details": details, "new_run": run, "time": transaction.time}
+        values = {"new_status": status, "new_details": details, "new_run": run_id, "time": transaction.time}
         status_changes.append(
             {"resource_number": resource.number, **values, "tag_increment": int(status != resource.status)}
         )
         changed_holdings.add(resource.holding)
         if status != resource.status:
-            deltas[resource.holding] += -count_status(resource.status) + count_status(status)
+            deltas_by_holding[resource.holding] += -count_one_data_source(resource.status) + count_one_data_source(
+                status
+            )
     for statement, rows in ((_UPDATE_STATUS, status_changes), (_UPDATE_RUN, run_changes)):
         if rows:
             transaction.connection.execute(statement, rows)
-    _update_parent_counts(transaction, deltas, tenants)
-    if holdings_with_new_details := changed_holdings - deltas.keys():
+    _update_parent_counts(transaction, deltas_by_holding, locked_tenants)
+    if holdings_with_new_details := changed_holdings - deltas_by_holding.keys():
         # An environment's representation includes the details of its data sources, so its ETag must change too.
         transaction.connection.execute(
             sa.update(HOLDINGS)
@@ -198,31 +202,33 @@ _UPDATE_STATUS = (
 
 
 def _update_parent_counts(
-    transaction: RegistryTransaction, deltas: Mapping[int, StatusCounts], tenants: Mapping[int, Tenant]
+    transaction: RegistryTransaction,
+    deltas_by_holding: Mapping[int, StatusCounts],
+    tenants_by_number: Mapping[int, Tenant],
 ) -> None:
-    """Apply counter changes to the tenants' shares of environments (``deltas`` by row number) and to the tenants."""
-    totals: dict[int, StatusCounts] = defaultdict(StatusCounts)
-    for number, delta in deltas.items():
+    """Apply changes in the status counts to the tenants' shares of environments, and to the tenants themselves."""
+    deltas_by_tenant: dict[int, StatusCounts] = defaultdict(StatusCounts)
+    for holding_number, delta in deltas_by_holding.items():
         holding = parse_holding(
-            transaction.connection.execute(sa.select(HOLDINGS).where(HOLDINGS.c.number == number)).one()
+            transaction.connection.execute(sa.select(HOLDINGS).where(HOLDINGS.c.number == holding_number)).one()
         )
         transaction.add_counts(holding, delta)
-        totals[holding.tenant] += delta
-    for tenant, delta in totals.items():
-        transaction.add_counts(tenants[tenant], delta)
+        deltas_by_tenant[holding.tenant] += delta
+    for tenant_number, delta in deltas_by_tenant.items():
+        transaction.add_counts(tenants_by_number[tenant_number], delta)
 
 
 def adopt(
-    transaction: RegistryTransaction, tenant_id: str, environment: int, definition_ids: Mapping[str, int | None]
+    transaction: RegistryTransaction, tenant_id: str, environment_id: int, definition_ids: Mapping[str, int | None]
 ) -> list[str]:
     """Like ``register``, but create the tenant if needed and queue the move of the definitions in ConfigDB.
 
     Raises ``TenantDeletedError``, because a purge would delete the adopted data sources.
     """
-    require_tenant(lifecycle.ensure_tenant(transaction, tenant_id), tenant_id)
-    names = register(transaction, tenant_id, environment, definition_ids)
+    require_undeleted_tenant(lifecycle.ensure_tenant(transaction, tenant_id), tenant_id)
+    names = register(transaction, tenant_id, environment_id, definition_ids)
     if names:
-        path = ResourcePath(tenant_id, environment)
-        transaction.audit(tenant_id, path.relative, "adopt", data_sources=names[:MAX_AUDITED_NAMES])
-        transaction.enqueue(environment)
+        path = ResourcePath(tenant_id, environment_id)
+        transaction.add_audit_entry(tenant_id, path.relative, "adopt", data_sources=names[:MAX_AUDITED_NAMES])
+        transaction.add_outbox_entry(environment_id)
     return names

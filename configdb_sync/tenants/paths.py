@@ -38,9 +38,9 @@ class ResourcePath:
             return f"environment {self.environment}"
         return f"data source {self.data_source!r} of environment {self.environment}"
 
-    def with_tenant(self, tenant: str) -> ResourcePath:
+    def with_tenant(self, tenant_id: str) -> ResourcePath:
         """Return the same path under another tenant."""
-        return replace(self, tenant=tenant)
+        return replace(self, tenant=tenant_id)
 
 
 def validate_tenant_id(tenant_id: str) -> str:
@@ -63,7 +63,7 @@ def validate_data_source(name: str) -> str:
     if problem is None and "" in segments:
         problem = "has a leading, trailing or doubled slash"
     if problem is None and segments[-2:] == ["action", "move"]:
-        problem = "ends in the reserved suffix action/move"
+        problem = "ends in the reserved suffix 'action/move'"
     if problem is not None:
         raise InvalidNameError(f"the data source name {name[:80]!r} {problem}", hint="rename the data source")
     return name

@@ -30,7 +30,7 @@ from configdb_sync.tenants.rows import (
     parse_holding,
     parse_resource,
     parse_tenant,
-    require_tenant,
+    require_undeleted_tenant,
 )
 
 T = TypeVar("T")
@@ -76,7 +76,7 @@ def _fetch_page(
 
 def get_tenant(connection: Connection, tenant_id: str) -> Tenant:
     """Return a tenant. Raises ``TenantNotFoundError`` or ``TenantDeletedError``."""
-    return require_tenant(find_tenant(connection, tenant_id), tenant_id)
+    return require_undeleted_tenant(find_tenant(connection, tenant_id), tenant_id)
 
 
 def list_tenants(connection: Connection, marker: str | None, limit: int, *, recoverable: bool = False) -> Page[Tenant]:
@@ -110,7 +110,7 @@ def get_tenant_with_holdings(connection: Connection, tenant_id: str, limit: int)
     rows = connection.execute(_SELECT_WITH_HOLDINGS, {"tenant": tenant_id, "limit": limit + 1}).all()
     # Each row has the tenant's columns followed by the holding's, which are NULL if the tenant has no holdings.
     holding_start = len(TENANTS.c)
-    tenant = require_tenant(parse_tenant(rows[0][:holding_start]) if rows else None, tenant_id)
+    tenant = require_undeleted_tenant(parse_tenant(rows[0][:holding_start]) if rows else None, tenant_id)
     holdings = [parse_holding(row[holding_start:]) for row in rows if row[holding_start] is not None]
     return tenant, build_page(holdings, limit, _get_holding_marker)
 
@@ -155,11 +155,13 @@ def list_tenant_resources(
     )
 
 
-def list_audit_entries(connection: Connection, tenant: str | None, marker: int | None, limit: int) -> Page[AuditEntry]:
+def list_audit_entries(
+    connection: Connection, tenant_id: str | None, marker: int | None, limit: int
+) -> Page[AuditEntry]:
     """List the audit trail of one tenant ID or of all, newest first."""
     statement = sa.select(AUDIT).order_by(AUDIT.c.number.desc())
-    if tenant is not None:
-        statement = statement.where(AUDIT.c.tenant == tenant)
+    if tenant_id is not None:
+        statement = statement.where(AUDIT.c.tenant == tenant_id)
     if marker is not None:
         statement = statement.where(AUDIT.c.number < marker)
     return _fetch_page(connection, statement, limit, _parse_audit_entry, lambda entry: str(entry.number))
@@ -239,9 +241,9 @@ def build_document_address(resource: Resource, levels: LevelPath) -> DocumentAdd
     return DocumentAddress(resource.environment, levels, resource.name, resource.definition, innermost=bool(levels))
 
 
-def _find_environment(connection: Connection, tenant: Tenant, environment: int) -> ResourceLocation | None:
+def _find_environment(connection: Connection, tenant: Tenant, environment_id: int) -> ResourceLocation | None:
     """Return the tenant's share of an environment. If the tenant gave it away, return the new owner's share."""
-    holding = find_holding(connection, tenant.number, environment)
+    holding = find_holding(connection, tenant.number, environment_id)
     if holding is not None and holding.is_live:
         return ResourceLocation(holding)
     row = connection.execute(
@@ -250,7 +252,7 @@ def _find_environment(connection: Connection, tenant: Tenant, environment: int) 
         .where(
             FORMER_HOLDERS.c.tenant == tenant.number,
             FORMER_HOLDERS.c.moved_at > 0,
-            HOLDINGS.c.environment == environment,
+            HOLDINGS.c.environment == environment_id,
             HOLDINGS.c.tenant != tenant.number,
         )
     ).first()
@@ -259,9 +261,11 @@ def _find_environment(connection: Connection, tenant: Tenant, environment: int) 
     return ResourceLocation(new_holding)
 
 
-def _find_data_source(connection: Connection, tenant: Tenant, environment: int, name: str) -> ResourceLocation | None:
+def _find_data_source(
+    connection: Connection, tenant: Tenant, environment_id: int, name: str
+) -> ResourceLocation | None:
     """Return the location of a data source if the tenant owns it or used to own it, and None otherwise."""
-    resource = find_resource(connection, environment, name)
+    resource = find_resource(connection, environment_id, name)
     if resource is None:
         return None
     holding = parse_holding(connection.execute(sa.select(HOLDINGS).where(HOLDINGS.c.number == resource.holding)).one())

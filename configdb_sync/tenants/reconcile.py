@@ -36,20 +36,20 @@ class DesiredOwners:
     definitions: Mapping[str, Mapping[int, str]]
 
 
-def read_desired_owners(connection: Connection, environment: int) -> DesiredOwners:
+def read_desired_owners(connection: Connection, environment_id: int) -> DesiredOwners:
     """Return the owners of an environment's definitions according to the registry."""
     rows = connection.execute(
         sa.select(TENANTS.c.id, RESOURCES.c.definition, RESOURCES.c.name)
         .join(HOLDINGS, HOLDINGS.c.tenant == TENANTS.c.number)
         .join(RESOURCES, RESOURCES.c.holding == HOLDINGS.c.number)
-        .where(RESOURCES.c.environment == environment, RESOURCES.c.definition.is_not(None))
+        .where(RESOURCES.c.environment == environment_id, RESOURCES.c.definition.is_not(None))
         .order_by(TENANTS.c.id, RESOURCES.c.definition)
     )
     definitions: dict[str, dict[int, str]] = {}
     for tenant, definition_id, name in rows:
         definitions.setdefault(tenant, {})[definition_id] = name
-    home = ownership.find_home(connection, environment)
-    return DesiredOwners(environment, None if home is None else home.id, definitions)
+    home = ownership.find_home_tenant(connection, environment_id)
+    return DesiredOwners(environment_id, None if home is None else home.id, definitions)
 
 
 def reconcile_owners(client: ConfigDBClient, owners: DesiredOwners) -> list[str]:
@@ -61,34 +61,38 @@ def reconcile_owners(client: ConfigDBClient, owners: DesiredOwners) -> list[str]
     if environment is None:
         return []
     components = client.list_components()
-    component_names = {
+    component_by_definition = {
         definition.id: component.name for component in components for definition in component.definitions
     }
     actions: list[str] = []
-    for tenant, definitions in owners.definitions.items():
-        name = format_component_name(tenant, owners.environment)
+    for tenant_id, definitions in owners.definitions.items():
+        component_name = format_component_name(tenant_id, owners.environment)
         misplaced_ids = [
-            definition_id for definition_id in definitions if component_names.get(definition_id, name) != name
+            definition_id
+            for definition_id in definitions
+            if component_by_definition.get(definition_id, component_name) != component_name
         ]
         if not misplaced_ids:
             continue
-        component = next((candidate for candidate in components if candidate.name == name), None)
+        component = next((candidate for candidate in components if candidate.name == component_name), None)
         if component is None:
-            component = client.create_component(name, [])
-            actions.append(f"created component {name!r}")
+            component = client.create_component(component_name, [])
+            actions.append(f"created component {component_name!r}")
         failpoints.hit("component-created")
         if component.id not in environment.components:
             environment = client.attach_component(environment, component.id)
-            actions.append(f"attached component {name!r} to environment {owners.environment}")
+            actions.append(f"attached component {component_name!r} to environment {owners.environment}")
         failpoints.hit("component-attached")
         for definition_id in misplaced_ids:
             client.move_definition(definition_id, component.id)
-            actions.append(f"moved definition {definition_id} ({definitions[definition_id]}) to component {name!r}")
+            actions.append(
+                f"moved definition {definition_id} ({definitions[definition_id]}) to component {component_name!r}"
+            )
             failpoints.hit("definition-moved")
-    return actions + _record_home(client, owners, components)
+    return actions + _record_home_tenant(client, owners, components)
 
 
-def _record_home(client: ConfigDBClient, owners: DesiredOwners, components: list[Component]) -> list[str]:
+def _record_home_tenant(client: ConfigDBClient, owners: DesiredOwners, components: list[Component]) -> list[str]:
     """Record the home tenant in ConfigDB too, so that a new Fuel master can find it."""
     component_name = format_records_component_name(owners.environment)
     records_id = next(
@@ -108,35 +112,36 @@ def _record_home(client: ConfigDBClient, owners: DesiredOwners, components: list
     return [f"recorded {home!r} as the home tenant"] if change.changed_keys else []
 
 
-def purge_definitions(client: ConfigDBClient, environment: int, body: Mapping[str, Any], now: datetime) -> list[str]:
+def purge_definitions(
+    client: ConfigDBClient, environment_id: int, outbox_body: Mapping[str, Any], now: datetime
+) -> list[str]:
     """Delete a purged tenant's rules and definitions, and then its empty component. Return the actions taken.
 
-    ``body`` is the body of the outbox entry: the ``tenant`` ID, and ``definitions`` as pairs of ID and name. Servers
-    may
-    reuse IDs, so a definition is only deleted if it still has that name and is in a tenant's component.
+    ``outbox_body`` has the ``tenant`` ID, and ``definitions`` as pairs of ID and name. Servers may reuse IDs, so a
+    definition is only deleted if it still has that name and is in a tenant's component.
     """
-    component_name = format_component_name(body["tenant"], environment)
-    definitions = {
+    component_name = format_component_name(outbox_body["tenant"], environment_id)
+    definitions_by_id = {
         definition.id: (component, definition)
         for component in client.list_components()
         for definition in component.definitions
     }
-    actions, purged_names = [], {}
-    for definition_id, data_source in body["definitions"]:
-        component, definition = definitions.get(definition_id, (None, None))
+    actions, purged_names_by_id = [], {}
+    for definition_id, data_source in outbox_body["definitions"]:
+        component, definition = definitions_by_id.get(definition_id, (None, None))
         if component is None or definition is None:
             continue
-        if definition.name != data_source or not _is_tenant_component(component.name, component_name, environment):
+        if definition.name != data_source or not _is_tenant_component(component.name, component_name, environment_id):
             actions.append(
                 f"kept definition {definition_id}: the ID now belongs to {definition.name!r} in {component.name!r}"
             )
             continue
-        purged_names[definition_id] = data_source
-    if purged_names and client.get_environment(environment) is not None:
-        count = purge_rules(OverrideStorage.open(client, environment), set(purged_names.values()), now)
-        if count:
-            actions.append(f"deleted override rules: {count}")
-    for definition_id, data_source in purged_names.items():
+        purged_names_by_id[definition_id] = data_source
+    if purged_names_by_id and client.get_environment(environment_id) is not None:
+        rule_count = purge_rules(OverrideStorage.open(client, environment_id), set(purged_names_by_id.values()), now)
+        if rule_count:
+            actions.append(f"deleted override rules: {rule_count}")
+    for definition_id, data_source in purged_names_by_id.items():
         client.delete_definition(definition_id)
         actions.append(f"deleted definition {definition_id} ({data_source})")
         failpoints.hit("definition-deleted")
@@ -157,11 +162,11 @@ def _delete_empty_component(client: ConfigDBClient, name: str) -> list[str]:
         return [f"kept the empty component {name!r}: {error}"]
 
 
-def _is_tenant_component(component_name: str, expected_name: str, environment: int) -> bool:
+def _is_tenant_component(component_name: str, expected_name: str, environment_id: int) -> bool:
     """Return whether a component is the purged tenant's (``expected_name``) or may be another tenant's."""
     # If a recent move has not reached ConfigDB yet, the definition is still in the former owner's component.
     is_shortened_name = "~" in component_name  # Long names are cut, and end in ~ and a digest.
-    return component_name == expected_name or component_name.endswith(f"/{environment}") or is_shortened_name
+    return component_name == expected_name or component_name.endswith(f"/{environment_id}") or is_shortened_name
 
 
 @dataclass(frozen=True)
@@ -173,13 +178,15 @@ class AdoptableDefinition:
     component: str
 
 
-def find_adoptable(client: ConfigDBClient, environment: int, owned_names: Collection[str]) -> list[AdoptableDefinition]:
+def find_adoptable_definitions(
+    client: ConfigDBClient, environment_id: int, owned_names: Collection[str]
+) -> list[AdoptableDefinition]:
     """Return the environment's definitions that have no owner, such as those of an older plugin.
 
     Raises ``UnknownNameError`` if ConfigDB does not have the environment. Raises ``SettingsError`` if a definition is
     shared with other environments, which would lose it to the tenant's component.
     """
-    component_ids = require_environment(client, environment).components
+    component_ids = require_environment(client, environment_id).components
     environments_by_component: dict[int, list[int]] = {}
     for remote_environment in client.list_environments():
         for component_id in remote_environment.components:
@@ -189,13 +196,15 @@ def find_adoptable(client: ConfigDBClient, environment: int, owned_names: Collec
         if component.id not in component_ids:
             continue
         definitions = [definition for definition in component.definitions if definition.name not in owned_names]
-        if component.name == format_records_component_name(environment):
+        if component.name == format_records_component_name(environment_id):
             definitions = [definition for definition in definitions if definition.name != RECORDS_DATA_SOURCE]
-        other_ids = [other_id for other_id in environments_by_component[component.id] if other_id != environment]
-        if definitions and other_ids:
-            listing = ", ".join(map(str, [environment, *other_ids]))
+        other_environment_ids = [
+            other_id for other_id in environments_by_component[component.id] if other_id != environment_id
+        ]
+        if definitions and other_environment_ids:
+            id_list = ", ".join(map(str, [environment_id, *other_environment_ids]))
             raise SettingsError(
-                f"component {component.name!r} is shared by environments {listing},"
+                f"component {component.name!r} is shared by environments {id_list},"
                 " so its data sources cannot be adopted",
                 hint="give each environment a separate component first",
             )

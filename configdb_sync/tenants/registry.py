@@ -71,29 +71,29 @@ class Registry:
             lambda connection: operation(RegistryTransaction(self.database, connection, change)), retry_on_conflict=True
         )
 
-    def preview_move(self, path: ResourcePath, destination: str) -> MovePreview:
+    def preview_move(self, path: ResourcePath, destination_id: str) -> MovePreview:
         """Return what a move would affect. See ``moves.preview_move`` for the errors."""
-        return self.read(lambda connection: moves.preview_move(connection, path, destination, self._max_listed))
+        return self.read(lambda connection: moves.preview_move(connection, path, destination_id, self._max_listed))
 
     def move(
         self,
         change: ChangeInfo,
         paths: Sequence[ResourcePath],
-        destination: str,
-        check: Callable[[MovePreview], None] | None = None,
+        destination_id: str,
+        check_preconditions: Callable[[MovePreview], None] | None = None,
     ) -> int:
         """Move all of ``paths`` to another tenant, or none of them. Return the number of data sources moved.
 
-        See ``moves.move`` for ``check`` and the errors.
+        See ``moves.move`` for ``check_preconditions`` and the errors.
         """
-        count = self.write(
+        moved_count = self.write(
             change,
             lambda transaction: sum(
-                moves.move(transaction, path, destination, check, self._max_listed) for path in paths
+                moves.move(transaction, path, destination_id, check_preconditions, self._max_listed) for path in paths
             ),
         )
         failpoints.hit("tenant-moved")
-        return count
+        return moved_count
 
     create = _wrap_transaction(lifecycle.create_tenant)
     put = _wrap_transaction(lifecycle.put_tenant)
@@ -101,12 +101,12 @@ class Registry:
     mark_deleted = _wrap_transaction(lifecycle.mark_deleted, "tenant-marked")
     recover = _wrap_transaction(lifecycle.recover_tenant)
     purge = _wrap_transaction(lifecycle.purge_tenant, "tenant-purged")
-    find_expired = _wrap_query(lifecycle.find_expired)
+    find_expired_tenants = _wrap_query(lifecycle.find_expired_tenants)
 
-    find_home = _wrap_query(ownership.find_home)
-    list_owned = _wrap_query(ownership.list_owned)
+    find_home_tenant = _wrap_query(ownership.find_home_tenant)
+    read_owned_definition_ids = _wrap_query(ownership.read_owned_definition_ids)
     is_registered = _wrap_query(ownership.is_registered)
-    ensure_home = _wrap_transaction(ownership.ensure_home)
+    ensure_home_tenant = _wrap_transaction(ownership.ensure_home_tenant)
     register = _wrap_transaction(ownership.register)
     adopt = _wrap_transaction(ownership.adopt)
     set_status = _wrap_transaction(ownership.set_status)

@@ -188,7 +188,7 @@ def require_existing_tenant(tenant: Tenant | None, tenant_id: str) -> Tenant:
     return tenant
 
 
-def require_tenant(tenant: Tenant | None, tenant_id: str) -> Tenant:
+def require_undeleted_tenant(tenant: Tenant | None, tenant_id: str) -> Tenant:
     """Return ``tenant``, or raise ``TenantNotFoundError`` or ``TenantDeletedError``."""
     tenant = require_existing_tenant(tenant, tenant_id)
     if tenant.is_deleted:
@@ -199,9 +199,9 @@ def require_tenant(tenant: Tenant | None, tenant_id: str) -> Tenant:
     return tenant
 
 
-def find_holding(connection: Connection, tenant_number: int, environment: int) -> Holding | None:
+def find_holding(connection: Connection, tenant_number: int, environment_id: int) -> Holding | None:
     """Return a tenant's share of an environment, even an empty one, or None."""
-    row = connection.execute(_SELECT_HOLDING, {"tenant": tenant_number, "environment": environment}).first()
+    row = connection.execute(_SELECT_HOLDING, {"tenant": tenant_number, "environment": environment_id}).first()
     return None if row is None else parse_holding(row)
 
 
@@ -216,9 +216,9 @@ def find_live_holdings(connection: Connection, tenant_number: int) -> list[Holdi
     return [parse_holding(row) for row in connection.execute(statement)]
 
 
-def find_resource(connection: Connection, environment: int, name: str) -> Resource | None:
+def find_resource(connection: Connection, environment_id: int, name: str) -> Resource | None:
     """Return a data source of any owner, or None. Names are unique within an environment."""
-    row = connection.execute(_SELECT_RESOURCE, {"environment": environment, "name": name}).first()
+    row = connection.execute(_SELECT_RESOURCE, {"environment": environment_id, "name": name}).first()
     return None if row is None else parse_resource(row)
 
 
@@ -244,30 +244,30 @@ class RegistryTransaction:
         """The time of the change, in microseconds since 1970."""
         return self.change.time
 
-    def lock(self, tenant_ids: Iterable[str]) -> dict[str, Tenant]:
+    def lock_tenants(self, tenant_ids: Iterable[str]) -> dict[str, Tenant]:
         """Lock tenants until the transaction ends. What a tenant owns may only change under this lock."""
-        return {tenant.id: tenant for tenant in self._lock_where(TENANTS.c.id.in_(list(tenant_ids)))}
+        return {tenant.id: tenant for tenant in self._lock_tenants_where(TENANTS.c.id.in_(list(tenant_ids)))}
 
-    def lock_one(self, tenant_id: str) -> Tenant | None:
+    def lock_tenant(self, tenant_id: str) -> Tenant | None:
         """Lock and return a tenant, or return None if it does not exist."""
-        return self.lock([tenant_id]).get(tenant_id)
+        return self.lock_tenants([tenant_id]).get(tenant_id)
 
-    def lock_by_number(self, numbers: Iterable[int]) -> dict[int, Tenant]:
+    def lock_tenants_by_number(self, numbers: Iterable[int]) -> dict[int, Tenant]:
         """Lock tenants by their row numbers."""
-        return {tenant.number: tenant for tenant in self._lock_where(TENANTS.c.number.in_(list(numbers)))}
+        return {tenant.number: tenant for tenant in self._lock_tenants_where(TENANTS.c.number.in_(list(numbers)))}
 
-    def _lock_where(self, condition: sa.ColumnElement[bool]) -> list[Tenant]:
+    def _lock_tenants_where(self, condition: sa.ColumnElement[bool]) -> list[Tenant]:
         # A fixed order prevents deadlocks.
         statement = sa.select(TENANTS).where(condition).order_by(TENANTS.c.number).with_for_update()
         return [parse_tenant(row) for row in self.connection.execute(statement)]
 
-    def ensure_holding(self, tenant: Tenant, environment: int) -> Holding:
+    def ensure_holding(self, tenant: Tenant, environment_id: int) -> Holding:
         """Return a tenant's share of an environment, creating an empty one if necessary."""
-        holding = find_holding(self.connection, tenant.number, environment)
+        holding = find_holding(self.connection, tenant.number, environment_id)
         if holding is not None:
             return holding
         statement = sa.insert(HOLDINGS).values(
-            tenant=tenant.number, environment=environment, created=self.time, updated=self.time
+            tenant=tenant.number, environment=environment_id, created=self.time, updated=self.time
         )
         return parse_holding(self.connection.execute(statement.returning(HOLDINGS)).one())
 
@@ -289,22 +289,22 @@ class RegistryTransaction:
         }
         self.connection.execute(sa.update(table).where(table.c.number == owner.number).values(values))
 
-    def audit(self, tenant: str, path: str, action: str, **details: Any) -> None:
+    def add_audit_entry(self, tenant_id: str, path: str, action: str, **details: Any) -> None:
         """Add an entry to the audit trail (T15). ``path`` is relative to the tenant."""
         self.connection.execute(
             sa.insert(AUDIT).values(
                 **vars(self.change),
-                tenant=tenant,
+                tenant=tenant_id,
                 path=path,
                 action=action,
                 details=json.dumps(details, sort_keys=True),
             )
         )
 
-    def enqueue(self, environment: int, kind: str = RECONCILE, body: Any = None) -> None:
+    def add_outbox_entry(self, environment_id: int, kind: str = RECONCILE, body: Any = None) -> None:
         """Add an outbox entry, which changes ConfigDB after this transaction has committed."""
         self.connection.execute(
             sa.insert(OUTBOX).values(
-                kind=kind, environment=environment, body=json.dumps(body), created_at=self.time, tries=0
+                kind=kind, environment=environment_id, body=json.dumps(body), created_at=self.time, tries=0
             )
         )

@@ -73,7 +73,7 @@ class StatusCounts:
         return StatusCounts(-self.size, -self.active, -self.build, -self.error)
 
 
-def count_status(status: Status | None) -> StatusCounts:
+def count_one_data_source(status: Status | None) -> StatusCounts:
     """Return the counts for a single data source with this status."""
     return StatusCounts(
         1, active=int(status is Status.ACTIVE), build=int(status is Status.BUILD), error=int(status is Status.ERROR)

@@ -79,49 +79,49 @@ class DriverChain:
                 return was_fresh
             # Claim the poll first, so that only one of several concurrent requests runs it.
             self._last_polls[path] = (now, was_fresh)
-        is_fresh, age = True, 0.0
+        is_fresh, age_seconds = True, 0.0
         try:
-            is_fresh, age = self._refresh_if_due(path)
+            is_fresh, age_seconds = self._refresh_if_due(path)
         except (TenantError, RegistryUnavailableError):
             pass  # The caller reads the path next, and reports the error then.
         except Exception:
             log.exception("failed to refresh the status of tenant %r %s", path.tenant, path.relative)
             self._on_failure("chain")
         with self._lock:
-            self._last_polls[path] = (now - age, is_fresh)
+            self._last_polls[path] = (now - age_seconds, is_fresh)
         return is_fresh
 
     def _refresh_if_due(self, path: ResourcePath) -> tuple[bool, float]:
         """Poll unless another process just did. Return whether the last poll succeeded, and its age in seconds."""
         if not self._max_age:
-            return self._refresh(path), 0.0
+            return self._refresh_path(path), 0.0
         # Check that the path exists first, so that made-up paths get no row in the throttle's table.
         if path.environment is None:
             self._registry.get_tenant(path.tenant)
         else:
             self._registry.locate(path)
-        turn = self._throttle.acquire(path, self._max_age)
-        if not turn.is_acquired:
-            return turn.is_fresh, turn.age
-        is_fresh = self._refresh(path)
-        if is_fresh is not turn.is_fresh:
+        claim = self._throttle.acquire(path, self._max_age)
+        if not claim.is_acquired:
+            return claim.is_fresh, claim.age_seconds
+        is_fresh = self._refresh_path(path)
+        if is_fresh is not claim.is_fresh:
             self._throttle.record_result(path, is_fresh=is_fresh)
         return is_fresh, 0.0
 
-    def _refresh(self, path: ResourcePath) -> bool:
+    def _refresh_path(self, path: ResourcePath) -> bool:
         """Poll the drivers for a path and the data sources below it. Return whether all remote drivers responded."""
         registry = self._registry
         if path.environment is None:
             tenant = registry.get_tenant(path.tenant)
             page = registry.list_tenant_resources(tenant.number, None, MAX_POLLED_DATA_SOURCES)
             is_fresh = self._refresh_data_sources(path.tenant, page.items)
-            return self._refresh_aggregate(path, registry.get_tenant(path.tenant)) and is_fresh
+            return self._refresh_aggregate_status(path, registry.get_tenant(path.tenant)) and is_fresh
         location = registry.locate(path)
         if location.resource is not None:
             return self._refresh_data_sources(path.tenant, [location.resource])
         page = registry.list_resources(location.holding.number, None, MAX_POLLED_DATA_SOURCES)
         is_fresh = self._refresh_data_sources(path.tenant, page.items)
-        return self._refresh_aggregate(path, registry.locate(path).holding) and is_fresh
+        return self._refresh_aggregate_status(path, registry.locate(path).holding) and is_fresh
 
     def _refresh_data_sources(self, tenant_id: str, resources: Sequence[Resource]) -> bool:
         """Poll the drivers for data sources and store the changes. Return whether all remote drivers responded."""
@@ -142,13 +142,13 @@ class DriverChain:
             self._registry.set_status(change, environment, updates, expected_versions=versions[environment])
         return is_fresh
 
-    def _refresh_aggregate(self, path: ResourcePath, row: Tenant | Holding) -> bool:
+    def _refresh_aggregate_status(self, path: ResourcePath, row: Tenant | Holding) -> bool:
         """Let the drivers override the status that a tenant or an environment derives from its data sources."""
         if isinstance(row, Tenant):
-            kind, table = "tenant", TENANTS
+            resource_kind, table = "tenant", TENANTS
         else:
-            kind, table = "environment", HOLDINGS
-        (result,), is_fresh = self._poll_drivers([StatusContext(path, row.status, row.details)], kind)
+            resource_kind, table = "environment", HOLDINGS
+        (result,), is_fresh = self._poll_drivers([StatusContext(path, row.status, row.details)], resource_kind)
         details = truncate_details(result.details)
         if (result.status, details) != (row.status, row.details):
             statement = (
@@ -162,7 +162,7 @@ class DriverChain:
                 )
             )
 
-            def store(connection: Connection) -> None:
+            def store_status(connection: Connection) -> None:
                 if isinstance(row, Holding):
                     # A tenant's representation includes the status of its environments, so its ETag must change too.
                     # The tenant comes first, because all other writers lock it before its holdings.
@@ -171,10 +171,12 @@ class DriverChain:
                     )
                 connection.execute(statement)
 
-            self._registry.database.write(store)
+            self._registry.database.write(store_status)
         return is_fresh
 
-    def _poll_drivers(self, contexts: Sequence[StatusContext], kind: str) -> tuple[Sequence[StatusContext], bool]:
+    def _poll_drivers(
+        self, contexts: Sequence[StatusContext], resource_kind: str
+    ) -> tuple[Sequence[StatusContext], bool]:
         """Pass the contexts through all drivers. Return the results, and whether all remote drivers responded."""
         is_fresh = True
         if not contexts:
@@ -183,7 +185,7 @@ class DriverChain:
             if self._clock.monotonic() < self._suspended_until.get(name, 0.0):
                 is_fresh = is_fresh and driver.local
                 continue
-            results, failure = driver.poll(kind, contexts)
+            results, failure = driver.poll(resource_kind, contexts)
             unpolled_contexts = contexts[len(results) :]
             if failure is not None:
                 failed_context = unpolled_contexts[0] if unpolled_contexts else contexts[-1]
@@ -202,12 +204,12 @@ class DriverChain:
 
 
 @dataclass(frozen=True)
-class PollTurn:
-    """Whether this process may poll a path now. ``is_fresh`` and ``age``, in seconds, describe the last poll."""
+class PollClaim:
+    """Whether this process may poll a path now. ``is_fresh`` and ``age_seconds`` describe the last poll."""
 
     is_acquired: bool
     is_fresh: bool
-    age: float = 0.0
+    age_seconds: float = 0.0
 
 
 @dataclass
@@ -218,30 +220,30 @@ class PollThrottle:
     clock: Clock
     _pruned_at: float = field(default=0.0, repr=False)
 
-    def acquire(self, path: ResourcePath, max_age: float) -> PollTurn:
+    def acquire(self, path: ResourcePath, max_age: float) -> PollClaim:
         """Claim the next poll of a path, unless the last one was less than ``max_age`` seconds ago."""
-        now, key = read_microseconds(self.clock), _hash_path(path)
+        now, path_digest = read_microseconds(self.clock), _hash_path(path)
         is_due = sa.or_(
             STATUS_POLLS.c.polled_at <= now - int(max_age * MICROSECONDS_PER_SECOND),
             STATUS_POLLS.c.polled_at > now + _MAX_CLOCK_SKEW_MICROSECONDS,
         )
         upsert = (
             self.database.insert(STATUS_POLLS)
-            .values({"path_digest": key, "polled_at": now})
+            .values({"path_digest": path_digest, "polled_at": now})
             .on_conflict_do_update(index_elements=["path_digest"], set_={"polled_at": now}, where=is_due)
             .returning(STATUS_POLLS.c.fresh)
         )
-        self._prune(max(max_age, _PRUNE_SECONDS))
+        self._delete_old_rows(max(max_age, _PRUNE_SECONDS))
 
-        def claim_poll(connection: Connection) -> PollTurn:
+        def claim_poll(connection: Connection) -> PollClaim:
             row = connection.execute(upsert).first()
             if row is not None:
-                return PollTurn(is_acquired=True, is_fresh=row.fresh)
-            row = connection.execute(sa.select(STATUS_POLLS).where(STATUS_POLLS.c.path_digest == key)).first()
+                return PollClaim(is_acquired=True, is_fresh=row.fresh)
+            row = connection.execute(sa.select(STATUS_POLLS).where(STATUS_POLLS.c.path_digest == path_digest)).first()
             if row is None:
-                return PollTurn(is_acquired=True, is_fresh=True)
-            age = max(0.0, (now - row.polled_at) / MICROSECONDS_PER_SECOND)
-            return PollTurn(is_acquired=False, is_fresh=row.fresh, age=age)
+                return PollClaim(is_acquired=True, is_fresh=True)
+            age_seconds = max(0.0, (now - row.polled_at) / MICROSECONDS_PER_SECOND)
+            return PollClaim(is_acquired=False, is_fresh=row.fresh, age_seconds=age_seconds)
 
         return self.database.write(claim_poll)
 
@@ -250,7 +252,7 @@ class PollThrottle:
         statement = sa.update(STATUS_POLLS).where(STATUS_POLLS.c.path_digest == _hash_path(path)).values(fresh=is_fresh)
         self.database.write(lambda connection: connection.execute(statement))
 
-    def _prune(self, max_age: float) -> None:
+    def _delete_old_rows(self, max_age: float) -> None:
         """Delete the rows of paths that have not been polled for ``max_age`` seconds. Runs at most once per hour."""
         if self.clock.monotonic() - self._pruned_at < _PRUNE_SECONDS:
             return

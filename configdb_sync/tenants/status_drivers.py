@@ -114,11 +114,13 @@ class SyncDriver(StatusDriver):
             states = cache[environment] = read_source_states(self.services.database, self._runs, environment)
         source_state = None if name is None else states.get(name)
         if source_state is None:
-            return self._check_unfinished_run(context) if context.status is Status.BUILD and context.run else context
+            return (
+                self._with_error_if_run_stopped(context) if context.status is Status.BUILD and context.run else context
+            )
         return context.with_status(Status[source_state.state.name], source_state.details or None)
 
-    def _check_unfinished_run(self, context: StatusContext) -> StatusContext:
-        """Handle a data source that is in BUILD but has no record: it is in ERROR unless a run is in progress."""
+    def _with_error_if_run_stopped(self, context: StatusContext) -> StatusContext:
+        """Return the context with the status ERROR, unless a run is still in progress in its environment."""
         assert context.path.environment is not None
         if self._runs.find_running(context.path.environment) is not None:
             return context
@@ -226,9 +228,9 @@ def _create_driver(
 
 
 def _validate_driver(driver: StatusDriver) -> None:
-    for method in ("get_tenant_status", "get_environment_status", "get_data_source_status"):
-        if not callable(getattr(driver, method, None)):
-            raise _DriverLoadError(f"the driver has no method {method}")
+    for method_name in ("get_tenant_status", "get_environment_status", "get_data_source_status"):
+        if not callable(getattr(driver, method_name, None)):
+            raise _DriverLoadError(f"the driver has no method {method_name!r}")
     deadline = getattr(driver, "deadline", StatusDriver.deadline)
     if isinstance(deadline, bool) or not isinstance(deadline, int | float) or not 0 < deadline <= MAX_DEADLINE_SECONDS:
         raise _DriverLoadError(
@@ -250,7 +252,7 @@ class _DriverPoll:
     """One poll of a driver in its own thread, and the results that arrived before the deadline."""
 
     driver: StatusDriver
-    method: str
+    method_name: str
     contexts: Sequence[StatusContext]
     results: list[StatusContext] = field(default_factory=list)
     failure: str | None = "the driver stopped without a result"
@@ -266,9 +268,9 @@ class _DriverPoll:
             begin = getattr(self.driver, "begin", None)
             if begin is not None:
                 begin()
-            get_status: Callable[[StatusContext], Any] = getattr(self.driver, self.method)
+            get_status: Callable[[StatusContext], Any] = getattr(self.driver, self.method_name)
             for context in self.contexts:
-                result = validate_result(context, get_status(replace(context)))
+                result = validate_driver_result(context, get_status(replace(context)))
                 with self.lock:
                     if self.is_closed:
                         return
@@ -300,7 +302,7 @@ class GuardedDriver:
         self.local = bool(getattr(driver, "local", True))
         self.deadline = float(getattr(driver, "deadline", StatusDriver.deadline))
 
-    def poll(self, kind: str, contexts: Sequence[StatusContext]) -> tuple[list[StatusContext], str | None]:
+    def poll(self, resource_kind: str, contexts: Sequence[StatusContext]) -> tuple[list[StatusContext], str | None]:
         """Return the driver's results for resources of one kind, and the reason if it failed.
 
         After a failure, there are results for only the first few contexts.
@@ -309,8 +311,8 @@ class GuardedDriver:
             timeout = 0.0 if self._stuck_count >= MAX_CONCURRENT_POLLS else self.deadline
         if not self._slots.acquire(timeout=timeout):
             return [], f"{MAX_CONCURRENT_POLLS} earlier polls are still running"
-        driver_poll = _DriverPoll(self._driver, f"get_{kind}_status", contexts)
-        thread = threading.Thread(target=copy_context().run, args=(self._run, driver_poll), daemon=True)
+        driver_poll = _DriverPoll(self._driver, f"get_{resource_kind}_status", contexts)
+        thread = threading.Thread(target=copy_context().run, args=(self._run_and_free_slot, driver_poll), daemon=True)
         try:
             thread.start()
         except RuntimeError:
@@ -323,7 +325,7 @@ class GuardedDriver:
                 self._stuck_count += 1
         return results, failure
 
-    def _run(self, driver_poll: _DriverPoll) -> None:
+    def _run_and_free_slot(self, driver_poll: _DriverPoll) -> None:
         """Run a poll in the current thread, then free its slot."""
         try:
             driver_poll.run()
@@ -333,7 +335,7 @@ class GuardedDriver:
             self._slots.release()
 
 
-def validate_result(context: StatusContext, result: object) -> StatusContext:
+def validate_driver_result(context: StatusContext, result: object) -> StatusContext:
     """Return a driver's result. Raises ``DriverResultError`` unless it differs only in status and details."""
     if not isinstance(result, StatusContext):
         raise DriverResultError(f"the driver returned {type(result).__name__}, not a StatusContext")

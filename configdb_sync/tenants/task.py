@@ -35,7 +35,7 @@ class TaskOwners:
     registry: Registry
     clock: Clock
     author: str
-    _run: str | None = None
+    _run_id: str | None = None
     _lock: threading.Lock = field(default_factory=threading.Lock, repr=False)
 
     def __post_init__(self) -> None:
@@ -49,7 +49,7 @@ class TaskOwners:
         The registry's choice comes first, then ``recorded`` (from ConfigDB) unless that tenant was purged, and then
         ``setting`` (from the settings).
         """
-        home = self.registry.find_home(environment)
+        home = self.registry.find_home_tenant(environment)
         if home is not None:
             return home.id
         if recorded is None or self._is_purged(recorded):
@@ -72,21 +72,21 @@ class TaskOwners:
             cache_entry = self._owners_cache.get(environment)
             if cache_entry is None:
                 cache_entry = self._owners_cache[environment] = self._read_owners(environment)
-        deleted_tenants, owners = cache_entry
-        owner = owners.get(data_source, home)
-        if owner in deleted_tenants:
+        deleted_tenant_ids, owner_by_source = cache_entry
+        owner = owner_by_source.get(data_source, home)
+        if owner in deleted_tenant_ids:
             raise ConfigDBSyncError(
                 f"the data source's owner, tenant {owner!r}, is marked for deletion",
                 hint=f"run `configdb-sync tenant recover {shlex.quote(owner)}` to resume syncing",
             )
 
-    def _read_owners(self, environment: int) -> tuple[frozenset[str], dict[str, str]]:
+    def _read_owners(self, environment_id: int) -> tuple[frozenset[str], dict[str, str]]:
         """Return the IDs of the deleted tenants, and the owner of each data source in an environment."""
         select_owners = (
             sa.select(RESOURCES.c.name, TENANTS.c.id)
             .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
             .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
-            .where(RESOURCES.c.environment == environment)
+            .where(RESOURCES.c.environment == environment_id)
         )
         select_deleted = sa.select(TENANTS.c.id).where(TENANTS.c.deleted.is_not(None))
         return self.registry.read(
@@ -108,39 +108,39 @@ class TaskOwners:
             return
 
         def register(transaction: RegistryTransaction) -> None:
-            home_tenant = ownership.ensure_home(transaction, environment, home)
+            home_tenant = ownership.ensure_home_tenant(transaction, environment, home)
             if not home_tenant.is_deleted:
                 new_names = ownership.register(transaction, home_tenant.id, environment, definition_ids)
-                if self._run is not None:
-                    ownership.set_status(transaction, environment, self._build_running_updates(new_names), self._run)
+                if self._run_id is not None:
+                    ownership.set_status(transaction, environment, self._build_running_updates(new_names), self._run_id)
 
         self.registry.write(build_change_info(self.clock, self.author, "run"), register)
 
     def mark_run_started(self, environment: int, run: str) -> None:
         """Set all data sources of the environment to BUILD. A failure is only logged."""
-        self._run = run
+        self._run_id = run
         self._store_statuses(environment)
 
     def mark_run_finished(self, environment: int) -> None:
         """Set each data source to ACTIVE or ERROR as the run recorded it, or to no status if it has no record."""
-        self._run = None
+        self._run_id = None
         self._store_statuses(environment)
 
-    def _build_running_updates(self, sources: Iterable[str]) -> dict[str, ownership.StatusUpdate]:
-        return dict.fromkeys(sources, (Status.BUILD, f"run {self._run} is in progress"))
+    def _build_running_updates(self, data_sources: Iterable[str]) -> dict[str, ownership.StatusUpdate]:
+        return dict.fromkeys(data_sources, (Status.BUILD, f"run {self._run_id} is in progress"))
 
-    def _store_statuses(self, environment: int) -> None:
+    def _store_statuses(self, environment_id: int) -> None:
         """Store BUILD for the environment's data sources during a run, and their recorded results afterwards."""
         try:
-            data_sources = self.registry.list_owned(environment)
+            data_sources = self.registry.read_owned_definition_ids(environment_id)
             updates = self._build_running_updates(data_sources)
-            if self._run is None:
+            if self._run_id is None:
                 runs = RunStore(self.registry.database, self.clock)
-                states = read_source_states(self.registry.database, runs, environment)
+                states = read_source_states(self.registry.database, runs, environment_id)
                 for name in data_sources:
                     state = states.get(name)
                     updates[name] = (Status[state.state.name], state.details or None) if state else (None, None)
             change = build_change_info(self.clock, self.author, "run")
-            self.registry.set_status(change, environment, updates, self._run)
+            self.registry.set_status(change, environment_id, updates, self._run_id)
         except ConfigDBSyncError as error:
-            log.warning("the status of environment %d could not be stored: %s", environment, error)
+            log.warning("the status of environment %d could not be stored: %s", environment_id, error)

@@ -105,11 +105,12 @@ def summarize_usage(paths: Iterable[Path], since: str | None = None, until: str 
 
     Raises ``SettingsError`` if a time is invalid, the period is empty, or a file cannot be read.
     """
-    start = None if since is None else _complete_time(since, "since")
-    end = None if until is None else _complete_time(until, "until")
+    start = None if since is None else _expand_time_prefix(since, "since")
+    end = None if until is None else _expand_time_prefix(until, "until")
     if start is not None and end is not None and start >= end:
         raise SettingsError(
-            f"`since` {since} is not before `until` {until}", hint="give a later `until`; the period excludes its end"
+            f"`since` ({since}) must be earlier than `until` ({until})",
+            hint="give a later `until`; the period excludes its end",
         )
     totals: dict[str | None, TenantUsage] = {}
     invalid_lines = 0
@@ -126,14 +127,15 @@ def summarize_usage(paths: Iterable[Path], since: str | None = None, until: str 
     return UsageReport(tenants, invalid_lines)
 
 
-def _complete_time(text: str, name: str) -> str:
+def _expand_time_prefix(text: str, parameter_name: str) -> str:
     """Return the first moment of a prefix such as ``2026-11``, in a form that sorts with the times in the log."""
     prefix = text.removesuffix("Z")
     if _TIME_PREFIX.fullmatch(prefix):
         with suppress(ValueError):
             return datetime.fromisoformat(prefix + _EARLIEST_TIME[len(prefix) :]).isoformat(timespec="microseconds")
     raise SettingsError(
-        f"`{name}` {text!r} is not a valid time", hint="use a form such as 2026-11, 2026-11-30 or 2026-11-30T12:00"
+        f"{text!r} is not a valid time for `{parameter_name}`",
+        hint="use a form such as 2026-11, 2026-11-30 or 2026-11-30T12:00",
     )
 
 

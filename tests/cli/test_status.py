@@ -11,7 +11,7 @@ import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.status.render import html, single_file
-from tests.status_page.filled_environment import fill
+from tests.status_page.filled_environment import create_environment_records
 from tests.support.command_line import CommandLine
 
 CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
@@ -98,7 +98,7 @@ def test_large_environment_is_truncated_with_a_note(
 
 
 def test_page_works_without_configdb(tmp_path: Path, cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
-    fill(cli.state, 7, 3)
+    create_environment_records(cli.state, 7, 3)
     page = tmp_path / "status.html"
     monkeypatch.setenv("CONFIGDB_SYNC_CONFIGDB", "http://127.0.0.1:1")
     assert cli("status", "--html", page).code == 0
@@ -125,7 +125,7 @@ def test_page_works_with_tuning_box(cli: CommandLine, tmp_path: Path) -> None:
 
 
 def test_history_is_limited_by_count_or_age(cli: CommandLine) -> None:
-    fill(cli.state, 7, 1, runs=30)
+    create_environment_records(cli.state, 7, 1, run_count=30)
     assert len(cli("history", "list", "--format", "json").json["entries"]) == 20
     assert cli("history", "list", "--since", "1h", "--format", "json").json["entries"] == []
     assert len(cli("history", "list", "--since", "9999w", "--format", "json").json["entries"]) == 30
@@ -175,7 +175,7 @@ def test_report_summarizes_recent_events(cli: CommandLine, tmp_path: Path) -> No
 
 
 def test_env_setting_selects_the_environment(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
-    fill(cli.state, 7, 1)
+    create_environment_records(cli.state, 7, 1)
     monkeypatch.setenv("CONFIGDB_SYNC_ENV", "8")
     assert "environment 8" in cli("status").err
     assert cli("status", "--env", 7).code == 0

@@ -65,7 +65,7 @@ def test_commands_services_and_status_page_can_log_in_on_a_master(
     access = KeystoneAccess(cloud, "admin", SystemClock(), name="test-domains")
     assert access.authenticate({"HTTP_X_AUTH_TOKEN": log_in(login)}).admin
     form = {"username": "admin", "password": login["OS_PASSWORD"], "project": "admin", "domain": ""}
-    assert keystone.is_valid(KeystoneSessions(cloud, access, log_in).begin(form, 0))
+    assert keystone.is_valid(KeystoneSessions(cloud, access, log_in).start_session(form, 0))
 
 
 @pytest.mark.parametrize(

@@ -50,21 +50,21 @@ class StatusSite:
         return self.command_line("tenant", "token", tenant).out.strip()
 
 
-def populate_state(state: Path, cloud: Path) -> None:
+def populate_state(state_dir: Path, nodes_dir: Path) -> None:
     """Sync twice with an override in between, then add a hostile override and let the watch find it."""
-    cli = CommandLine(state)
-    shutil.copytree(CLOUD, cloud, symlinks=True)
-    (cloud / "node-1/etc/hiera/plugins").mkdir(exist_ok=True, parents=True)
-    (cloud / "node-1/etc/hiera" / f"{SOURCE}.yaml").write_text("a: 1\n")
-    sync_command = ("sync", "--env", 1, "--from", cloud)
-    target = ("--env", 1, "--node", "2", "--data-source", "globals")
+    cli = CommandLine(state_dir)
+    shutil.copytree(CLOUD, nodes_dir, symlinks=True)
+    (nodes_dir / "node-1/etc/hiera/plugins").mkdir(exist_ok=True, parents=True)
+    (nodes_dir / "node-1/etc/hiera" / f"{SOURCE}.yaml").write_text("a: 1\n")
+    sync_command = ("sync", "--env", 1, "--from", nodes_dir)
+    override_target = ("--env", 1, "--node", "2", "--data-source", "globals")
     debug_override = ("debug=true", "--reason", SCRIPT, "--for", "8h")
-    for arguments in (sync_command, ("override", "set", *target, *debug_override), sync_command):
+    for arguments in (sync_command, ("override", "set", *override_target, *debug_override), sync_command):
         result = cli(*arguments)
         assert result.code == 0, result.err
-    with Workspace(state) as workspace:
+    with Workspace(state_dir) as workspace:
         workspace.environment(1).overrides.set("hostile", HOSTILE_VALUES, node=2, data_source="globals", new_key=True)
-    assert cli("watch", "--env", 1, "--from", cloud, "--no-notify").code == ExitCode.DRIFT
+    assert cli("watch", "--env", 1, "--from", nodes_dir, "--no-notify").code == ExitCode.DRIFT
     cli("tenant", "create", TENANT)
     assert cli("tenant", "move", "admin", TENANT, "--env", 1, "--data-source", SOURCE).code == 0
 

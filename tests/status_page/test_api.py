@@ -109,7 +109,7 @@ def test_overrides_are_filtered(site: StatusSite, query: str, keys: list[str]) -
         assert [override["key"] for override in site.admin.get(page["overrides_next"]).json["overrides"]] == [["debug"]]
 
 
-def test_lookup_shows_which_document_wins(site: StatusSite) -> None:
+def test_lookup_shows_which_document_provides_the_value(site: StatusSite) -> None:
     lookup = site.admin.get(f"{LOOKUP}?node=node-2.cloud.example.com&key=debug").json
     assert {
         name: lookup[name] for name in ("environment", "node", "key", "merge", "exists", "value", "data_source")
@@ -213,7 +213,7 @@ URLS_WITH_ETAGS = [
 
 
 @pytest.mark.parametrize("target", URLS_WITH_ETAGS)
-def test_conditional_requests(site: StatusSite, target: str) -> None:
+def test_route_supports_etags_and_head(site: StatusSite, target: str) -> None:
     response = site.admin.get(target)
     assert response.status == 200
     not_modified = site.admin.get(target, f"If-None-Match: {response.etag}")
@@ -281,30 +281,30 @@ def test_invalid_request_is_rejected(site: StatusSite, target: str, status: int)
 
 
 def test_tenant_sees_only_its_own_data(site: StatusSite) -> None:
-    user, base_url = create_tenant_client(site, TENANT), build_url(ResourcePath(TENANT, 1))
-    matrix = user.get(f"{base_url}/matrix").json
+    tenant_client, base_url = create_tenant_client(site, TENANT), build_url(ResourcePath(TENANT, 1))
+    matrix = tenant_client.get(f"{base_url}/matrix").json
     assert [source["name"] for source in matrix["data_sources"]] == [SOURCE]
     assert [(node["node"], node["statuses"]) for node in matrix["nodes"]] == [("1", ["ACTIVE"])]
-    runs = user.get(f"{base_url}/runs").json["runs"]
+    runs = tenant_client.get(f"{base_url}/runs").json["runs"]
     newer_run, older_run = runs
     assert not {"author", "host", "source", "uploads", "transferred_bytes", "digest"} & newer_run.keys()
-    run = user.get(newer_run["links"]["self"]).json
+    run = tenant_client.get(newer_run["links"]["self"]).json
     assert run["nodes"][0] == {"node": "1", "fqdn": "node-1.cloud.example.com", "outcome": "done"}
     assert "problems" not in run
     for name in ("overrides", "findings"):
-        page = user.get(f"{base_url}/{name}").json
+        page = tenant_client.get(f"{base_url}/{name}").json
         assert (page[name], page["count"]) == ([], 0), name
-    assert user.get(f"{base_url}/findings").json["last_round"] is None
+    assert tenant_client.get(f"{base_url}/findings").json["last_round"] is None
     assert matrix["nodes"][0]["marks"] == []
-    for entry in (newer_run, older_run, run):
-        assert (entry["node_count"], entry["failed_node_count"], entry["outcome"]) == (1, 0, "OK")
+    for run_body in (newer_run, older_run, run):
+        assert (run_body["node_count"], run_body["failed_node_count"], run_body["outcome"]) == (1, 0, "OK")
     assert matrix["last_run"]["node_count"] == 1
-    layers = user.get(f"{build_url(ResourcePath(TENANT, 1, SOURCE))}?level=nodes=1&show=layers").json
+    layers = tenant_client.get(f"{build_url(ResourcePath(TENANT, 1, SOURCE))}?level=nodes=1&show=layers").json
     assert [leaf["key"] for leaf in layers["leaves"]] == [["a"]]
     assert "admin" not in json.dumps([matrix, runs, run, layers])
 
 
 @pytest.mark.parametrize("target", ["/environments", MATRIX, RUNS, "/v1.0/admin/environments/1/matrix"])
-def test_tenant_cannot_use_other_routes(site: StatusSite, target: str) -> None:
+def test_tenant_token_cannot_read_operator_or_other_tenant_routes(site: StatusSite, target: str) -> None:
     assert create_tenant_client(site, TENANT).get(target).status in {401, 404}
     assert site.admin.get(target, "X-Auth-Token: x").status == 401

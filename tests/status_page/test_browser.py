@@ -17,7 +17,7 @@ from selenium.webdriver.support.wait import WebDriverWait
 
 from tests.peers import browser
 from tests.status_page.conftest import StatusSite
-from tests.status_page.filled_environment import fill
+from tests.status_page.filled_environment import create_environment_records
 
 GLOBALS = "/status/tenants/admin/environments/1/resources/globals?level=nodes=2"
 ENVIRONMENT_PAGES = [
@@ -50,7 +50,7 @@ def driver(needs_browser: None, tmp_path_factory: pytest.TempPathFactory) -> Ite
 
 
 @pytest.fixture(scope="module")
-def axe() -> str:
+def axe_script() -> str:
     script = browser.download_axe()
     if script is None:
         pytest.skip("axe-core cannot be downloaded")
@@ -59,11 +59,11 @@ def axe() -> str:
 
 @pytest.fixture(scope="module")
 def base_url(site: StatusSite) -> str:
-    fill(site.state, environment=7, node_count=8)
+    create_environment_records(site.state, environment_id=7, node_count=8)
     return f"http://127.0.0.1:{site.admin.port}"
 
 
-def read_console(driver: Chrome) -> list[str]:
+def read_console_errors(driver: Chrome) -> list[str]:
     """Return the errors and warnings in the browser's console, except for failed HTTP requests."""
     log = driver.get_log("browser")  # type: ignore[no-untyped-call]
     messages = [entry["message"] for entry in log if entry["level"] in {"SEVERE", "WARNING"}]
@@ -79,37 +79,41 @@ def sign_in(driver: Chrome, base_url: str, site: StatusSite) -> None:
 
 
 @pytest.fixture(scope="module")
-def signed_in(driver: Chrome, base_url: str, site: StatusSite) -> Chrome:
+def signed_in_browser(driver: Chrome, base_url: str, site: StatusSite) -> Chrome:
     sign_in(driver, base_url, site)
     return driver
 
 
 @pytest.mark.parametrize("page", PAGES)
-def test_pages_obey_the_policy_and_run_no_injected_code(signed_in: Chrome, base_url: str, page: str) -> None:
-    signed_in.get(base_url + page)
-    assert read_console(signed_in) == []
-    assert "owned" not in signed_in.title
-    assert signed_in.find_elements(By.CSS_SELECTOR, "img, iframe, object, embed, main script, main style") == []
-    header_display = signed_in.execute_script("return getComputedStyle(document.querySelector('header')).display")
+def test_pages_obey_the_content_security_policy_and_run_no_injected_code(
+    signed_in_browser: Chrome, base_url: str, page: str
+) -> None:
+    signed_in_browser.get(base_url + page)
+    assert read_console_errors(signed_in_browser) == []
+    assert "owned" not in signed_in_browser.title
+    assert signed_in_browser.find_elements(By.CSS_SELECTOR, "img, iframe, object, embed, main script, main style") == []
+    header_display = signed_in_browser.execute_script(
+        "return getComputedStyle(document.querySelector('header')).display"
+    )
     assert header_display == "flex", "the embedded stylesheet must be applied"
 
 
-def test_injected_script_and_style_are_blocked(signed_in: Chrome, base_url: str) -> None:
-    signed_in.get(f"{base_url}/status")
-    signed_in.execute_script(
+def test_injected_script_and_style_are_blocked(signed_in_browser: Chrome, base_url: str) -> None:
+    signed_in_browser.get(f"{base_url}/status")
+    signed_in_browser.execute_script(
         "const s = document.createElement('script'); s.textContent = 'window.ran = 1'; document.body.append(s);"
         "document.body.insertAdjacentHTML('beforeend',"
         ' \'<p id=x style="color: rgb(1, 2, 3)" onclick="ran = 1">x</p>\');'
         "document.getElementById('x').click();"
     )
-    assert signed_in.execute_script("return window.ran") is None
-    assert signed_in.execute_script("return getComputedStyle(x).color") != "rgb(1, 2, 3)"
-    assert len(read_console(signed_in)) >= 2, "each attempt must be reported"
+    assert signed_in_browser.execute_script("return window.ran") is None
+    assert signed_in_browser.execute_script("return getComputedStyle(x).color") != "rgb(1, 2, 3)"
+    assert len(read_console_errors(signed_in_browser)) >= 2, "each attempt must be reported"
 
 
-def find_violations(driver: Chrome, axe: str) -> list[str]:
+def find_accessibility_violations(driver: Chrome, axe_script: str) -> list[str]:
     """Run the axe-core script on the current page, and return the accessibility violations."""
-    driver.execute_script(axe)
+    driver.execute_script(axe_script)
     failed_rules: list[dict[str, Any]] = driver.execute_async_script(
         "const done = arguments[0];"
         "axe.run({runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice']})"
@@ -126,45 +130,45 @@ PAGES_WITH_COLOR_SCHEMES = [
 
 @pytest.mark.parametrize(("page", "scheme"), PAGES_WITH_COLOR_SCHEMES)
 def test_pages_have_no_accessibility_violations(
-    signed_in: Chrome, base_url: str, axe: str, page: str, scheme: str
+    signed_in_browser: Chrome, base_url: str, axe_script: str, page: str, scheme: str
 ) -> None:
     feature = {"features": [{"name": "prefers-color-scheme", "value": scheme}]}
-    signed_in.execute_cdp_cmd("Emulation.setEmulatedMedia", feature)
-    signed_in.get(base_url + page)
-    background = signed_in.execute_script("return getComputedStyle(document.body).backgroundColor")
+    signed_in_browser.execute_cdp_cmd("Emulation.setEmulatedMedia", feature)
+    signed_in_browser.get(base_url + page)
+    background = signed_in_browser.execute_script("return getComputedStyle(document.body).backgroundColor")
     red, green, blue, *_ = map(int, re.findall(r"\d+", background))
     is_dark = max(red, green, blue) < 60
     assert is_dark is (scheme == "dark")
-    assert find_violations(signed_in, axe) == []
+    assert find_accessibility_violations(signed_in_browser, axe_script) == []
 
 
-def test_status_is_not_conveyed_by_color_alone(signed_in: Chrome, base_url: str) -> None:
-    signed_in.get(f"{base_url}/status/environments/7")
-    rows = signed_in.find_elements(By.CSS_SELECTOR, "#matrix tbody tr")
+def test_status_is_not_conveyed_by_color_alone(signed_in_browser: Chrome, base_url: str) -> None:
+    signed_in_browser.get(f"{base_url}/status/environments/7")
+    rows = signed_in_browser.find_elements(By.CSS_SELECTOR, "#matrix tbody tr")
     assert [cell.get_attribute("textContent") for cell in rows[0].find_elements(By.TAG_NAME, "td")].count("ERROR") == 1
     assert "ACTIVE" in (rows[2].get_attribute("textContent") or "")
     icon_script = "return getComputedStyle(document.querySelector('#matrix td.ok a'), '::before').content"
-    assert "✓" in signed_in.execute_script(icon_script)
-    headers = signed_in.find_elements(By.CSS_SELECTOR, "#matrix th")
+    assert "✓" in signed_in_browser.execute_script(icon_script)
+    headers = signed_in_browser.find_elements(By.CSS_SELECTOR, "#matrix th")
     assert {header.get_attribute("scope") for header in headers} == {"col", "row"}
 
 
 @pytest.mark.parametrize("page", [*DATA_PAGES, "/status/environments/1/runs"])
-def test_pages_fit_a_narrow_screen(signed_in: Chrome, base_url: str, axe: str, page: str) -> None:
+def test_pages_fit_a_narrow_screen(signed_in_browser: Chrome, base_url: str, axe_script: str, page: str) -> None:
     phone_screen = {"width": 390, "height": 844, "deviceScaleFactor": 1, "mobile": True}
-    signed_in.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", phone_screen)
+    signed_in_browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", phone_screen)
     try:
-        signed_in.get(base_url + page)
-        assert signed_in.execute_script("return document.documentElement.scrollWidth") <= 390
-        assert find_violations(signed_in, axe) == []
+        signed_in_browser.get(base_url + page)
+        assert signed_in_browser.execute_script("return document.documentElement.scrollWidth") <= 390
+        assert find_accessibility_violations(signed_in_browser, axe_script) == []
         if "environments/7" in page and "runs" not in page:
             cell_edge_script = "return document.querySelector('#matrix tbody td.cell').getBoundingClientRect().right"
-            assert signed_in.execute_script(cell_edge_script) <= 390, "the first status must be visible"
+            assert signed_in_browser.execute_script(cell_edge_script) <= 390, "the first status must be visible"
     finally:
-        signed_in.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
+        signed_in_browser.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
 
 
-def press(driver: Chrome, *keys: str) -> None:
+def press_keys(driver: Chrome, *keys: str) -> None:
     ActionChains(driver).send_keys(*keys).perform()
 
 
@@ -175,7 +179,7 @@ def get_focused_element(driver: Chrome) -> Any:
 def tab_to(driver: Chrome, text: str) -> None:
     """Press Tab until an element with this text has the focus, checking that the focus is always visible."""
     for _ in range(60):
-        press(driver, Keys.TAB)
+        press_keys(driver, Keys.TAB)
         element = get_focused_element(driver)
         outline = driver.execute_script("return getComputedStyle(arguments[0]).outlineStyle", element)
         assert outline != "none", f"the focus on {element.get_attribute('outerHTML')[:80]} is not visible"
@@ -184,33 +188,33 @@ def tab_to(driver: Chrome, text: str) -> None:
     raise AssertionError(f"cannot reach {text!r} with the Tab key")
 
 
-def test_pages_can_be_used_with_the_keyboard_alone(driver: Chrome, base_url: str, site: StatusSite) -> None:
+def test_pages_can_be_used_without_a_mouse(driver: Chrome, base_url: str, site: StatusSite) -> None:
     driver.delete_all_cookies()
     driver.get(f"{base_url}/status/environments/7")
     WebDriverWait(driver, TIMEOUT_SECONDS).until(
         lambda chrome: get_focused_element(chrome).get_attribute("name") == "token"
     )
-    press(driver, site.admin.token, Keys.ENTER)
+    press_keys(driver, site.admin.token, Keys.ENTER)
     WebDriverWait(driver, TIMEOUT_SECONDS).until(lambda chrome: chrome.title.startswith("Environment 7"))
-    press(driver, Keys.TAB)
+    press_keys(driver, Keys.TAB)
     assert get_focused_element(driver).text == "Skip to content"
-    press(driver, Keys.ENTER)
+    press_keys(driver, Keys.ENTER)
     assert get_focused_element(driver).tag_name == "main"
     tab_to(driver, "All runs")
-    press(driver, Keys.ENTER)
+    press_keys(driver, Keys.ENTER)
     WebDriverWait(driver, TIMEOUT_SECONDS).until(lambda chrome: chrome.title.startswith("Runs"))
     tab_to(driver, "Environments")
-    press(driver, Keys.ENTER)
+    press_keys(driver, Keys.ENTER)
     WebDriverWait(driver, TIMEOUT_SECONDS).until(lambda chrome: chrome.title.startswith("Environments"))
     tab_to(driver, "Environment 1")
-    press(driver, Keys.ENTER)
+    press_keys(driver, Keys.ENTER)
     WebDriverWait(driver, TIMEOUT_SECONDS).until(lambda chrome: chrome.title.startswith("Environment 1"))
     tab_to(driver, "ACTIVE")
     tab_to(driver, "globals")
-    press(driver, Keys.ENTER)
+    press_keys(driver, Keys.ENTER)
     WebDriverWait(driver, TIMEOUT_SECONDS).until(lambda chrome: chrome.title.startswith("globals"))
     tab_to(driver, "Sign out")
-    press(driver, Keys.ENTER)
+    press_keys(driver, Keys.ENTER)
     WebDriverWait(driver, TIMEOUT_SECONDS).until(lambda chrome: chrome.title.startswith("Sign in"))
     assert driver.get_cookies() == []
 
@@ -224,8 +228,8 @@ def test_filter_works_with_and_without_javascript(driver: Chrome, base_url: str,
         return [row.text.split()[0] for row in row_headers if row.is_displayed()]
 
     driver.get(page)
-    press(driver, "/")
-    press(driver, "NODE-3")
+    press_keys(driver, "/")
+    press_keys(driver, "NODE-3")
     WebDriverWait(driver, TIMEOUT_SECONDS).until(lambda _: list_visible_nodes() == ["3"])
     assert driver.find_element(By.ID, "match-count").text == "1 shown"
     driver.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": True})
@@ -240,17 +244,17 @@ def test_filter_works_with_and_without_javascript(driver: Chrome, base_url: str,
         driver.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": False})
 
 
-def test_cookie_is_hidden_from_scripts(signed_in: Chrome, base_url: str, site: StatusSite) -> None:
-    sign_in(signed_in, base_url, site)
-    (cookie,) = signed_in.get_cookies()
+def test_cookie_is_hidden_from_scripts(signed_in_browser: Chrome, base_url: str, site: StatusSite) -> None:
+    sign_in(signed_in_browser, base_url, site)
+    (cookie,) = signed_in_browser.get_cookies()
     assert (cookie["httpOnly"], cookie["sameSite"], cookie["path"]) == (True, "Strict", "/status")
     assert "expiry" not in cookie, "it must be a session cookie"
-    assert signed_in.execute_script("return document.cookie") == ""
+    assert signed_in_browser.execute_script("return document.cookie") == ""
 
 
 @pytest.mark.long
-def test_large_matrix_has_sticky_headers_and_pages(driver: Chrome, base_url: str, site: StatusSite) -> None:
-    fill(site.state, environment=1000, node_count=1000, runs=2)
+def test_large_matrix_has_sticky_headers_and_is_paginated(driver: Chrome, base_url: str, site: StatusSite) -> None:
+    create_environment_records(site.state, environment_id=1000, node_count=1000, run_count=2)
     sign_in(driver, base_url, site)
     driver.get(f"{base_url}/status/environments/1000")
     driver.execute_script("document.querySelector('#matrix tbody tr:last-child').scrollIntoView()")
@@ -267,40 +271,42 @@ def test_large_matrix_has_sticky_headers_and_pages(driver: Chrome, base_url: str
     assert rows[0].text.split()[0] == "101"
 
 
-def test_matrix_is_one_tab_stop_with_arrow_key_navigation(signed_in: Chrome, base_url: str) -> None:
-    signed_in.get(f"{base_url}/status/environments/7")
-    count_tab_stops = (
+def test_matrix_is_one_tab_stop_with_arrow_key_navigation(signed_in_browser: Chrome, base_url: str) -> None:
+    signed_in_browser.get(f"{base_url}/status/environments/7")
+    count_tab_stops_script = (
         "return [...document.querySelectorAll('#matrix tbody a')].filter((link) => link.tabIndex >= 0).length"
     )
-    assert signed_in.execute_script(count_tab_stops) == 1
-    signed_in.execute_script("document.querySelector('#matrix tbody a').focus()")
-    get_position = (
+    assert signed_in_browser.execute_script(count_tab_stops_script) == 1
+    signed_in_browser.execute_script("document.querySelector('#matrix tbody a').focus()")
+    get_position_script = (
         "const cell = document.activeElement.closest('td');"
         "return {node: cell.parentElement.cells[0].innerText, column: cell.cellIndex}"
     )
-    first_position = signed_in.execute_script(get_position)
-    press(signed_in, Keys.ARROW_RIGHT)
-    assert signed_in.execute_script(get_position) == {"node": first_position["node"], "column": 2}
-    press(signed_in, Keys.ARROW_DOWN)
-    next_position = signed_in.execute_script(get_position)
+    first_position = signed_in_browser.execute_script(get_position_script)
+    press_keys(signed_in_browser, Keys.ARROW_RIGHT)
+    assert signed_in_browser.execute_script(get_position_script) == {"node": first_position["node"], "column": 2}
+    press_keys(signed_in_browser, Keys.ARROW_DOWN)
+    next_position = signed_in_browser.execute_script(get_position_script)
     assert next_position["node"] != first_position["node"]
     assert next_position["column"] == 2, "the row of problems must be skipped"
-    press(signed_in, Keys.ARROW_UP, Keys.ARROW_LEFT)
-    assert signed_in.execute_script(get_position) == first_position
-    press(signed_in, Keys.ARROW_LEFT)
-    assert signed_in.execute_script(get_position) == first_position
-    assert signed_in.execute_script(count_tab_stops) == 1
+    press_keys(signed_in_browser, Keys.ARROW_UP, Keys.ARROW_LEFT)
+    assert signed_in_browser.execute_script(get_position_script) == first_position
+    press_keys(signed_in_browser, Keys.ARROW_LEFT)
+    assert signed_in_browser.execute_script(get_position_script) == first_position
+    assert signed_in_browser.execute_script(count_tab_stops_script) == 1
 
 
-def test_standalone_file_works_without_the_service(driver: Chrome, site: StatusSite, axe: str, tmp_path: Path) -> None:
+def test_standalone_file_works_without_the_service(
+    driver: Chrome, site: StatusSite, axe_script: str, tmp_path: Path
+) -> None:
     file = tmp_path / "status.html"
     assert site.command_line("status", "--html", file, "--env", 1).code == 0
     driver.get(file.as_uri())
-    assert read_console(driver) == []
+    assert read_console_errors(driver) == []
     assert "owned" not in driver.title
     assert driver.find_elements(By.CSS_SELECTOR, "img, iframe, form") == []
     driver.execute_script("for (const element of document.querySelectorAll('details')) element.open = true")
-    assert find_violations(driver, axe) == []
+    assert find_accessibility_violations(driver, axe_script) == []
     link = driver.find_element(By.CSS_SELECTOR, "#matrix td a")
     anchor = (link.get_attribute("href") or "").partition("#")[2]
     assert driver.find_element(By.ID, anchor).tag_name == "details"

@@ -59,7 +59,7 @@ def parse_tags(text: str) -> list[Any]:
     return tags
 
 
-def test_policy_allows_only_the_embedded_style_and_script() -> None:
+def test_content_security_policy_allows_only_the_embedded_style_and_script() -> None:
     policy, page = html.build_security_policy(), render_error_page("text")
     for tag, directive in (("style", "style-src"), ("script", "script-src")):
         (content,) = re.findall(rf"<{tag}>(.*?)</{tag}>", page, flags=re.DOTALL)
@@ -151,7 +151,7 @@ def test_standalone_file_shows_no_relative_times() -> None:
     assert "(" not in text
 
 
-def test_cached_cells_link_to_each_nodes_own_level() -> None:
+def test_cached_matrix_cells_link_to_the_level_of_their_row() -> None:
     columns: list[html.Column] = [
         (MatrixColumn(name=name), url) for name, url in [("a", "/a"), ("b", "/b"), ("c", None)]
     ]

@@ -84,12 +84,12 @@ def test_invalid_page_url_is_rejected(url: str, status: int) -> None:
         *("//status", "javascript:alert(1)", "/status/x", "/status#x", "/statusx"),
     ],
 )
-def test_sign_in_does_not_redirect_elsewhere(url: str) -> None:
+def test_sign_in_rejects_a_redirect_target_that_is_not_a_protected_page(url: str) -> None:
     assert normalize_page_url(ROUTER, url) is None
 
 
 @given(st.sampled_from(["", "/status", "/status/tenants/"]), st.text(max_size=40))
-def test_any_redirect_target_is_a_page(prefix: str, text: str) -> None:
+def test_normalized_redirect_target_is_always_a_status_page(prefix: str, text: str) -> None:
     url = normalize_page_url(ROUTER, prefix + text)
     assert url is None or (url.startswith("/status") and url.isascii() and url.isprintable())
 

@@ -144,7 +144,7 @@ def test_visitor_is_redirected_to_sign_in_and_back(site: StatusSite, target: str
     assert without_token(site.admin).get(login.headers["location"], get_cookie_header(login)).status == 200
 
 
-def test_cookie_grants_access_to_pages_only(site: StatusSite) -> None:
+def test_session_cookie_is_accepted_for_pages_but_not_for_the_api(site: StatusSite) -> None:
     reply = sign_in(site.admin, token=site.admin.token)
     assert (reply.status, reply.headers["location"]) == (303, "/status")
     _, *cookie_attributes = reply.headers["set-cookie"].split("; ")
@@ -179,7 +179,7 @@ def test_malformed_cookie_does_not_hide_the_session_cookie(site: StatusSite, oth
         assert without_token(site.admin).get("/status", f"Cookie: {header}").status == 200
 
 
-def test_respelling_a_cookie_does_not_undo_signing_out(site: StatusSite) -> None:
+def test_revoked_cookie_is_rejected_even_with_quotes_or_padding(site: StatusSite) -> None:
     api = without_token(site.admin)
     name, _, value = get_cookie_header(sign_in(site.admin, token=site.admin.token)).partition("=")
     # Quotes and Base64 padding change the text of the cookie, but not its signature.

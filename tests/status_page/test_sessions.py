@@ -27,10 +27,10 @@ TENANT_SESSIONS = TokenSessions(TENANT_ACCESS, lambda tenant: TENANT_ACCESS.deri
 NOW = 1_800_000_000.0
 
 
-def test_cookie_hides_the_token_and_expires() -> None:
-    cookie = OPERATOR_SESSIONS.begin({"token": f" {TOKEN}\n"}, NOW)
+def test_cookie_does_not_contain_the_token_and_is_rejected_if_expired_or_altered() -> None:
+    cookie = OPERATOR_SESSIONS.start_session({"token": f" {TOKEN}\n"}, NOW)
     assert TOKEN not in cookie
-    assert OPERATOR_SESSIONS.authenticate(cookie, None, NOW + SESSION_SECONDS - 1, address="").admin
+    assert OPERATOR_SESSIONS.authenticate(cookie, None, NOW + SESSION_SECONDS - 1, client_address="").admin
     for now, given_cookie in [
         (NOW + SESSION_SECONDS, cookie),
         (NOW, cookie[:-1]),
@@ -38,67 +38,69 @@ def test_cookie_hides_the_token_and_expires() -> None:
         (NOW, f"YQ{cookie}"),
     ]:
         with pytest.raises(HTTPError) as caught:
-            OPERATOR_SESSIONS.authenticate(given_cookie, None, now, address="")
+            OPERATOR_SESSIONS.authenticate(given_cookie, None, now, client_address="")
         assert caught.value.status == 401
 
 
-def test_expiry_cannot_be_extended() -> None:
-    payload, signature = OPERATOR_SESSIONS.begin({"token": TOKEN}, NOW).split(".")
+def test_cookie_with_a_forged_expiry_is_rejected() -> None:
+    payload, signature = OPERATOR_SESSIONS.start_session({"token": TOKEN}, NOW).split(".")
     expires_at = int(NOW) + SESSION_SECONDS
     forged_payload = base64_encode(
         base64_decode(payload).replace(b"%d" % expires_at, b"%d" % (expires_at + 1))
     ).decode()
     assert forged_payload != payload
     with pytest.raises(HTTPError):
-        OPERATOR_SESSIONS.authenticate(f"{forged_payload}.{signature}", None, NOW, address="")
+        OPERATOR_SESSIONS.authenticate(f"{forged_payload}.{signature}", None, NOW, client_address="")
 
 
 def test_sessions_started_in_the_same_second_are_distinct() -> None:
     """Signing out must end only one of them."""
-    assert OPERATOR_SESSIONS.begin({"token": TOKEN}, NOW) != OPERATOR_SESSIONS.begin({"token": TOKEN}, NOW)
+    assert OPERATOR_SESSIONS.start_session({"token": TOKEN}, NOW) != OPERATOR_SESSIONS.start_session(
+        {"token": TOKEN}, NOW
+    )
 
 
-def test_only_a_valid_cookie_can_be_ended() -> None:
-    cookie = OPERATOR_SESSIONS.begin({"token": TOKEN}, NOW)
-    assert OPERATOR_SESSIONS.end(cookie, NOW, address="") == NOW + SESSION_SECONDS
+def test_ending_a_session_requires_a_valid_cookie() -> None:
+    cookie = OPERATOR_SESSIONS.start_session({"token": TOKEN}, NOW)
+    assert OPERATOR_SESSIONS.end_session(cookie, NOW, client_address="") == NOW + SESSION_SECONDS
     for invalid_cookie, now in [(f"{cookie}0", NOW), ("a.b.c.d", NOW), (cookie, NOW + SESSION_SECONDS)]:
         with pytest.raises(HTTPError):
-            OPERATOR_SESSIONS.end(invalid_cookie, now, address="")
+            OPERATOR_SESSIONS.end_session(invalid_cookie, now, client_address="")
 
 
 def test_changing_the_token_invalidates_all_sessions() -> None:
-    cookie = OPERATOR_SESSIONS.begin({"token": TOKEN}, NOW)
+    cookie = OPERATOR_SESSIONS.start_session({"token": TOKEN}, NOW)
     with pytest.raises(HTTPError):
-        TokenSessions(TokenAccess("another"), lambda _: "another").authenticate(cookie, None, NOW, address="")
+        TokenSessions(TokenAccess("another"), lambda _: "another").authenticate(cookie, None, NOW, client_address="")
 
 
 @pytest.mark.parametrize("token", ["", "t", TOKEN[:-1], "é", "\ud800"])
 def test_wrong_token_is_rejected(token: str) -> None:
     with pytest.raises(HTTPError) as caught:
-        OPERATOR_SESSIONS.begin({"token": token}, NOW)
+        OPERATOR_SESSIONS.start_session({"token": token}, NOW)
     assert caught.value.status == 401
 
 
 @pytest.mark.parametrize("tenant", VALID_TENANT_IDS, ids=ascii)
 def test_tenant_session_is_valid_only_for_that_tenant(tenant: str) -> None:
     form = {"tenant": tenant, "token": TENANT_ACCESS.derive_token(tenant)}
-    cookie = TENANT_SESSIONS.begin(form, NOW)
+    cookie = TENANT_SESSIONS.start_session(form, NOW)
     assert cookie.isascii()
-    assert TENANT_SESSIONS.read_tenant(form) == tenant
-    caller = TENANT_SESSIONS.authenticate(cookie, ResourcePath(tenant, 1), NOW, address="")
+    assert TENANT_SESSIONS.read_tenant_id(form) == tenant
+    caller = TENANT_SESSIONS.authenticate(cookie, ResourcePath(tenant, 1), NOW, client_address="")
     assert (caller.admin, caller.tenant) == (False, tenant)
     for resource in (None, ResourcePath(tenant + "x")):
         with pytest.raises(HTTPError) as caught:
-            TENANT_SESSIONS.authenticate(cookie, resource, NOW, address="")
+            TENANT_SESSIONS.authenticate(cookie, resource, NOW, client_address="")
         assert caught.value.status == 401
     with pytest.raises(HTTPError):
-        OPERATOR_SESSIONS.authenticate(cookie, None, NOW, address="")
+        OPERATOR_SESSIONS.authenticate(cookie, None, NOW, client_address="")
 
 
 @pytest.mark.parametrize("tenant", ["", "a/b", "x" * 256])
 def test_invalid_tenant_id_is_rejected(tenant: str) -> None:
     with pytest.raises(HTTPError) as caught:
-        TENANT_SESSIONS.begin({"tenant": tenant, "token": "x"}, NOW)
+        TENANT_SESSIONS.start_session({"tenant": tenant, "token": "x"}, NOW)
     assert caught.value.status == 401
 
 
@@ -106,7 +108,7 @@ def test_invalid_tenant_id_is_rejected(tenant: str) -> None:
 def test_arbitrary_cookie_is_rejected(cookie: str) -> None:
     for sessions in (OPERATOR_SESSIONS, TENANT_SESSIONS):
         with pytest.raises(HTTPError) as caught:
-            sessions.authenticate(cookie, ResourcePath("a"), NOW, address="")
+            sessions.authenticate(cookie, ResourcePath("a"), NOW, client_address="")
         assert caught.value.status == 401
 
 
@@ -114,16 +116,19 @@ CLOUD = Cloud("password", {"auth_url": "http://keystone/v3", "password": "servic
 
 
 def create_keystone_sessions(
-    token: str | Exception, login_environs: list[dict[str, str]] | None = None
+    token_or_error: str | Exception, login_environs: list[dict[str, str]] | None = None
 ) -> KeystoneSessions:
-    """Return sessions whose login returns or raises ``token``, and appends its variables to ``login_environs``."""
+    """Return sessions whose login returns or raises ``token_or_error``.
+
+    Each login appends its variables to ``login_environs``.
+    """
 
     def log_in(environ: object) -> str:
         if login_environs is not None:
             login_environs.append(dict(environ))  # type: ignore[call-overload]
-        if isinstance(token, Exception):
-            raise token
-        return token
+        if isinstance(token_or_error, Exception):
+            raise token_or_error
+        return token_or_error
 
     return KeystoneSessions(CLOUD, OpenAccess(), log_in)
 
@@ -131,7 +136,7 @@ def create_keystone_sessions(
 def test_keystone_login_uses_only_the_submitted_credentials() -> None:
     login_environs: list[dict[str, str]] = []
     form = {"username": "ann", "password": "p w", "project": " p ", "domain": ""}
-    assert create_keystone_sessions("gAAAA-token_", login_environs).begin(form, NOW) == "gAAAA-token_"
+    assert create_keystone_sessions("gAAAA-token_", login_environs).start_session(form, NOW) == "gAAAA-token_"
     assert login_environs == [
         {
             "OS_AUTH_URL": "http://keystone/v3",
@@ -157,7 +162,7 @@ def test_keystone_login_uses_only_the_submitted_credentials() -> None:
 )
 def test_failed_login_or_unusable_token_is_reported(token: str | Exception, code: int) -> None:
     with pytest.raises(HTTPError) as caught:
-        create_keystone_sessions(token).begin({"username": "ann", "password": "secret-word"}, NOW)
+        create_keystone_sessions(token).start_session({"username": "ann", "password": "secret-word"}, NOW)
     assert caught.value.status == code
     assert "secret-word" not in str(caught.value)
 
@@ -172,7 +177,7 @@ def test_signing_out_revokes_the_keystone_token(is_unavailable: bool) -> None:
             raise UnavailableError("connection refused")
 
     sessions = replace(create_keystone_sessions("x"), revoke=revoke)
-    remembered_until = sessions.end("gAAAA-token", NOW, address="")
+    remembered_until = sessions.end_session("gAAAA-token", NOW, client_address="")
     assert remembered_until > NOW + 7 * 24 * 3600, "the revocation must be remembered for more than a week"
     assert revoked_tokens == ["gAAAA-token"]
 
@@ -181,11 +186,11 @@ def test_failed_attempts_are_limited_per_address() -> None:
     clock = ManualClock()
     failures = SignInFailures(clock, max_attempts=3)
     for _ in range(3):
-        failures.check("a")
+        failures.reject_if_over_limit("a")
         failures.record("a")
     with pytest.raises(HTTPError) as caught:
-        failures.check("a")
+        failures.reject_if_over_limit("a")
     assert (caught.value.status, dict(caught.value.headers)["Retry-After"]) == (429, "60")
-    failures.check("b")
+    failures.reject_if_over_limit("b")
     clock.advance(61)
-    failures.check("a")
+    failures.reject_if_over_limit("a")

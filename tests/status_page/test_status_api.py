@@ -25,7 +25,7 @@ from configdb_sync.store.sync_states import read_matrix
 from configdb_sync.tenant_service.parameters import convert_query
 from configdb_sync.tenants.parameters import NumberedPageQuery
 from configdb_sync.tenants.registry import Registry
-from tests.status_page.filled_environment import SOURCES, fill_database
+from tests.status_page.filled_environment import SOURCES, insert_environment_records
 from tests.support.clocks import ManualClock
 
 ENV = 4242
@@ -51,7 +51,7 @@ def create_history(database: Database, levels: tuple[tuple[str, str], ...] = LEV
 
 @pytest.fixture
 def reader(database: Database, database_url: str, registry: Registry) -> StatusReader:
-    fill_database(database_url, ENV, node_count=12)
+    insert_environment_records(database_url, ENV, node_count=12)
     return StatusReader(registry, create_history(database))
 
 
@@ -118,7 +118,7 @@ def test_matrix_is_cached_until_the_data_changes(
 )
 def test_node_levels_fall_back_to_the_settings(levels: tuple[tuple[str, str], ...], expected: object) -> None:
     status_history = create_history(None, levels)  # type: ignore[arg-type]
-    assert status_history.get_addresses(5, get_client=None, stamp=None).resolve_node("7", "node-7.x") == expected
+    assert status_history.get_addresses(5, get_client=None, cache_stamp=None).resolve_node("7", "node-7.x") == expected
 
 
 def test_findings_are_counted_and_listed_after_they_are_resolved(reader: StatusReader, database: Database) -> None:
@@ -143,8 +143,8 @@ def test_findings_do_not_name_another_tenants_data_source(reader: StatusReader, 
     findings = [Finding(ENV, kind, prefix + cause, data_source="astute", key=key) for key, cause in causes.items()]
     store.save(ENV, findings, lambda _: True)
 
-    def list_causes(scope: str | None, text: str | None = None) -> list[str]:
-        page = reader.list_findings(scope, ENV, SearchQuery(text=text))
+    def list_causes(tenant_id: str | None, text: str | None = None) -> list[str]:
+        page = reader.list_findings(tenant_id, ENV, SearchQuery(text=text))
         return [finding.text.removeprefix(prefix) for finding in page.findings]
 
     assert list_causes(None) == ["globals", "plugins/secret"]

@@ -29,7 +29,7 @@ def find_violations(schema: dict[str, Any], value: object) -> list[str]:
     return [f"{error.json_path}: {error.message[:300]}" for error in errors]
 
 
-def _find_template(target: str) -> str | None:
+def _find_path_template(target: str) -> str | None:
     try:
         return ROUTER.match(parse_target(target).segments).template
     except ConfigDBSyncError:
@@ -38,7 +38,7 @@ def _find_template(target: str) -> str | None:
 
 def check_response(method: str, target: str, status: int, content_type: str, body: bytes) -> None:
     """Raise ``AssertionError`` unless the OpenAPI document describes this response."""
-    template = _find_template(target)
+    template = _find_path_template(target)
     operation = build_openapi(ROUTER)["paths"].get(template, {}).get(method.lower())
     may_be_admin_only = status == 404 and template not in build_openapi(ROUTER, public=True)["paths"]
     if operation is None or status in PROTOCOL_STATUSES or may_be_admin_only:

@@ -56,7 +56,7 @@ EXAMPLE_VARIABLES = {"tenantId": "t", "environment": "1", "dataSource": "plugins
 _TIMES = itertools.count(10**15)
 
 
-def create_change() -> ChangeInfo:
+def create_change_info() -> ChangeInfo:
     """Return a ``ChangeInfo`` that is later than all earlier ones."""
     return ChangeInfo("test", "here", "req-test", next(_TIMES))
 

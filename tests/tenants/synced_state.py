@@ -11,7 +11,7 @@ from configdb_sync.configdb.model import Component
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from tests.support.command_line import CommandLine, Result
-from tests.tenants.support import create_change
+from tests.tenants.support import create_change_info
 
 ENVIRONMENT_ID = 7
 DATA_SOURCES = ("astute", "globals", "plugins/x")
@@ -38,9 +38,9 @@ class SyncedState:
         self.definition_ids = {definition.name: definition.id for definition in component.definitions}
         for name, definition_id in self.definition_ids.items():
             client.put_values(ENVIRONMENT_ID, NODE_LEVEL, definition_id, {"name": name})
-        self.registry.ensure_home(create_change(), ENVIRONMENT_ID, "a")
-        self.registry.register(create_change(), "a", ENVIRONMENT_ID, self.definition_ids)
-        self.registry.create(create_change(), "b")
+        self.registry.ensure_home_tenant(create_change_info(), ENVIRONMENT_ID, "a")
+        self.registry.register(create_change_info(), "a", ENVIRONMENT_ID, self.definition_ids)
+        self.registry.create(create_change_info(), "b")
 
     def run(self, *arguments: object, exit_code: int = 0) -> Result:
         """Run a ``tenant`` command in this process, and assert its exit code."""
@@ -56,15 +56,15 @@ class SyncedState:
         self.client.attach_component(environment, component.id)
         return component
 
-    def list_component(self, name: str) -> list[str] | None:
+    def list_component_sources(self, name: str) -> list[str] | None:
         """Return the sorted data sources of a component, or None if it does not exist."""
         for component in self.client.list_components():
             if component.name == name:
                 return sorted(definition.name for definition in component.definitions)
         return None
 
-    def list_tenant_component(self, tenant_id: str) -> list[str] | None:
-        return self.list_component(format_component_name(tenant_id, ENVIRONMENT_ID))
+    def list_tenant_component_sources(self, tenant_id: str) -> list[str] | None:
+        return self.list_component_sources(format_component_name(tenant_id, ENVIRONMENT_ID))
 
     def list_definition_ids(self) -> list[int]:
         components = self.client.list_components()
@@ -83,7 +83,7 @@ class SyncedState:
     def assert_owned_by(self, owner: str) -> None:
         """Assert that the tenant owns all data sources in both the registry and ConfigDB, with no definition lost."""
         self.assert_readable_by(owner)
-        assert self.list_tenant_component(owner) == sorted(DATA_SOURCES)
+        assert self.list_tenant_component_sources(owner) == sorted(DATA_SOURCES)
         assert self.list_definition_ids() == sorted([*self.definition_ids.values(), self.records_id])
         environment = self.client.get_environment(ENVIRONMENT_ID)
         assert environment is not None

@@ -16,12 +16,12 @@ from configdb_sync.tenant_service.errors import translate_error
 from configdb_sync.tenants.errors import MoveUnsupportedError, TenantExistsError, TenantNotUpdatableError
 from configdb_sync.tenants.results import MetadataChange
 from configdb_sync.tenants.status import Status
-from tests.tenants.support import create_change
+from tests.tenants.support import create_change_info
 from tests.tenants.synced_state import DATA_SOURCES, ENVIRONMENT_ID, NODE_LEVEL, SyncedState
 
 
 def test_list_show_and_audit_fit_80_columns(state: SyncedState) -> None:
-    state.registry.set_status(create_change(), ENVIRONMENT_ID, {"astute": (Status.ERROR, "broken " * 50)})
+    state.registry.set_status(create_change_info(), ENVIRONMENT_ID, {"astute": (Status.ERROR, "broken " * 50)})
     state.run("move", "a", "b", "-r", "plugins/x")
     for arguments, expected_text in (
         (("list",), "ERROR"),
@@ -35,7 +35,7 @@ def test_list_show_and_audit_fit_80_columns(state: SyncedState) -> None:
         assert max(map(len, output.splitlines())) <= 80, output
 
 
-def test_json_output(state: SyncedState) -> None:
+def test_list_show_and_audit_print_json(state: SyncedState) -> None:
     tenants = state.run("list", "-f", "json").json["tenants"]
     assert [(tenant["id"], tenant["data_source_count"]) for tenant in tenants] == [("a", 3), ("b", 0)]
     (environment,) = state.run("show", "a", "-f", "json").json["environments"]
@@ -63,7 +63,7 @@ def test_set_changes_only_the_named_keys(state: SyncedState) -> None:
 
 
 def test_invalid_arguments_change_nothing(state: SyncedState) -> None:
-    audit_trail = state.registry.list_audit_entries(tenant=None, marker=None, limit=100)
+    audit_trail = state.registry.list_audit_entries(tenant_id=None, marker=None, limit=100)
     for arguments in (
         ("set", "a"),
         ("set", "missing", "--metadata", "a=b"),
@@ -80,7 +80,7 @@ def test_invalid_arguments_change_nothing(state: SyncedState) -> None:
         ("recover", "a"),
     ):
         state.run(*arguments, exit_code=ExitCode.USAGE)
-    assert state.registry.list_audit_entries(tenant=None, marker=None, limit=100) == audit_trail
+    assert state.registry.list_audit_entries(tenant_id=None, marker=None, limit=100) == audit_trail
     state.assert_owned_by("a")
 
 
@@ -96,8 +96,8 @@ def test_python_api_returns_values_and_raises_domain_errors(state: SyncedState) 
         assert [tenant.id for tenant in tenants.list()] == ["a", "b", "fixed"]
 
 
-def test_delete_and_recover_name_the_environments(state: SyncedState) -> None:
-    state.registry.register(create_change(), "a", 8, {"astute": None})
+def test_delete_and_recover_print_the_affected_environments(state: SyncedState) -> None:
+    state.registry.register(create_change_info(), "a", 8, {"astute": None})
     output = state.run("delete", "a").out
     assert "Environment 7: 3 data sources will stop syncing" in output
     assert "Environment 8: 1 data source will stop syncing" in output
@@ -110,7 +110,7 @@ def test_delete_and_recover_name_the_environments(state: SyncedState) -> None:
     assert "Environment 8: 1 data source will sync again" in output
 
 
-def test_move_of_an_environment_reaches_configdb(state: SyncedState) -> None:
+def test_move_of_an_environment_is_applied_to_configdb(state: SyncedState) -> None:
     expected_line = "environment 7 (home): astute, globals, plugins/x"
     assert expected_line in state.run("move", "a", "b", "--dry-run").out
     state.assert_owned_by("a")
@@ -119,15 +119,15 @@ def test_move_of_an_environment_reaches_configdb(state: SyncedState) -> None:
     assert "tenant 'b'" in state.run("move", "a", "b", "--env", ENVIRONMENT_ID, exit_code=ExitCode.USAGE).err
 
 
-def test_move_takes_several_data_sources(state: SyncedState) -> None:
+def test_move_accepts_several_data_sources(state: SyncedState) -> None:
     output = state.run("move", "a", "b", "--env", ENVIRONMENT_ID, "-r", "astute", "-r", "globals", "-r", "astute").out
     assert "environment 7: astute, globals\n" in output
-    assert state.list_tenant_component("a") == ["plugins/x"]
-    assert state.list_tenant_component("b") == ["astute", "globals"]
+    assert state.list_tenant_component_sources("a") == ["plugins/x"]
+    assert state.list_tenant_component_sources("b") == ["astute", "globals"]
 
 
 def test_running_sync_blocks_the_whole_move(state: SyncedState) -> None:
-    state.registry.set_status(create_change(), ENVIRONMENT_ID, {"globals": (Status.BUILD, None)})
+    state.registry.set_status(create_change_info(), ENVIRONMENT_ID, {"globals": (Status.BUILD, None)})
     arguments = ("move", "a", "b", "-r", "astute", "-r", "globals")
     assert "in progress" in state.run(*arguments, "--dry-run").out
     assert "'globals'" in state.run(*arguments, exit_code=ExitCode.BUSY).err
@@ -145,11 +145,11 @@ def test_move_is_refused_on_tuning_box_0_1(state: SyncedState, monkeypatch: pyte
 def test_move_is_reported_even_if_configdb_fails_afterwards(
     state: SyncedState, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def fail(*_: object) -> None:
+    def raise_unavailable(*_: object) -> None:
         raise UnavailableError("connection refused")
 
     with monkeypatch.context() as patch:
-        patch.setattr(ConfigDBClient, "move_definition", fail)
+        patch.setattr(ConfigDBClient, "move_definition", raise_unavailable)
         result = state.run("move", "a", "b", exit_code=ExitCode.CONFIGDB)
     assert "Moved" in result.out
     assert "configdb-sync tenant repair" in result.err
@@ -157,16 +157,16 @@ def test_move_is_reported_even_if_configdb_fails_afterwards(
     state.assert_owned_by("b")
 
 
-def test_adopt_takes_named_or_all_unowned_data_sources(state: SyncedState) -> None:
+def test_adopt_assigns_the_named_data_sources_or_all_unowned_ones(state: SyncedState) -> None:
     nova_id = state.add_unowned_component("nova", "cinder", "swift").definitions[0].id
     state.client.put_values(ENVIRONMENT_ID, NODE_LEVEL, nova_id, {"workers": 1})
     assert "cinder, nova" in state.run("adopt", "c", "--env", ENVIRONMENT_ID, "-r", "nova", "-r", "cinder").out
-    assert state.list_tenant_component("c") == ["cinder", "nova"]
-    assert state.list_component("legacy") == ["swift"]
+    assert state.list_tenant_component_sources("c") == ["cinder", "nova"]
+    assert state.list_component_sources("legacy") == ["swift"]
     assert state.client.get_values(ENVIRONMENT_ID, NODE_LEVEL, nova_id) == {"workers": 1}
     state.run("adopt", "c", "-r", "nova", exit_code=ExitCode.USAGE)
     assert "swift" in state.run("adopt", "c").out
-    assert state.list_component("legacy") == []
+    assert state.list_component_sources("legacy") == []
     assert "already have an owner" in state.run("adopt", "c").out
 
 
@@ -180,7 +180,7 @@ def test_purge_asks_for_confirmation_if_the_clock_jumped(state: SyncedState, mon
     state.run("delete", "a", "--retention", 30)
     monkeypatch.setattr(SystemClock, "now", lambda _: now + timedelta(days=31))
     assert "--clock-is-right" in state.run("purge", exit_code=ExitCode.USAGE).err
-    state.registry.recover(create_change(), "a")
+    state.registry.recover(create_change_info(), "a")
     assert "No tenant" in state.run("purge").out
     state.assert_owned_by("a")
 

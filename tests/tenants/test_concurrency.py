@@ -21,7 +21,7 @@ from configdb_sync.tenants.moves import MovePreview
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.status import Status, StatusCounts
-from tests.tenants.support import create_change
+from tests.tenants.support import create_change_info
 
 TENANT_IDS = ("a", "b", "c")
 DATA_SOURCES = [f"s{number}" for number in range(10)]
@@ -33,7 +33,7 @@ def run_concurrently(*calls: Callable[[], object]) -> list[type[ConfigDBSyncErro
     """Start all calls together. Return the class of each one's error, or None if it succeeded."""
     barrier = threading.Barrier(len(calls))
 
-    def run(call: Callable[[], object]) -> type[ConfigDBSyncError] | None:
+    def call_and_return_error_type(call: Callable[[], object]) -> type[ConfigDBSyncError] | None:
         barrier.wait(30)
         try:
             call()
@@ -42,7 +42,7 @@ def run_concurrently(*calls: Callable[[], object]) -> list[type[ConfigDBSyncErro
         return None
 
     with ThreadPoolExecutor(len(calls)) as pool:
-        return list(pool.map(run, calls))
+        return list(pool.map(call_and_return_error_type, calls))
 
 
 def assert_consistent(registry: Registry) -> None:
@@ -61,24 +61,24 @@ def assert_consistent(registry: Registry) -> None:
 def registry(registry: Registry) -> Registry:
     """Three tenants, the first of which owns all data sources."""
     for tenant_id in TENANT_IDS:
-        registry.create(create_change(), tenant_id)
-    registry.register(create_change(), "a", 1, dict.fromkeys(DATA_SOURCES))
+        registry.create(create_change_info(), tenant_id)
+    registry.register(create_change_info(), "a", 1, dict.fromkeys(DATA_SOURCES))
     return registry
 
 
 @pytest.mark.parametrize("distinct_values", [1, 20])
-def test_only_one_put_creates_the_tenant(registry: Registry, distinct_values: int) -> None:
-    creations: list[bool] = []
+def test_only_one_concurrent_put_creates_the_tenant(registry: Registry, distinct_values: int) -> None:
+    is_new_flags: list[bool] = []
 
     def put(number: int) -> None:
-        _, is_new = registry.put(create_change(), "new", {"n": str(number % distinct_values)})
-        creations.append(is_new)
+        _, is_new = registry.put(create_change_info(), "new", {"n": str(number % distinct_values)})
+        is_new_flags.append(is_new)
 
     assert run_concurrently(*(partial(put, number) for number in range(20))) == [None] * 20
-    assert sorted(creations) == [False] * 19 + [True]
+    assert sorted(is_new_flags) == [False] * 19 + [True]
 
 
-def test_crossing_moves_keep_the_registry_consistent(registry: Registry) -> None:
+def test_concurrent_moves_in_opposite_directions_keep_the_registry_consistent(registry: Registry) -> None:
     moves = [
         (ResourcePath("a", 1, "s1"), "b"),
         (ResourcePath("a", 1), "b"),
@@ -87,16 +87,16 @@ def test_crossing_moves_keep_the_registry_consistent(registry: Registry) -> None
         (ResourcePath("c"), "b"),
     ]
     for _ in range(5):
-        outcomes = run_concurrently(
-            *(partial(registry.move, create_change(), [path], destination) for path, destination in moves),
-            lambda: registry.set_status(create_change(), 1, {"s2": (Status.ERROR, "x")}),
+        error_types = run_concurrently(
+            *(partial(registry.move, create_change_info(), [path], destination) for path, destination in moves),
+            lambda: registry.set_status(create_change_info(), 1, {"s2": (Status.ERROR, "x")}),
         )
-        assert set(outcomes) <= {None, ResourceMovedError, ResourceNotFoundError}
+        assert set(error_types) <= {None, ResourceMovedError, ResourceNotFoundError}
         assert_consistent(registry)
         assert sum((registry.get_tenant(tenant_id).counts for tenant_id in TENANT_IDS), StatusCounts()).error == 1
 
 
-def test_only_one_conditional_move_wins(registry: Registry) -> None:
+def test_only_one_of_two_concurrent_conditional_moves_succeeds(registry: Registry) -> None:
     path = ResourcePath("a")
     previews = {destination: registry.preview_move(path, destination) for destination in ("b", "c")}
 
@@ -104,40 +104,45 @@ def test_only_one_conditional_move_wins(registry: Registry) -> None:
         if preview != previews[preview.destination.id]:
             raise PreconditionError("the preview has changed")
 
-    outcomes = run_concurrently(
-        *(partial(registry.move, create_change(), [path], destination, check_unchanged) for destination in previews)
+    error_types = run_concurrently(
+        *(
+            partial(registry.move, create_change_info(), [path], destination, check_unchanged)
+            for destination in previews
+        )
     )
-    assert set(outcomes) == {None, PreconditionError}
+    assert set(error_types) == {None, PreconditionError}
     assert_consistent(registry)
 
 
 @pytest.mark.parametrize("deleted_id", ["a", "b"])
-def test_move_races_with_delete(registry: Registry, deleted_id: str) -> None:
+def test_concurrent_move_and_delete_keep_the_registry_consistent(registry: Registry, deleted_id: str) -> None:
     move_error, delete_error = run_concurrently(
-        lambda: registry.move(create_change(), [ResourcePath("a")], "b"),
-        lambda: registry.mark_deleted(create_change(), deleted_id, retention=10**6),
+        lambda: registry.move(create_change_info(), [ResourcePath("a")], "b"),
+        lambda: registry.mark_deleted(create_change_info(), deleted_id, retention_microseconds=10**6),
     )
     assert delete_error is None
     assert move_error in (None, TenantDeletedError)
-    registry.recover(create_change(), deleted_id)
+    registry.recover(create_change_info(), deleted_id)
     assert_consistent(registry)
     assert registry.get_tenant("b").counts.size == (len(DATA_SOURCES) if move_error is None else 0)
 
 
-def test_purge_races_with_recover(registry: Registry) -> None:
-    purge_results: dict[str, bool] = {}
+def test_only_one_of_a_concurrent_purge_and_recovery_succeeds(registry: Registry) -> None:
+    was_purged: dict[str, bool] = {}
 
     def purge(tenant_id: str) -> None:
-        purge_results[tenant_id] = registry.purge(replace(create_change(), time=FAR_FUTURE), tenant_id)
+        was_purged[tenant_id] = registry.purge(replace(create_change_info(), time=FAR_FUTURE), tenant_id)
 
     for number in range(5):
         tenant_id = f"t{number}"
-        registry.create(create_change(), tenant_id)
-        registry.register(create_change(), tenant_id, 10 + number, {"x": 1})
-        registry.mark_deleted(create_change(), tenant_id, retention=0)
-        outcomes = run_concurrently(partial(purge, tenant_id), partial(registry.recover, create_change(), tenant_id))
-        if purge_results[tenant_id]:
-            assert outcomes == [None, TenantNotFoundError]
+        registry.create(create_change_info(), tenant_id)
+        registry.register(create_change_info(), tenant_id, 10 + number, {"x": 1})
+        registry.mark_deleted(create_change_info(), tenant_id, retention_microseconds=0)
+        error_types = run_concurrently(
+            partial(purge, tenant_id), partial(registry.recover, create_change_info(), tenant_id)
+        )
+        if was_purged[tenant_id]:
+            assert error_types == [None, TenantNotFoundError]
         else:
-            assert outcomes == [None, None]
+            assert error_types == [None, None]
             assert registry.get_tenant(tenant_id).counts.size == 1

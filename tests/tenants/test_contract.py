@@ -30,7 +30,7 @@ from tests.peers import proxies
 from tests.tenants.support import (
     VALID_TENANT_IDS,
     Api,
-    create_change,
+    create_change_info,
     open_state_registry,
     read_public_port,
     run_tenant_service,
@@ -110,7 +110,7 @@ def registry(registry_url: str, api: Api) -> Iterator[Registry]:
 
 
 @pytest.fixture
-def env() -> int:
+def environment_id() -> int:
     """An environment ID that no other test uses."""
     return next(NUMBERS)
 
@@ -140,7 +140,9 @@ class TestIds:
     """Which tenant IDs are valid, and how they appear in URLs (T1)."""
 
     @pytest.mark.parametrize("tenant", VALID_TENANT_IDS, ids=lambda tenant: ascii(tenant)[:20])
-    def test_valid_id_works_end_to_end(self, api: Api, registry: Registry, tenant: str) -> None:
+    def test_tenant_with_a_valid_id_can_be_created_read_deleted_and_recovered(
+        self, api: Api, registry: Registry, tenant: str
+    ) -> None:
         url = url_for(tenant)
         assert api.put(url).status in (201, 409)
         assert api.get(url).json["id"] == tenant
@@ -152,7 +154,7 @@ class TestIds:
         assert api.get(url).status == 200
 
     @pytest.mark.parametrize("raw_id", ["..", ".", "%2E%2e", "a+b", "a;b", "resel\\sub\\acct", "Bob's%20Tenant"])
-    def test_raw_target_determines_the_id(self, api: Api, raw_id: str) -> None:
+    def test_tenant_id_is_read_from_the_raw_request_target(self, api: Api, raw_id: str) -> None:
         expected_id = {"%2E%2e": "..", "Bob's%20Tenant": "Bob's Tenant"}.get(raw_id, raw_id)
         assert api.put(f"/v1.0/{raw_id}").status in (201, 409)
         assert api.get(f"/v1.0/{raw_id}").json["id"] == expected_id
@@ -179,12 +181,12 @@ class TestIds:
         assert {"caf\u00e9", "cafe\u0301", "\u212b", "A\u030a", "x", "X", "x "} <= set(tenant_ids)
         assert tenant_ids == sorted(tenant_ids)
 
-    def test_two_long_ids_fit_in_one_request(self, api: Api, registry: Registry, env: int) -> None:
+    def test_two_long_ids_fit_in_one_request(self, api: Api, registry: Registry, environment_id: int) -> None:
         source, destination = "\U0001f600" * 255, "\U0001f601" * 255
         for tenant in (source, destination):
             assert api.put(url_for(tenant)).status in (201, 409)
-        registry.register(create_change(), source, env, {"astute": None})
-        path = ResourcePath(source, env, "astute")
+        registry.register(create_change_info(), source, environment_id, {"astute": None})
+        path = ResourcePath(source, environment_id, "astute")
         assert api.post(build_move_url(path, destination)).status == 303
         assert api.get(build_url(path)).headers["location"] == build_url(path.with_tenant(destination))
 
@@ -197,9 +199,15 @@ class TestIds:
 class TestShow:
     """GET and HEAD of tenants, environments and data sources (T2, T3)."""
 
-    def test_get_and_head_have_the_same_metadata(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
-        registry.register(create_change(), tenant_a, env, {"astute": None, "plugins/x": None})
-        for path in (ResourcePath(tenant_a), ResourcePath(tenant_a, env), ResourcePath(tenant_a, env, "plugins/x")):
+    def test_get_and_head_have_the_same_metadata(
+        self, api: Api, registry: Registry, tenant_a: str, environment_id: int
+    ) -> None:
+        registry.register(create_change_info(), tenant_a, environment_id, {"astute": None, "plugins/x": None})
+        for path in (
+            ResourcePath(tenant_a),
+            ResourcePath(tenant_a, environment_id),
+            ResourcePath(tenant_a, environment_id, "plugins/x"),
+        ):
             get_response, head_response = api.get(build_url(path)), api("HEAD", build_url(path))
             assert (get_response.status, head_response.status, head_response.body) == (200, 204, b"")
             variable_headers = {
@@ -218,11 +226,11 @@ class TestShow:
             assert api.get(build_url(path), 'If-None-Match: "other"').status == 200
 
     def test_tenant_lists_its_environments_in_pages(
-        self, api: Api, registry: Registry, tenant_a: str, env: int
+        self, api: Api, registry: Registry, tenant_a: str, environment_id: int
     ) -> None:
-        environment_ids = [env * 1000 + offset for offset in (1, 2, 3)]
+        environment_ids = [environment_id * 1000 + offset for offset in (1, 2, 3)]
         for environment_id in environment_ids:
-            registry.register(create_change(), tenant_a, environment_id, {"astute": None})
+            registry.register(create_change_info(), tenant_a, environment_id, {"astute": None})
         first_page = api.get(f"{url_for(tenant_a)}?limit=2").json
         assert {"id", "metadata", "status", "status_details", "created_at", "updated_at"} <= set(first_page)
         assert [resource["environment"] for resource in first_page["resources"]] == environment_ids[:2]
@@ -230,11 +238,13 @@ class TestShow:
         assert [resource["environment"] for resource in last_page["resources"]] == environment_ids[2:]
         assert last_page["resources_next"] is None
 
-    def test_etag_changes_with_the_representation(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
+    def test_etag_changes_with_the_representation(
+        self, api: Api, registry: Registry, tenant_a: str, environment_id: int
+    ) -> None:
         etags = [api.get(url_for(tenant_a)).etag]
-        registry.register(create_change(), tenant_a, env, {"astute": None})
+        registry.register(create_change_info(), tenant_a, environment_id, {"astute": None})
         etags.append(api.get(url_for(tenant_a)).etag)
-        registry.set_status(create_change(), env, {"astute": (Status.BUILD, None)})
+        registry.set_status(create_change_info(), environment_id, {"astute": (Status.BUILD, None)})
         etags.append(api.get(url_for(tenant_a)).etag)
         api.put(url_for(tenant_a), json={"metadata": {"tier": "1"}})
         etags.append(api.get(url_for(tenant_a)).etag)
@@ -242,26 +252,26 @@ class TestShow:
         assert api.get(f"{url_for(tenant_a)}?fields=id,status").json == {"id": tenant_a, "status": "BUILD"}
 
     def test_environment_etag_changes_with_the_details_of_a_data_source(
-        self, api: Api, registry: Registry, tenant_a: str, env: int
+        self, api: Api, registry: Registry, tenant_a: str, environment_id: int
     ) -> None:
-        registry.register(create_change(), tenant_a, env, {"astute": None})
-        registry.set_status(create_change(), env, {"astute": (Status.ERROR, "old details")})
-        etag = api.get(url_for(tenant_a, env)).etag
-        registry.set_status(create_change(), env, {"astute": (Status.ERROR, "new details")})
-        response = api.get(url_for(tenant_a, env), f"If-None-Match: {etag}")
+        registry.register(create_change_info(), tenant_a, environment_id, {"astute": None})
+        registry.set_status(create_change_info(), environment_id, {"astute": (Status.ERROR, "old details")})
+        etag = api.get(url_for(tenant_a, environment_id)).etag
+        registry.set_status(create_change_info(), environment_id, {"astute": (Status.ERROR, "new details")})
+        response = api.get(url_for(tenant_a, environment_id), f"If-None-Match: {etag}")
         assert response.status == 200
         assert response.json["resources"][0]["status_details"] == "new details"
 
-    def test_unknown_tenant_is_404_and_deleted_tenant_410(self, api: Api, tenant_a: str) -> None:
+    def test_unknown_tenant_gives_404_and_deleted_tenant_gives_410(self, api: Api, tenant_a: str) -> None:
         assert [api(method, "/v1.0/nobody").status for method in ("GET", "HEAD", "DELETE")] == [404] * 3
         api.delete(url_for(tenant_a))
         assert [api(method, url_for(tenant_a)).status for method in ("GET", "HEAD", "DELETE")] == [410] * 3
 
     def test_changes_by_another_process_are_visible_at_once(self, api: Api, registry: Registry, tenant_a: str) -> None:
         for count in range(1, 6):
-            registry.put(create_change(), tenant_a, {"count": str(count)})
+            registry.put(create_change_info(), tenant_a, {"count": str(count)})
             assert api.get(url_for(tenant_a)).json["metadata"] == {"count": str(count)}
-            registry.register(create_change(), tenant_a, next(NUMBERS), {"astute": None})
+            registry.register(create_change_info(), tenant_a, next(NUMBERS), {"astute": None})
             assert api.get(url_for(tenant_a)).json["resource_count"] == count
 
 
@@ -279,13 +289,15 @@ class TestPut:
         assert api.get(url).json["metadata"] == {"tier": "tin"}
         assert list_audit_actions(api, tenant) == ["modify", "create"]
 
-    def test_body_may_be_wrapped_in_tenant(self, api: Api, tenant_a: str) -> None:
+    def test_body_may_be_wrapped_in_a_tenant_key(self, api: Api, tenant_a: str) -> None:
         assert api.put(url_for(tenant_a), json={"tenant": {"metadata": {"k": "v"}}}).json["metadata"] == {"k": "v"}
         assert api.put(url_for(tenant_a), json={"tenant": {}, "metadata": {}}).status == 400
 
-    def test_representation_can_be_sent_back(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
-        registry.register(create_change(), tenant_a, env, {"astute": None})
-        registry.set_status(create_change(), env, {"astute": (Status.ERROR, "broken")})
+    def test_put_accepts_the_body_that_get_returned(
+        self, api: Api, registry: Registry, tenant_a: str, environment_id: int
+    ) -> None:
+        registry.register(create_change_info(), tenant_a, environment_id, {"astute": None})
+        registry.set_status(create_change_info(), environment_id, {"astute": (Status.ERROR, "broken")})
         response = api.get(url_for(tenant_a))
         assert api.put(url_for(tenant_a), json=response.json).status == 202
         assert api.get(url_for(tenant_a)).body == response.body
@@ -344,7 +356,7 @@ class TestPut:
             assert api.send_raw("\r\n".join(lines).encode(), half_close=True).status == 400
         assert api.get(url).json["metadata"] == {}
 
-    def test_conditional_put(self, api: Api) -> None:
+    def test_put_honors_if_match_and_if_none_match(self, api: Api) -> None:
         url = url_for(f"condition {next(NUMBERS)}")
         assert api.put(url, "If-Match: *").status == 412
         assert api.put(url, 'If-Match: "x"').status == 412
@@ -357,11 +369,11 @@ class TestPut:
             assert api.put(url, f"If-Match: {header}", json={}).status == 400
         assert api.get(url).json["metadata"] == {"a": "b"}
 
-    def test_deleted_or_read_only_tenant_is_409(self, api: Api, registry: Registry, tenant_a: str) -> None:
+    def test_put_to_a_deleted_or_read_only_tenant_gives_409(self, api: Api, registry: Registry, tenant_a: str) -> None:
         api.delete(url_for(tenant_a))
         assert api.put(url_for(tenant_a), json={}).status == 409
         read_only_id = f"fixed {next(NUMBERS)}"
-        registry.create(create_change(), read_only_id, updatable=False)
+        registry.create(create_change_info(), read_only_id, updatable=False)
         assert api.get(url_for(read_only_id)).json["updatable"] is False
         assert api.put(url_for(read_only_id), json={"metadata": {"a": "b"}}).status == 409
 
@@ -383,15 +395,15 @@ class TestPut:
 class TestDeleteAndRecover:
     """Marking tenants for deletion, recovering them and purging them (T5, T6)."""
 
-    def test_recovery_restores_everything(
-        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    def test_recovery_restores_representations_etags_and_redirects(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
     ) -> None:
-        registry.ensure_home(create_change(), env, tenant_a)
-        registry.register(create_change(), tenant_a, env, {"astute": None, "globals": None})
-        registry.set_status(create_change(), env, {"astute": (Status.ERROR, "no")})
-        assert api.post(build_move_url(ResourcePath(tenant_a, env, "globals"), tenant_b)).status == 303
-        urls = [url_for(tenant_a), url_for(tenant_a, env), url_for(tenant_a, env, "astute")]
-        moved_url = url_for(tenant_a, env, "globals")
+        registry.ensure_home_tenant(create_change_info(), environment_id, tenant_a)
+        registry.register(create_change_info(), tenant_a, environment_id, {"astute": None, "globals": None})
+        registry.set_status(create_change_info(), environment_id, {"astute": (Status.ERROR, "no")})
+        assert api.post(build_move_url(ResourcePath(tenant_a, environment_id, "globals"), tenant_b)).status == 303
+        urls = [url_for(tenant_a), url_for(tenant_a, environment_id), url_for(tenant_a, environment_id, "astute")]
+        moved_url = url_for(tenant_a, environment_id, "globals")
 
         def read_representations() -> list[tuple[int, str, bytes]]:
             return [(response.status, response.etag, response.body) for response in map(api.get, urls)]
@@ -401,14 +413,14 @@ class TestDeleteAndRecover:
         assert api.post(f"{url_for(tenant_a)}/action/recover").status == 409
         assert api.delete(url_for(tenant_a)).status == 204
         assert [api.get(url).status for url in (*urls, moved_url)] == [410] * 4
-        assert api.post(build_move_url(ResourcePath(tenant_b, env, "globals"), tenant_a)).status == 410
+        assert api.post(build_move_url(ResourcePath(tenant_b, environment_id, "globals"), tenant_a)).status == 410
         assert api.post(f"{url_for(tenant_a)}/action/recover").status == 204
         assert read_representations() == representations
         assert api.get(moved_url).status == 301
         assert api.post("/v1.0/nobody/action/recover").status == 404
 
-    def test_purged_id_can_be_reused(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
-        registry.register(create_change(), tenant_a, env, {"astute": 5})
+    def test_purged_id_can_be_reused(self, api: Api, registry: Registry, tenant_a: str, environment_id: int) -> None:
+        registry.register(create_change_info(), tenant_a, environment_id, {"astute": 5})
         api.delete(url_for(tenant_a))
         deleted_tenants = api.get("/v1.0?recoverable=true&limit=1000").json["tenants"]
         assert [tenant["id"] for tenant in deleted_tenants if tenant["id"] == tenant_a] == [tenant_a]
@@ -420,7 +432,7 @@ class TestDeleteAndRecover:
         response = api.put(url_for(tenant_a))
         assert (response.status, response.json["resources"]) == (201, [])
 
-    def test_conditional_delete(self, api: Api, tenant_a: str) -> None:
+    def test_delete_honors_if_match(self, api: Api, tenant_a: str) -> None:
         assert api.delete(url_for(tenant_a), 'If-Match: "x"').status == 412
         assert api.delete(url_for(tenant_a), "If-Match: x").status == 400
         assert api.delete(url_for(tenant_a), f"If-Match: {api.get(url_for(tenant_a)).etag}").status == 204
@@ -429,11 +441,14 @@ class TestDeleteAndRecover:
 class TestMove:
     """Moving resources between tenants, and the redirects that follow (T7, T8, T9)."""
 
-    def test_data_source_moves_away_and_back(
-        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    def test_old_url_of_a_moved_data_source_redirects_until_it_is_moved_back(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
     ) -> None:
-        registry.register(create_change(), tenant_a, env, {"plugins/x": None, "q": None})
-        old_path, new_path = ResourcePath(tenant_a, env, "plugins/x"), ResourcePath(tenant_b, env, "plugins/x")
+        registry.register(create_change_info(), tenant_a, environment_id, {"plugins/x": None, "q": None})
+        old_path, new_path = (
+            ResourcePath(tenant_a, environment_id, "plugins/x"),
+            ResourcePath(tenant_b, environment_id, "plugins/x"),
+        )
         move_response = api.post(build_move_url(old_path, tenant_b), "Content-Type: application/xml")
         assert (move_response.status, move_response.headers["location"]) == (303, build_url(new_path))
         repeat_response = api.post(build_move_url(old_path, tenant_b))
@@ -447,53 +462,59 @@ class TestMove:
         assert api.get(build_url(new_path)).status == 301
         assert list_audit_actions(api, tenant_a)[:2] == ["arrive", "move"]
 
-    def test_environment_and_whole_tenant_move(
-        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    def test_move_transfers_an_environment_or_everything_a_tenant_owns(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
     ) -> None:
-        registry.ensure_home(create_change(), env, tenant_a)
-        registry.register(create_change(), tenant_a, env, {"q": None, "r": None})
-        path = ResourcePath(tenant_a, env)
+        registry.ensure_home_tenant(create_change_info(), environment_id, tenant_a)
+        registry.register(create_change_info(), tenant_a, environment_id, {"q": None, "r": None})
+        path = ResourcePath(tenant_a, environment_id)
         move_response = api.post(build_move_url(path, tenant_b))
         assert (move_response.status, move_response.headers["location"]) == (303, build_url(path.with_tenant(tenant_b)))
         assert api.get(build_url(path)).headers["location"] == build_url(path.with_tenant(tenant_b))
-        home = registry.find_home(env)
+        home = registry.find_home_tenant(environment_id)
         assert home is not None
         assert home.id == tenant_b
         return_response = api.post(build_move_url(ResourcePath(tenant_b), tenant_a))
         assert (return_response.status, return_response.headers["location"]) == (303, url_for(tenant_a))
         assert api.get(url_for(tenant_b)).json["resources"] == []
-        assert [resource["environment"] for resource in api.get(url_for(tenant_a)).json["resources"]] == [env]
+        assert [resource["environment"] for resource in api.get(url_for(tenant_a)).json["resources"]] == [
+            environment_id
+        ]
 
     @pytest.mark.parametrize("subpath", ["/resources?limit=1", "/matrix", "/runs", "/runs/req-1"])
     def test_redirect_keeps_the_rest_of_the_url(
-        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int, subpath: str
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int, subpath: str
     ) -> None:
-        registry.register(create_change(), tenant_a, env, {"q": None})
-        assert api.post(build_move_url(ResourcePath(tenant_a, env), tenant_b)).status == 303
-        response = api.get(url_for(tenant_a, env) + subpath)
-        assert (response.status, response.headers["location"]) == (301, url_for(tenant_b, env) + subpath)
+        registry.register(create_change_info(), tenant_a, environment_id, {"q": None})
+        assert api.post(build_move_url(ResourcePath(tenant_a, environment_id), tenant_b)).status == 303
+        response = api.get(url_for(tenant_a, environment_id) + subpath)
+        assert (response.status, response.headers["location"]) == (301, url_for(tenant_b, environment_id) + subpath)
 
     def test_build_status_blocks_the_move(
-        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
     ) -> None:
-        registry.register(create_change(), tenant_a, env, {"q": None, "r": None})
-        registry.set_status(create_change(), env, {"q": (Status.BUILD, None)})
-        for path in (ResourcePath(tenant_a), ResourcePath(tenant_a, env), ResourcePath(tenant_a, env, "q")):
+        registry.register(create_change_info(), tenant_a, environment_id, {"q": None, "r": None})
+        registry.set_status(create_change_info(), environment_id, {"q": (Status.BUILD, None)})
+        for path in (
+            ResourcePath(tenant_a),
+            ResourcePath(tenant_a, environment_id),
+            ResourcePath(tenant_a, environment_id, "q"),
+        ):
             assert api.post(build_move_url(path, tenant_b)).status == 409
         assert api.get(url_for(tenant_a)).json["resource_count"] == 2
-        assert api.post(build_move_url(ResourcePath(tenant_a, env, "r"), tenant_b)).status == 303
+        assert api.post(build_move_url(ResourcePath(tenant_a, environment_id, "r"), tenant_b)).status == 303
 
-    def test_missing_source_or_destination_is_404_and_deleted_one_410(
-        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    def test_move_gives_404_for_a_missing_resource_and_410_for_a_deleted_tenant(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
     ) -> None:
-        registry.register(create_change(), tenant_a, env, {"q": None})
+        registry.register(create_change_info(), tenant_a, environment_id, {"q": None})
         assert api.post(build_move_url(ResourcePath("nobody"), tenant_b)).status == 404
-        assert api.post(build_move_url(ResourcePath(tenant_a, env, "none"), tenant_b)).status == 404
-        assert api.post(build_move_url(ResourcePath(tenant_a, env + 10**6), tenant_b)).status == 404
-        assert api.post(build_move_url(ResourcePath(tenant_a, env, "q"), "nobody")).status == 404
+        assert api.post(build_move_url(ResourcePath(tenant_a, environment_id, "none"), tenant_b)).status == 404
+        assert api.post(build_move_url(ResourcePath(tenant_a, environment_id + 10**6), tenant_b)).status == 404
+        assert api.post(build_move_url(ResourcePath(tenant_a, environment_id, "q"), "nobody")).status == 404
         api.delete(url_for(tenant_b))
         for method in ("GET", "POST"):
-            assert api(method, build_move_url(ResourcePath(tenant_a, env, "q"), tenant_b)).status == 410
+            assert api(method, build_move_url(ResourcePath(tenant_a, environment_id, "q"), tenant_b)).status == 410
             assert api(method, build_move_url(ResourcePath(tenant_b), tenant_a)).status == 410
 
     @pytest.mark.parametrize(
@@ -501,16 +522,18 @@ class TestMove:
         ["", "?", "?dest", "?dest=", "?dest=a&dest=b", "?dest=%2F", "?dest=a/b", "?dest=%00", "?dest=%zz", "?x=1"],
     )
     @pytest.mark.parametrize("method", ["GET", "POST"])
-    def test_dest_must_be_one_other_tenant(self, api: Api, method: str, query: str, tenant_a: str) -> None:
+    def test_move_requires_exactly_one_valid_destination_other_than_the_source(
+        self, api: Api, method: str, query: str, tenant_a: str
+    ) -> None:
         assert api(method, f"{url_for(tenant_a)}/action/move{query}").status == 400
         assert api(method, build_move_url(ResourcePath(tenant_a), tenant_a)).status == 400
         assert api(method, f"{url_for(tenant_a)}/action/move?dest={'x' * 256}").status == 400
 
-    def test_malformed_condition_is_reported_before_a_redirect(
-        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    def test_malformed_if_match_gives_400_instead_of_a_redirect(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
     ) -> None:
-        registry.register(create_change(), tenant_a, env, {"q": None})
-        path = ResourcePath(tenant_a, env, "q")
+        registry.register(create_change_info(), tenant_a, environment_id, {"q": None})
+        path = ResourcePath(tenant_a, environment_id, "q")
         assert api.post(build_move_url(path, tenant_b)).status == 303
         for method, url in (
             ("GET", build_url(path)),
@@ -521,12 +544,12 @@ class TestMove:
             assert api(method, url, "If-Match: x").status == 400
 
     def test_values_of_a_data_source_without_definition_are_404(
-        self, api: Api, registry: Registry, tenant_a: str, env: int
+        self, api: Api, registry: Registry, tenant_a: str, environment_id: int
     ) -> None:
-        registry.register(create_change(), tenant_a, env, {"q": None})
+        registry.register(create_change_info(), tenant_a, environment_id, {"q": None})
         for method in ("GET", "HEAD", "PUT"):
             body = b"{}" if method == "PUT" else None
-            assert api(method, f"{url_for(tenant_a, env, 'q')}?level=nodes=1", body=body).status == 404
+            assert api(method, f"{url_for(tenant_a, environment_id, 'q')}?level=nodes=1", body=body).status == 404
 
     def test_plus_in_dest_is_not_a_space(self, api: Api, tenant_a: str) -> None:
         create_tenant(api, "p+q")
@@ -539,10 +562,12 @@ class TestMove:
 class TestRaces:
     """T5, T6, T7, T11: of concurrent requests one wins, and the registry stays consistent."""
 
-    def test_move_races_with_delete(self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int) -> None:
+    def test_concurrent_move_and_delete_leave_one_owner_with_all_data_sources(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
+    ) -> None:
         names = [f"s{number}" for number in range(5)]
-        registry.register(create_change(), tenant_a, env, dict.fromkeys(names))
-        path = ResourcePath(tenant_a, env)
+        registry.register(create_change_info(), tenant_a, environment_id, dict.fromkeys(names))
+        path = ResourcePath(tenant_a, environment_id)
         with ThreadPoolExecutor(2) as pool:
             move = pool.submit(lambda: api.post(build_move_url(path, tenant_b)).status)
             deletion = pool.submit(lambda: api.delete(url_for(tenant_a)).status)
@@ -550,22 +575,28 @@ class TestRaces:
             assert deletion.result() == 204
         assert api.post(f"{url_for(tenant_a)}/action/recover").status == 204
         owner = tenant_b if move.result() == 303 else tenant_a
-        owned_names = [resource["name"] for resource in api.get(f"{url_for(owner, env)}/resources").json["resources"]]
+        owned_names = [
+            resource["name"] for resource in api.get(f"{url_for(owner, environment_id)}/resources").json["resources"]
+        ]
         assert owned_names == names
         counts = {tenant: api.get(url_for(tenant)).json["resource_count"] for tenant in (tenant_a, tenant_b)}
         assert counts == {tenant_a: 0, tenant_b: 0} | {owner: 5}
 
-    def test_purge_races_with_recover(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
-        registry.register(create_change(), tenant_a, env, {"q": 1})
+    def test_only_one_of_a_concurrent_purge_and_recovery_succeeds(
+        self, api: Api, registry: Registry, tenant_a: str, environment_id: int
+    ) -> None:
+        registry.register(create_change_info(), tenant_a, environment_id, {"q": 1})
         assert api.delete(url_for(tenant_a)).status == 204
         with ThreadPoolExecutor(2) as pool:
             purge = pool.submit(lambda: registry.purge(FAR_FUTURE_CHANGE, tenant_a))
             recovery = pool.submit(lambda: api.post(f"{url_for(tenant_a)}/action/recover").status)
             was_purged = purge.result()
             assert recovery.result() == (404 if was_purged else 204)
-        assert api.get(url_for(tenant_a, env, "q")).status == (404 if was_purged else 200)
+        assert api.get(url_for(tenant_a, environment_id, "q")).status == (404 if was_purged else 200)
 
-    def test_recover_races_with_deletes_and_puts(self, api: Api, registry: Registry, tenant_a: str) -> None:
+    def test_concurrent_deletes_recoveries_and_puts_agree_with_the_audit_trail(
+        self, api: Api, registry: Registry, tenant_a: str
+    ) -> None:
         def send_request(number: int, kind: str) -> int:
             if kind == "delete":
                 return api.delete(url_for(tenant_a)).status
@@ -591,11 +622,11 @@ class TestMoveAction:
     """The preview of a move, and moves that are conditional on its ETag (T10, T11)."""
 
     def test_json_and_xml_have_the_same_content(
-        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
     ) -> None:
-        registry.register(create_change(), tenant_a, env, {"plugins/x": None, "q": None})
-        registry.set_status(create_change(), env, {"q": (Status.ERROR, "private details")})
-        url = build_move_url(ResourcePath(tenant_a, env), tenant_b)
+        registry.register(create_change_info(), tenant_a, environment_id, {"plugins/x": None, "q": None})
+        registry.set_status(create_change_info(), environment_id, {"q": (Status.ERROR, "private details")})
+        url = build_move_url(ResourcePath(tenant_a, environment_id), tenant_b)
         json_response, xml_response = api.get(url), api.get(url, "Accept: application/xml")
         assert (json_response.status, xml_response.status) == (200, 200)
         assert xml_response.headers["content-type"] == "application/xml; charset=UTF-8"
@@ -615,24 +646,24 @@ class TestMoveAction:
         assert xml_resources == [(item["id"], item["status"]) for item in move["resources"]]
         _environment, *xml_data_sources = xml_resources
         assert xml_data_sources == [
-            (f"environments/{env}/resources/plugins/x", None),
-            (f"environments/{env}/resources/q", "ERROR"),
+            (f"environments/{environment_id}/resources/plugins/x", None),
+            (f"environments/{environment_id}/resources/q", "ERROR"),
         ]
         assert json_response.etag != xml_response.etag
         assert api.get(url, f"If-None-Match: {json_response.etag}").status == 304
 
     @pytest.mark.parametrize("accept", ["", "Accept: application/xml"])
     def test_conditional_move_accepts_the_etag_of_either_format(
-        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int, accept: str
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int, accept: str
     ) -> None:
-        registry.register(create_change(), tenant_a, env, {"q": None})
-        url = build_move_url(ResourcePath(tenant_a, env, "q"), tenant_b)
+        registry.register(create_change_info(), tenant_a, environment_id, {"q": None})
+        url = build_move_url(ResourcePath(tenant_a, environment_id, "q"), tenant_b)
         accept_headers = [accept] if accept else []
         etag = api.get(url, *accept_headers).etag
-        registry.set_status(create_change(), env, {"q": (Status.ACTIVE, None)})
+        registry.set_status(create_change_info(), environment_id, {"q": (Status.ACTIVE, None)})
         assert api.post(url, f"If-Match: {etag}").status == 412
         etag = api.get(url, *accept_headers).etag
-        registry.set_status(create_change(), env, {"q": (Status.ACTIVE, "new details")})
+        registry.set_status(create_change_info(), environment_id, {"q": (Status.ACTIVE, "new details")})
         assert api.get(url, *accept_headers).etag == etag
         for header in ("abc", '"abc" junk', '"', "", "w/" + etag):
             assert api.post(url, f"If-Match: {header}").status == 400
@@ -661,28 +692,34 @@ class TestMoveAction:
             (",,;q=1,", "json"),
         ],
     )
-    def test_accept_chooses_the_format(self, api: Api, tenant_a: str, tenant_b: str, accept: str, kind: str) -> None:
+    def test_accept_header_selects_the_format(
+        self, api: Api, tenant_a: str, tenant_b: str, accept: str, kind: str
+    ) -> None:
         response = api.get(build_move_url(ResourcePath(tenant_a), tenant_b), f"Accept: {accept}")
         assert response.status == 200
         assert response.headers["content-type"].startswith(f"application/{kind}")
         assert response.headers["vary"] == "Accept"
 
-    def test_wildcard_conditions(self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int) -> None:
+    def test_move_honors_wildcard_if_match_and_if_none_match(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
+    ) -> None:
         """A ``*`` matches if the source and the destination of the move exist (T11, RFC 9110 section 13.1)."""
-        registry.register(create_change(), tenant_a, env, {"q": None})
-        path = ResourcePath(tenant_a, env, "q")
+        registry.register(create_change_info(), tenant_a, environment_id, {"q": None})
+        path = ResourcePath(tenant_a, environment_id, "q")
         assert api.post(build_move_url(path, "nobody"), "If-Match: *").status == 404
         assert api.post(build_move_url(path, tenant_b), "If-None-Match: *").status == 412
         assert api.post(build_move_url(path, tenant_b), 'If-Match: *, "x"').status == 400
         assert api.get(build_url(path)).status == 200
         assert api.post(build_move_url(path, tenant_b), "If-Match: *").status == 303
 
-    def test_etag_changes_with_either_tenant(self, api: Api, registry: Registry, env: int) -> None:
-        source, destination = create_tenant(api, f"one {env}"), create_tenant(api, f"two {env}")
-        registry.register(create_change(), source, env, {f"s{number}": None for number in range(9)})
+    def test_preview_etag_changes_when_the_source_or_destination_changes(
+        self, api: Api, registry: Registry, environment_id: int
+    ) -> None:
+        source, destination = create_tenant(api, f"one {environment_id}"), create_tenant(api, f"two {environment_id}")
+        registry.register(create_change_info(), source, environment_id, {f"s{number}": None for number in range(9)})
         for url in (
             build_move_url(ResourcePath(source), destination),
-            build_move_url(ResourcePath(source, env), destination),
+            build_move_url(ResourcePath(source, environment_id), destination),
         ):
             initial_response = api.get(url)
             summary = initial_response.json["move"]["resources"]
@@ -692,7 +729,9 @@ class TestMoveAction:
             assert metadata_response.etag != initial_response.etag
             assert metadata_response.json["move"]["resources"]["tag"] == summary["tag"]
             registry.set_status(
-                create_change(), env, {"s4": (Status.ERROR if summary["error"] == 0 else Status.ACTIVE, None)}
+                create_change_info(),
+                environment_id,
+                {"s4": (Status.ERROR if summary["error"] == 0 else Status.ACTIVE, None)},
             )
             status_response = api.get(url)
             assert status_response.json["move"]["resources"]["tag"] != summary["tag"]
@@ -702,17 +741,19 @@ class TestMoveAction:
             assert xml_summary.get("size") == "9"
             assert api.post(url, f"If-Match: {metadata_response.etag}").status == 412
 
-    def test_only_one_racing_conditional_move_wins(self, api: Api, registry: Registry, tenant_a: str, env: int) -> None:
-        rivals = [create_tenant(api, f"rival {next(NUMBERS)}") for _ in range(6)]
-        registry.register(create_change(), tenant_a, env, {"q": None})
-        path = ResourcePath(tenant_a, env, "q")
-        etags = {rival: api.get(build_move_url(path, rival)).etag for rival in rivals}
+    def test_only_one_concurrent_conditional_move_succeeds(
+        self, api: Api, registry: Registry, tenant_a: str, environment_id: int
+    ) -> None:
+        destinations = [create_tenant(api, f"rival {next(NUMBERS)}") for _ in range(6)]
+        registry.register(create_change_info(), tenant_a, environment_id, {"q": None})
+        path = ResourcePath(tenant_a, environment_id, "q")
+        etags = {destination: api.get(build_move_url(path, destination)).etag for destination in destinations}
 
-        def move(rival: str) -> int:
-            return api.post(build_move_url(path, rival), f"If-Match: {etags[rival]}").status
+        def move(destination: str) -> int:
+            return api.post(build_move_url(path, destination), f"If-Match: {etags[destination]}").status
 
         with ThreadPoolExecutor(6) as pool:
-            statuses = sorted(pool.map(move, rivals))
+            statuses = sorted(pool.map(move, destinations))
         assert statuses == [301] * 5 + [303]
 
     def test_xml_percent_encodes_forbidden_characters(self, api: Api, tenant_a: str) -> None:
@@ -765,7 +806,7 @@ class TestAccessAndLists:
         ],
         ids=lambda value: ascii(value)[:50],
     )
-    def test_protocol_errors_have_the_same_format(self, api: Api, request_head: str, status: int) -> None:
+    def test_protocol_errors_use_the_json_error_format(self, api: Api, request_head: str, status: int) -> None:
         many_headers = "".join(f"X-{number}: x\r\n" for number in range(90))
         terminator = b"\r\n" if api.proxy is None else b"Connection: close\r\n\r\n"  # A proxy may accept the request.
         response = api.send_raw(request_head.format(long="x" * 9000, many=many_headers).encode("latin-1") + terminator)
@@ -777,10 +818,10 @@ class TestAccessAndLists:
         assert response.headers["content-type"] == "application/json"
 
     def test_lists_are_paged_by_marker(
-        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
     ) -> None:
-        registry.register(create_change(), tenant_a, env, {f"s/{number}": None for number in range(5)})
-        for base in (f"{url_for(tenant_a)}/resources", f"{url_for(tenant_a, env)}/resources"):
+        registry.register(create_change_info(), tenant_a, environment_id, {f"s/{number}": None for number in range(5)})
+        for base in (f"{url_for(tenant_a)}/resources", f"{url_for(tenant_a, environment_id)}/resources"):
             names, target = [], f"{base}?limit=2"
             while target:
                 page = api.get(target).json
@@ -791,19 +832,19 @@ class TestAccessAndLists:
         assert api.get(first_page["tenants_next"]).json["tenants"][0]["id"] > first_page["tenants"][0]["id"]
         assert [api.get(f"/v1.0?{query}").status for query in ("limit=0", "limit=x", "offset=3")] == [400] * 3
 
-    def test_only_effective_changes_are_audited(
-        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, env: int
+    def test_failed_and_no_op_requests_are_not_audited(
+        self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int
     ) -> None:
         """Requests that fail or change nothing leave no entry in the audit trail (T15)."""
-        registry.ensure_home(create_change(), env, tenant_a)
-        registry.register(create_change(), tenant_a, env, {"q": None, "r": None})
+        registry.ensure_home_tenant(create_change_info(), environment_id, tenant_a)
+        registry.register(create_change_info(), tenant_a, environment_id, {"q": None, "r": None})
         url = url_for(tenant_a)
         assert api.put(url, json={"metadata": {"k": "v"}}).status == 202
         assert api.put(url, json={"metadata": {"k": "v"}}).status == 202
         assert api.put(url).status == 409
-        assert api.post(build_move_url(ResourcePath(tenant_a, env, "q"), tenant_b)).status == 303
-        assert api.post(build_move_url(ResourcePath(tenant_a, env, "q"), tenant_b)).status == 301
-        assert api.post(build_move_url(ResourcePath(tenant_a, env), tenant_b)).status == 303
+        assert api.post(build_move_url(ResourcePath(tenant_a, environment_id, "q"), tenant_b)).status == 303
+        assert api.post(build_move_url(ResourcePath(tenant_a, environment_id, "q"), tenant_b)).status == 301
+        assert api.post(build_move_url(ResourcePath(tenant_a, environment_id), tenant_b)).status == 303
         assert api.post(build_move_url(ResourcePath(tenant_b), tenant_a), 'If-Match: "x"').status == 412
         assert api.post(build_move_url(ResourcePath(tenant_b), tenant_a)).status == 303
         assert api.delete(url).status == 204
@@ -812,18 +853,18 @@ class TestAccessAndLists:
         audit_entries = api.get(f"{url}/audit").json["entries"][::-1]
         assert [(entry["action"], entry["path"]) for entry in audit_entries] == [
             ("create", ""),
-            ("home", f"environments/{env}"),
-            ("own", f"environments/{env}"),
+            ("home", f"environments/{environment_id}"),
+            ("own", f"environments/{environment_id}"),
             ("modify", ""),
-            ("move", f"environments/{env}/resources/q"),
-            ("move", f"environments/{env}"),
+            ("move", f"environments/{environment_id}/resources/q"),
+            ("move", f"environments/{environment_id}"),
             ("arrive", ""),
             ("delete", ""),
             ("recover", ""),
         ]
         details_by_action_and_path = {(entry["action"], entry["path"]): entry["details"] for entry in audit_entries}
         assert details_by_action_and_path["modify", ""] == {"before": {}, "after": {"k": "v"}}
-        move_details = details_by_action_and_path["move", f"environments/{env}/resources/q"]
+        move_details = details_by_action_and_path["move", f"environments/{environment_id}/resources/q"]
         assert move_details == {"from": tenant_a, "to": tenant_b, "data_sources": 1}
         api_actions = {"create", "modify", "move", "arrive", "delete", "recover"}
         api_entries = [entry for entry in audit_entries if entry["action"] in api_actions]
@@ -837,7 +878,7 @@ class TestAccessAndLists:
         assert api.get("/audit?limit=1").json["entries_next"]
 
 
-def test_server_without_raw_targets_gets_500() -> None:
+def test_request_gives_500_if_the_wsgi_server_omits_the_raw_target() -> None:
     """T1: a decoded path could name another tenant, so it must never be used."""
     registry = Mock(spec=Registry)
     application = TenantsApplication(
@@ -850,7 +891,7 @@ def test_server_without_raw_targets_gets_500() -> None:
 
 
 @pytest.mark.parametrize(("method", "action", "status"), [("POST", "/action/move?dest=b", "301"), ("GET", "", "404")])
-def test_non_operator_is_redirected_only_by_a_repeated_move(
+def test_non_operator_is_redirected_when_repeating_a_move_but_not_on_get(
     tmp_path: Path, method: str, action: str, status: str
 ) -> None:
     """A GET must not reveal the new owner, but a user who may move resources may learn of it (T7, T12)."""
@@ -859,9 +900,9 @@ def test_non_operator_is_redirected_only_by_a_repeated_move(
     policy_file.chmod(0o600)
     with closing(open_state_registry(tmp_path)) as registry:
         for tenant in ("a", "b"):
-            registry.create(create_change(), tenant)
-        registry.ensure_home(create_change(), 1, "a")
-        registry.move(create_change(), [ResourcePath("a", 1)], "b")
+            registry.create(create_change_info(), tenant)
+        registry.ensure_home_tenant(create_change_info(), 1, "a")
+        registry.move(create_change_info(), [ResourcePath("a", 1)], "b")
         policy = Policy(SystemClock(), build_default_rules(), policy_file)
         application = TenantsApplication(ServiceContext(registry), OpenAccess("mover"), policy)
         environ = {"REQUEST_METHOD": method, "RAW_URI": f"/v1.0/a/environments/1{action}"}

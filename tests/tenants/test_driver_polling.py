@@ -12,7 +12,7 @@ import pytest
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.status import Status
 from configdb_sync.tenants.urls import build_move_url, build_url
-from tests.tenants.support import Service, create_change, install_drivers, run_service, url_for
+from tests.tenants.support import Service, create_change_info, install_drivers, run_service, url_for
 
 DRIVER_CODE = """
 from pathlib import Path
@@ -55,9 +55,9 @@ class DriverControl:
 
     def pop_polls(self) -> list[str]:
         """Return the driver's calls since the last time, each as "<resource> <status that it received>"."""
-        path = self.directory / "polls"
-        polls = path.read_text().splitlines() if path.exists() else []
-        path.write_text("")
+        polls_file = self.directory / "polls"
+        polls = polls_file.read_text().splitlines() if polls_file.exists() else []
+        polls_file.write_text("")
         return polls
 
 
@@ -73,26 +73,26 @@ def service(driver: DriverControl, tmp_path_factory: pytest.TempPathFactory) -> 
     state = tmp_path_factory.mktemp("polling") / "state"
     arguments = ("--drivers", "sync, recording", "--max-age", "0", "--workers", "1")
     with run_service(state, *arguments, PYTHONPATH=str(driver.directory)) as service:
-        service.registry.create(create_change(), "destination")
+        service.registry.create(create_change_info(), "destination")
         yield service
 
 
 @pytest.fixture
-def path(service: Service, driver: DriverControl) -> ResourcePath:
+def data_source_path(service: Service, driver: DriverControl) -> ResourcePath:
     """The first of two data sources of a new tenant."""
     environment = next(ENVIRONMENT_IDS)
-    tenant = service.registry.create(create_change(), f"tenant {environment}")
-    service.registry.register(create_change(), tenant.id, environment, {"astute": None, "plugins/x": None})
+    tenant = service.registry.create(create_change_info(), f"tenant {environment}")
+    service.registry.register(create_change_info(), tenant.id, environment, {"astute": None, "plugins/x": None})
     driver.report_status("")
     driver.pop_polls()
     return ResourcePath(tenant.id, environment, "astute")
 
 
 def test_get_polls_the_driver_and_stores_its_status(
-    service: Service, driver: DriverControl, path: ResourcePath
+    service: Service, driver: DriverControl, data_source_path: ResourcePath
 ) -> None:
     """Details that are too long are truncated, and an unchanged status is not written again (S3, S6, S7)."""
-    api, url = service.admin, build_url(path)
+    api, url = service.admin, build_url(data_source_path)
     assert api.get(url).json["status"] is None
     assert driver.pop_polls() == ["astute None"]
     for status in ("BUILD", "ERROR", "ACTIVE"):
@@ -106,24 +106,30 @@ def test_get_polls_the_driver_and_stores_its_status(
 
     driver.report_status("")
     driver.pop_polls()
-    assert api.get(url_for(path.tenant)).json["status"] == "ACTIVE"
+    assert api.get(url_for(data_source_path.tenant)).json["status"] == "ACTIVE"
     assert driver.pop_polls() == ["astute ACTIVE", "plugins/x None", "tenant ACTIVE"]
 
 
-def test_parents_show_the_aggregate_status(service: Service, path: ResourcePath) -> None:
+def test_tenant_and_environment_show_the_aggregate_status(service: Service, data_source_path: ResourcePath) -> None:
     """A tenant and an environment show the most urgent status among their data sources (S1)."""
-    assert path.environment is not None
+    assert data_source_path.environment is not None
     for name, status in (("plugins/x", Status.BUILD), ("astute", Status.ERROR)):
-        service.registry.set_status(create_change(), path.environment, {name: (status, None)})
-        for url in (url_for(path.tenant), url_for(path.tenant, path.environment)):
+        service.registry.set_status(create_change_info(), data_source_path.environment, {name: (status, None)})
+        for url in (url_for(data_source_path.tenant), url_for(data_source_path.tenant, data_source_path.environment)):
             body = service.admin.get(url).json
             assert (body["status"], body["status_details"]) == (status.name, f"1 of 2 data sources: {status.name}")
 
 
-def test_only_requests_for_the_status_poll(service: Service, driver: DriverControl, path: ResourcePath) -> None:
+def test_driver_is_polled_only_if_the_response_includes_the_status(
+    service: Service, driver: DriverControl, data_source_path: ResourcePath
+) -> None:
     """Lists, move previews and requests whose ``fields`` omit the status do not call the driver (S6, T10)."""
-    api, tenant_url = service.admin, url_for(path.tenant)
-    for resource in (ResourcePath(path.tenant), ResourcePath(path.tenant, path.environment), path):
+    api, tenant_url = service.admin, url_for(data_source_path.tenant)
+    for resource in (
+        ResourcePath(data_source_path.tenant),
+        ResourcePath(data_source_path.tenant, data_source_path.environment),
+        data_source_path,
+    ):
         for query in ("?fields=id", "?fields=metadata,created_at", "?fields="):
             assert api.get(build_url(resource) + query).status == 200
         assert api.get(build_move_url(resource, "destination")).status == 200
@@ -132,18 +138,18 @@ def test_only_requests_for_the_status_poll(service: Service, driver: DriverContr
     assert driver.pop_polls() == []
 
     for query in ("?fields=id,status", "?fields=status_details", ""):
-        assert api.get(build_url(path) + query).status == 200
+        assert api.get(build_url(data_source_path) + query).status == 200
         assert len(driver.pop_polls()) == 1
-    assert api("HEAD", build_url(path)).status == 204
+    assert api("HEAD", build_url(data_source_path)).status == 204
     assert len(driver.pop_polls()) == 1, "the headers contain the status"
 
 
-def test_moves_use_the_stored_status(service: Service, driver: DriverControl, path: ResourcePath) -> None:
+def test_moves_use_the_stored_status(service: Service, driver: DriverControl, data_source_path: ResourcePath) -> None:
     """A driver's new status affects a move only after a GET has stored it (T10, T11)."""
-    api, move_url = service.admin, build_move_url(path, "destination")
+    api, move_url = service.admin, build_move_url(data_source_path, "destination")
     etag = api.get(move_url).etag
     driver.report_status("BUILD")
     assert api.get(move_url).etag == etag
-    assert api.get(build_url(path)).json["status"] == "BUILD"
+    assert api.get(build_url(data_source_path)).json["status"] == "BUILD"
     assert api.post(move_url, f"If-Match: {etag}").status == 412
     assert api.post(move_url).status == 409

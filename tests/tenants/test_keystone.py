@@ -69,13 +69,13 @@ def test_roles_and_projects_decide_access(keystone: peer.Keystone, tmp_path: Pat
         assert admin.get("/v1.0/mine").status == 200
 
 
-def create_entity(keystone: peer.Keystone, kind: str, name: str, **attributes: object) -> str:
+def create_keystone_entity(keystone: peer.Keystone, entity_type: str, name: str, **attributes: object) -> str:
     """Create a project or a user, and return its ID."""
-    body = {kind: {"name": name, "domain_id": "default", **attributes}}
+    body = {entity_type: {"name": name, "domain_id": "default", **attributes}}
     headers = {"X-Auth-Token": keystone.issue_token()}
-    response = requests.post(f"{keystone.url}/{kind}s", json=body, headers=headers, timeout=30)
+    response = requests.post(f"{keystone.url}/{entity_type}s", json=body, headers=headers, timeout=30)
     response.raise_for_status()
-    return str(response.json()[kind]["id"])
+    return str(response.json()[entity_type]["id"])
 
 
 def grant_role(keystone: peer.Keystone, user_id: str, project_id: str, role: str) -> None:
@@ -94,7 +94,7 @@ def issue_project_token(keystone: peer.Keystone, user_id: str, project_id: str) 
 
 
 def create_user(keystone: peer.Keystone, name: str, project_id: str, role: str) -> str:
-    user_id = create_entity(keystone, "user", name)
+    user_id = create_keystone_entity(keystone, "user", name)
     headers = {"X-Auth-Token": keystone.issue_token()}
     body = {"user": {"password": f"CANARY-{user_id}"}}
     requests.patch(f"{keystone.url}/users/{user_id}", json=body, headers=headers, timeout=30).raise_for_status()
@@ -103,11 +103,11 @@ def create_user(keystone: peer.Keystone, name: str, project_id: str, role: str) 
 
 
 @pytest.mark.long
-def test_other_projects_custom_policy_and_expiring_tokens(keystone: peer.Keystone, tmp_path: Path) -> None:
+def test_access_follows_the_project_the_policy_file_and_token_expiry(keystone: peer.Keystone, tmp_path: Path) -> None:
     """T12: the admin role counts on any project, a tenant is only readable by its project, and tokens expire."""
     blue_project, red_project = (
-        create_entity(keystone, "project", "tenants-blue"),
-        create_entity(keystone, "project", "tenants-red"),
+        create_keystone_entity(keystone, "project", "tenants-blue"),
+        create_keystone_entity(keystone, "project", "tenants-red"),
     )
     reader_id = create_user(keystone, "tenants-reader", blue_project, "reader")
     operator_id = create_user(keystone, "tenants-operator", red_project, "admin")
@@ -170,7 +170,7 @@ def test_bad_tokens_are_rate_limited_but_good_ones_are_not(keystone: peer.Keysto
 @pytest.mark.long
 def test_each_endpoint_logs_in_as_its_own_user(keystone: peer.Keystone, tmp_path: Path) -> None:
     """T12: the admin endpoint keeps working when the public endpoint's user is disabled."""
-    service_project_id = create_entity(keystone, "project", "tenants-services")
+    service_project_id = create_keystone_entity(keystone, "project", "tenants-services")
     user_id = create_user(keystone, "tenants-public", service_project_id, "service")
     auth = {**yaml.safe_load(keystone.write_settings(tmp_path / "s.yaml").read_text())["login"]}
     auth |= {"username": "tenants-public", "password": f"CANARY-{user_id}", "project_name": "tenants-services"}

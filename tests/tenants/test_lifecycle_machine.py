@@ -19,7 +19,7 @@ from configdb_sync.tenants.errors import ResourceMovedError, TenantError
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.rows import ChangeInfo
-from configdb_sync.tenants.status import Status, StatusCounts, count_status
+from configdb_sync.tenants.status import Status, StatusCounts, count_one_data_source
 from configdb_sync.tenants.urls import build_move_url, build_url
 from tests.tenants.fixtures import truncate_tables
 from tests.tenants.support import Api, run_tenant_service, url_for
@@ -56,19 +56,19 @@ class RegistryClient:
             _, is_new = self.registry.put(change, tenant_id, metadata)
             return 201 if is_new else 202
 
-        return self._call(put_tenant)
+        return self._call_for_http_status(put_tenant)
 
     def delete(self, change: ChangeInfo, tenant_id: str, retention: int) -> int:
-        return self._call(lambda: self.registry.mark_deleted(change, tenant_id, retention), 204)
+        return self._call_for_http_status(lambda: self.registry.mark_deleted(change, tenant_id, retention), 204)
 
     def recover(self, change: ChangeInfo, tenant_id: str) -> int:
-        return self._call(lambda: self.registry.recover(change, tenant_id), 204)
+        return self._call_for_http_status(lambda: self.registry.recover(change, tenant_id), 204)
 
     def preview_move(self, path: ResourcePath, destination: str) -> int:
-        return self._call(lambda: self.registry.preview_move(path, destination), 200)
+        return self._call_for_http_status(lambda: self.registry.preview_move(path, destination), 200)
 
     def move(self, change: ChangeInfo, path: ResourcePath, destination: str) -> int:
-        return self._call(lambda: self.registry.move(change, [path], destination), 303)
+        return self._call_for_http_status(lambda: self.registry.move(change, [path], destination), 303)
 
     def get(self, path: ResourcePath) -> tuple[int, str | None]:
         """Return the status of a GET, and the location if it redirects."""
@@ -83,7 +83,7 @@ class RegistryClient:
             return translate_error(error).status, None
         return 200, None
 
-    def _call(self, operation: Callable[[], Any], success_status: int | None = None) -> int:
+    def _call_for_http_status(self, operation: Callable[[], Any], success_status: int | None = None) -> int:
         """Run an operation and return an HTTP status. Without ``success_status``, the operation must return one."""
         try:
             result = operation()
@@ -128,7 +128,7 @@ class HttpClient(RegistryClient):
         return response.status, response.headers.get("location")
 
 
-def predict_tenant_error(tenant: ModelTenant | None) -> int | None:
+def predict_tenant_error_status(tenant: ModelTenant | None) -> int | None:
     """Return the HTTP error status that the model expects for a tenant, or None if the tenant is usable."""
     if tenant is None:
         return 404
@@ -150,11 +150,11 @@ class TenantLifecycle(RuleBasedStateMachine):
         self.data_sources: dict[tuple[int, str], ModelDataSource] = {}
         self.redirects: dict[tuple[ModelTenant, int], ModelTenant] = {}
 
-    def create_change(self) -> ChangeInfo:
+    def create_change_info(self) -> ChangeInfo:
         self.time += 1
         return ChangeInfo("test", "here", "req-1", self.time)
 
-    def list_owned(self, tenant: ModelTenant, environment: int) -> list[ModelDataSource]:
+    def list_owned_data_sources(self, tenant: ModelTenant, environment: int) -> list[ModelDataSource]:
         return [
             data_source
             for (data_source_environment, _), data_source in self.data_sources.items()
@@ -162,7 +162,7 @@ class TenantLifecycle(RuleBasedStateMachine):
         ]
 
     def has_environment(self, tenant: ModelTenant, environment: int) -> bool:
-        return environment in tenant.homes or bool(self.list_owned(tenant, environment))
+        return environment in tenant.homes or bool(self.list_owned_data_sources(tenant, environment))
 
     def find_owner(self, tenant: ModelTenant, environment: int, name: str | None) -> ModelTenant | None:
         """Return the current owner of an environment or data source that ``tenant`` owns or has owned, else None."""
@@ -179,7 +179,7 @@ class TenantLifecycle(RuleBasedStateMachine):
     @rule(tenant_id=st.sampled_from(TENANT_IDS), metadata=st.sampled_from([None, {}, {"tier": "1"}]))
     def put(self, tenant_id: str, metadata: dict[str, str] | None) -> None:
         tenant = self.tenants.get(tenant_id)
-        status = self.client.put(self.create_change(), tenant_id, metadata)
+        status = self.client.put(self.create_change_info(), tenant_id, metadata)
         if tenant is None:
             assert status == 201
             self.tenants[tenant_id] = ModelTenant(tenant_id)
@@ -189,15 +189,15 @@ class TenantLifecycle(RuleBasedStateMachine):
     @rule(tenant_id=st.sampled_from(TENANT_IDS))
     def delete(self, tenant_id: str) -> None:
         tenant = self.tenants.get(tenant_id)
-        status = self.client.delete(self.create_change(), tenant_id, self.retention)
-        assert status == (predict_tenant_error(tenant) or 204)
+        status = self.client.delete(self.create_change_info(), tenant_id, self.retention)
+        assert status == (predict_tenant_error_status(tenant) or 204)
         if tenant is not None:
             tenant.is_deleted = True
 
     @rule(tenant_id=st.sampled_from(TENANT_IDS))
     def recover(self, tenant_id: str) -> None:
         tenant = self.tenants.get(tenant_id)
-        status = self.client.recover(self.create_change(), tenant_id)
+        status = self.client.recover(self.create_change_info(), tenant_id)
         if tenant is None:
             assert status == 404
         else:
@@ -209,9 +209,9 @@ class TenantLifecycle(RuleBasedStateMachine):
     def purge_after_retention(self) -> None:
         self.time += self.retention + 1
         expired_tenants = {tenant for tenant in self.tenants.values() if tenant.is_deleted}
-        assert set(self.registry.find_expired(self.time)) == {tenant.id for tenant in expired_tenants}
+        assert set(self.registry.find_expired_tenants(self.time)) == {tenant.id for tenant in expired_tenants}
         for tenant_id in sorted(tenant.id for tenant in expired_tenants):
-            assert self.registry.purge(self.create_change(), tenant_id)
+            assert self.registry.purge(self.create_change_info(), tenant_id)
             del self.tenants[tenant_id]
         self.data_sources = {
             key: data_source
@@ -225,14 +225,14 @@ class TenantLifecycle(RuleBasedStateMachine):
         }
 
     @rule(tenant_id=st.sampled_from(TENANT_IDS), environment=st.sampled_from(ENVIRONMENTS))
-    def ensure_home(self, tenant_id: str, environment: int) -> None:
+    def ensure_home_tenant(self, tenant_id: str, environment: int) -> None:
         home = next((tenant for tenant in self.tenants.values() if environment in tenant.homes), None)
         if home is None:
             home = self.tenants.setdefault(tenant_id, ModelTenant(tenant_id))
             if home.is_deleted:
                 return
             home.homes.add(environment)
-        assert self.registry.ensure_home(self.create_change(), environment, tenant_id).id == home.id
+        assert self.registry.ensure_home_tenant(self.create_change_info(), environment, tenant_id).id == home.id
 
     @rule(
         tenant_id=st.sampled_from(TENANT_IDS),
@@ -244,7 +244,8 @@ class TenantLifecycle(RuleBasedStateMachine):
             return
         new_names = sorted(name for name in names if (environment, name) not in self.data_sources)
         assert (
-            self.registry.register(self.create_change(), tenant_id, environment, dict.fromkeys(names, 7)) == new_names
+            self.registry.register(self.create_change_info(), tenant_id, environment, dict.fromkeys(names, 7))
+            == new_names
         )
         self.data_sources |= {(environment, name): ModelDataSource(self.tenants[tenant_id]) for name in new_names}
 
@@ -254,51 +255,55 @@ class TenantLifecycle(RuleBasedStateMachine):
     )
     def set_status(self, environment: int, statuses: dict[str, Status | None]) -> None:
         updates = {name: (status, None) for name, status in statuses.items()}
-        self.registry.set_status(self.create_change(), environment, updates)
+        self.registry.set_status(self.create_change_info(), environment, updates)
         for name, status in statuses.items():
             if (environment, name) in self.data_sources:
                 self.data_sources[environment, name].status = status
 
     @rule(
-        ids=st.permutations(TENANT_IDS),
+        tenant_ids=st.permutations(TENANT_IDS),
         environment=st.sampled_from((None, *ENVIRONMENTS)),
         name=st.sampled_from((None, None, *DATA_SOURCES)),
     )
-    def move(self, ids: list[str], environment: int | None, name: str | None) -> None:
-        source, destination = ids[:2]
+    def move(self, tenant_ids: list[str], environment: int | None, name: str | None) -> None:
+        source, destination = tenant_ids[:2]
         path = ResourcePath(source, environment, name if environment else None)
         expected_status = self.predict_move_status(path, destination)
         expected_preview_status = 200 if expected_status in (303, 409) else expected_status
         assert self.client.preview_move(path, destination) == expected_preview_status
-        assert self.client.move(self.create_change(), path, destination) == expected_status
+        assert self.client.move(self.create_change_info(), path, destination) == expected_status
         if expected_status == 303:
-            self.apply_move(path, self.tenants[source], self.tenants[destination])
+            self.apply_move_to_model(path, self.tenants[source], self.tenants[destination])
 
     def predict_move_status(self, path: ResourcePath, destination: str) -> int:
-        if error := predict_tenant_error(self.tenants.get(path.tenant)):
-            return error
+        if error_status := predict_tenant_error_status(self.tenants.get(path.tenant)):
+            return error_status
         source = self.tenants[path.tenant]
         if path.environment is not None:
             owner = self.find_owner(source, path.environment, path.data_source)
             if owner is not source:
-                return predict_tenant_error(owner) or 301
-        if error := predict_tenant_error(self.tenants.get(destination)):
-            return error
-        is_busy = any(data_source.status is Status.BUILD for data_source in self.list_affected(source, path))
+                return predict_tenant_error_status(owner) or 301
+        if error_status := predict_tenant_error_status(self.tenants.get(destination)):
+            return error_status
+        is_busy = any(data_source.status is Status.BUILD for data_source in self.list_moved_data_sources(source, path))
         return 409 if is_busy else 303
 
-    def list_affected(self, tenant: ModelTenant, path: ResourcePath) -> list[ModelDataSource]:
+    def list_moved_data_sources(self, tenant: ModelTenant, path: ResourcePath) -> list[ModelDataSource]:
         """Return the data sources that a move of ``path`` would transfer."""
         if path.data_source is not None and path.environment is not None:
             return [self.data_sources[path.environment, path.data_source]]
         environments = ENVIRONMENTS if path.environment is None else (path.environment,)
-        return [data_source for environment in environments for data_source in self.list_owned(tenant, environment)]
+        return [
+            data_source
+            for environment in environments
+            for data_source in self.list_owned_data_sources(tenant, environment)
+        ]
 
-    def apply_move(self, path: ResourcePath, source: ModelTenant, destination: ModelTenant) -> None:
+    def apply_move_to_model(self, path: ResourcePath, source: ModelTenant, destination: ModelTenant) -> None:
         """Update the model's owners and redirects after a successful move."""
         candidates = ENVIRONMENTS if path.environment is None else (path.environment,)
         environments = [environment for environment in candidates if self.has_environment(source, environment)]
-        for data_source in self.list_affected(source, path):
+        for data_source in self.list_moved_data_sources(source, path):
             data_source.former_owners.add(source)
             data_source.owner = destination
         if path.data_source is not None:
@@ -317,9 +322,9 @@ class TenantLifecycle(RuleBasedStateMachine):
     def check_paths(self) -> None:
         """Check that a GET of every possible path gives the status and redirect that the model predicts."""
         for tenant_id in TENANT_IDS:
-            error = predict_tenant_error(self.tenants.get(tenant_id))
-            assert self.client.get(ResourcePath(tenant_id)) == (error or 200, None)
-            if error:
+            error_status = predict_tenant_error_status(self.tenants.get(tenant_id))
+            assert self.client.get(ResourcePath(tenant_id)) == (error_status or 200, None)
+            if error_status:
                 continue
             tenant = self.tenants[tenant_id]
             for environment, name in itertools.product(ENVIRONMENTS, (None, *DATA_SOURCES)):
@@ -340,8 +345,10 @@ class TenantLifecycle(RuleBasedStateMachine):
                 continue
             total = StatusCounts()
             for environment in ENVIRONMENTS:
-                data_sources = self.list_owned(tenant, environment)
-                counts = sum((count_status(data_source.status) for data_source in data_sources), StatusCounts())
+                data_sources = self.list_owned_data_sources(tenant, environment)
+                counts = sum(
+                    (count_one_data_source(data_source.status) for data_source in data_sources), StatusCounts()
+                )
                 total += counts
                 if self.has_environment(tenant, environment):
                     holding = self.registry.locate(ResourcePath(tenant.id, environment)).holding
@@ -351,7 +358,7 @@ class TenantLifecycle(RuleBasedStateMachine):
             assert (row.counts, row.status) == (total, total.status)
 
 
-def run_machine(client: RegistryClient, examples: int) -> None:
+def run_state_machine(client: RegistryClient, examples: int) -> None:
     options = settings(
         max_examples=examples, stateful_step_count=30, deadline=None, suppress_health_check=list(HealthCheck)
     )
@@ -368,11 +375,11 @@ def run_machine(client: RegistryClient, examples: int) -> None:
     ],
 )
 def test_registry_matches_the_model(registry: Registry, examples: int) -> None:
-    run_machine(RegistryClient(registry), examples)
+    run_state_machine(RegistryClient(registry), examples)
 
 
 @pytest.mark.long
 def test_service_matches_the_model(registry: Registry, database_url: str, tmp_path: Path) -> None:
     arguments = ("--drivers", "none", "--listed", "3", "--database", database_url)
     with run_tenant_service(tmp_path / "state", *arguments) as (api, _):
-        run_machine(HttpClient(registry, api), examples=8)
+        run_state_machine(HttpClient(registry, api), examples=8)

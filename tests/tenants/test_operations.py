@@ -45,7 +45,7 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
         yield service
 
 
-def read_samples(service: Service, name: str) -> list[Sample]:
+def read_metric_samples(service: Service, name: str) -> list[Sample]:
     response = service.admin.get("/metrics", f"X-Auth-Token: {METRICS_TOKEN}")
     assert response.status == 200
     assert response.headers["content-type"].startswith("text/plain")
@@ -57,12 +57,12 @@ def read_samples(service: Service, name: str) -> list[Sample]:
 
 def count_requests_by_tenant(service: Service) -> Counter[str]:
     counts: Counter[str] = Counter()
-    for sample in read_samples(service, "usage_requests_total"):
+    for sample in read_metric_samples(service, "usage_requests_total"):
         counts[sample.labels["tenant"]] += int(sample.value)
     return counts
 
 
-def test_usage_is_summed_over_workers_with_bounded_labels(service: Service) -> None:
+def test_usage_metrics_cover_all_workers_and_limit_the_tenant_labels(service: Service) -> None:
     """Tenants beyond the limit of labels are counted together (T14)."""
     unlabeled_tenants = ["d", "e"]
     for tenant in unlabeled_tenants:
@@ -75,16 +75,20 @@ def test_usage_is_summed_over_workers_with_bounded_labels(service: Service) -> N
     # The one request without a tenant is the previous scrape.
     assert counts - counts_before == {**dict.fromkeys(LABELED_TENANTS, 10), OTHER_TENANTS: 20, NO_TENANT: 1}
     assert set(counts) == {*LABELED_TENANTS, OTHER_TENANTS, NO_TENANT}
-    assert {sample.labels["tenant"] for sample in read_samples(service, "usage_response_bytes_total")} == set(counts)
+    assert {sample.labels["tenant"] for sample in read_metric_samples(service, "usage_response_bytes_total")} == set(
+        counts
+    )
 
 
-def test_request_and_outbox_metrics(service: Service) -> None:
+def test_metrics_report_request_counts_durations_and_outbox_size(service: Service) -> None:
     assert service.admin("BREW", "/v1.0/x").status == 405
-    labels = [sample.labels for sample in read_samples(service, "requests_total")]
+    labels = [sample.labels for sample in read_metric_samples(service, "requests_total")]
     assert {"endpoint": "admin", "method": "other", "status": "405"} in labels
-    durations = {sample.labels["endpoint"]: sample.value for sample in read_samples(service, "request_seconds_count")}
+    durations = {
+        sample.labels["endpoint"]: sample.value for sample in read_metric_samples(service, "request_seconds_count")
+    }
     assert durations["admin"] > 1
-    assert [sample.value for sample in read_samples(service, "outbox_waiting")] == [0]
+    assert [sample.value for sample in read_metric_samples(service, "outbox_waiting")] == [0]
 
 
 def test_metrics_token_can_only_read_metrics(service: Service) -> None:
@@ -100,7 +104,7 @@ def test_metrics_token_can_only_read_metrics(service: Service) -> None:
     assert Api(service.public_port, METRICS_TOKEN).get("/metrics").status == 404
 
 
-def test_policy_file_applies(service: Service) -> None:
+def test_policy_file_can_forbid_deleting_tenants(service: Service) -> None:
     assert service.admin.put("/v1.0/protected").status == 201
     response = service.admin.delete("/v1.0/protected")
     assert response.status == 403
@@ -171,7 +175,7 @@ def test_keystone_outage_gives_503_and_is_logged_with_the_request(tmp_path: Path
     assert "CANARY" not in log
 
 
-def test_log_lines_of_a_copied_context_name_the_request() -> None:
+def test_thread_with_a_copied_context_logs_the_request_id() -> None:
     formatter = TextFormatter("service-1")
     record = logging.LogRecord("some.library", logging.WARNING, "", 0, "message", (), None)
     with ThreadPoolExecutor(1) as pool:

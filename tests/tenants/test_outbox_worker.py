@@ -13,11 +13,11 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.urls import build_move_url
 from tests.support import processes
 from tests.support.waiting import wait_until
-from tests.tenants.support import create_change, run_tenant_service, url_for
+from tests.tenants.support import create_change_info, run_tenant_service, url_for
 from tests.tenants.synced_state import ENVIRONMENT_ID, SyncedState
 
 
-def mark_long(*failpoints: str) -> list[object]:
+def mark_as_long_tests(*failpoints: str) -> list[object]:
     return [pytest.param(failpoint, marks=pytest.mark.long) for failpoint in failpoints]
 
 
@@ -27,6 +27,7 @@ def run_until_killed(state: SyncedState, failpoint: str, *arguments: object) -> 
 
 
 def delete_and_purge(state: SyncedState) -> str:
+    """Delete and purge tenant ``a``, and return the output of the purge."""
     state.run("delete", "a", "--retention", 0)
     return state.run("purge").out
 
@@ -35,7 +36,7 @@ def delete_and_purge(state: SyncedState) -> str:
     "failpoint",
     [
         *("tenant-moved", "definition-moved:2"),
-        *mark_long("component-created", "component-attached", "definition-moved", "outbox-done"),
+        *mark_as_long_tests("component-created", "component-attached", "definition-moved", "outbox-done"),
     ],
 )
 def test_repair_finishes_a_killed_move(state: SyncedState, failpoint: str) -> None:
@@ -48,7 +49,11 @@ def test_repair_finishes_a_killed_move(state: SyncedState, failpoint: str) -> No
 
 @pytest.mark.parametrize(
     "failpoint",
-    ["tenant-purged", "definition-deleted:2", *mark_long("tenant-marked", "definition-deleted", "outbox-done")],
+    [
+        "tenant-purged",
+        "definition-deleted:2",
+        *mark_as_long_tests("tenant-marked", "definition-deleted", "outbox-done"),
+    ],
 )
 def test_killed_purge_can_be_finished(state: SyncedState, failpoint: str) -> None:
     if failpoint == "tenant-marked":
@@ -60,7 +65,7 @@ def test_killed_purge_can_be_finished(state: SyncedState, failpoint: str) -> Non
     state.run("repair")
     assert state.registry.find_tenant("a") is None
     assert state.list_definition_ids() == [state.records_id]
-    assert state.list_tenant_component("a") is None
+    assert state.list_tenant_component_sources("a") is None
     environment = state.client.get_environment(ENVIRONMENT_ID)
     assert environment is not None
     assert len(environment.components) == 1
@@ -68,34 +73,36 @@ def test_killed_purge_can_be_finished(state: SyncedState, failpoint: str) -> Non
 
 def test_purge_keeps_a_definition_whose_id_was_reused(state: SyncedState) -> None:
     (definition,) = state.client.create_component("legacy", ["unrelated"]).definitions
-    state.registry.register(create_change(), "a", ENVIRONMENT_ID, {"stale": definition.id})
+    state.registry.register(create_change_info(), "a", ENVIRONMENT_ID, {"stale": definition.id})
     assert f"kept definition {definition.id}" in delete_and_purge(state)
-    assert state.list_component("legacy") == ["unrelated"]
-    assert state.list_tenant_component("a") is None
+    assert state.list_component_sources("legacy") == ["unrelated"]
+    assert state.list_tenant_component_sources("a") is None
 
 
-def test_purge_keeps_a_component_that_was_refilled(state: SyncedState, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_purge_keeps_a_component_that_gained_a_definition_meanwhile(
+    state: SyncedState, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """T5: a new tenant with the same ID may already be creating data sources."""
     delete_empty_component = ConfigDBClient.delete_empty_component
 
-    def refill_then_delete(client: ConfigDBClient, component_id: int) -> bool:
+    def add_definition_then_delete(client: ConfigDBClient, component_id: int) -> bool:
         state.client.add_definition(component_id, "new")
         return delete_empty_component(client, component_id)
 
-    monkeypatch.setattr(ConfigDBClient, "delete_empty_component", refill_then_delete)
+    monkeypatch.setattr(ConfigDBClient, "delete_empty_component", add_definition_then_delete)
     assert "deleted component" not in delete_and_purge(state)
-    assert state.list_tenant_component("a") == ["new"]
+    assert state.list_tenant_component_sources("a") == ["new"]
 
 
 def test_purge_keeps_the_component_on_tuning_box(state: SyncedState, monkeypatch: pytest.MonkeyPatch) -> None:
     """tuning-box cannot make the deletion conditional on the component being empty."""
     monkeypatch.setattr(ConfigDBClient, "get_capabilities", lambda _client: TUNING_BOX_MASTER)
     assert "kept the empty component" in delete_and_purge(state)
-    assert state.list_tenant_component("a") == []
+    assert state.list_tenant_component_sources("a") == []
     assert "in sync" in state.run("repair").out
 
 
-@pytest.mark.parametrize("failpoint", ["component-attached", *mark_long("tenant-moved", "definition-moved:2")])
+@pytest.mark.parametrize("failpoint", ["component-attached", *mark_as_long_tests("tenant-moved", "definition-moved:2")])
 def test_restarted_service_finishes_a_killed_move(state: SyncedState, failpoint: str) -> None:
     state.run("repair")  # Empty the outbox, so that only the move reaches the failpoint.
     with run_tenant_service(state.path, "--workers", "1", CONFIGDB_SYNC_FAILPOINT=failpoint) as (api, _):
@@ -113,7 +120,7 @@ def test_service_purges_expired_tenants(state: SyncedState) -> None:
     with run_tenant_service(state.path, "--retention", "0", "--workers", "1") as (api, _):
         assert api.delete(url_for("a")).status == 204
         wait_until(lambda: api.get(url_for("a")).status == 404)
-        wait_until(lambda: state.list_tenant_component("a") is None)
+        wait_until(lambda: state.list_tenant_component_sources("a") is None)
         assert api.put(url_for("a")).status == 201
 
 

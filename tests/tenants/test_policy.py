@@ -111,9 +111,9 @@ def test_indirect_reference_to_own_tenant_needs_ownership(tmp_path: Path) -> Non
         ('"x": "@"\n"x": "!"\n', 2, "already defined on line 1"),
         ('"x": "@"\n"admin:get": "https://elsewhere/"\n', 2, "HTTP check"),
         ('"admin:get": "project_id:%(tenant_id)s"\n', 1, "'tenant_id'"),
-        ('"admin:get": "role:100%"\n', 1, "has a %"),
-        ('"admin:get": "role:%d"\n', 1, "has a %"),
-        ('"admin:get": "role:%(own)d"\n', 1, "has a %"),
+        ('"admin:get": "role:100%"\n', 1, "has a '%'"),
+        ('"admin:get": "role:%d"\n', 1, "has a '%'"),
+        ('"admin:get": "role:%(own)d"\n', 1, "has a '%'"),
         ("[" * 1000, 1, "nested too deeply"),
         (f'"admin:get": "{"(role:a or " * 3000}role:x{")" * 3000}"\n', 1, "more than 50 parentheses"),
         ("".join(f'r{index}: "rule:r{index + 1}"\n' for index in range(60)) + 'r60: "@"\n', 1, "more than 50 other"),
@@ -182,7 +182,7 @@ def test_decision_cache_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     assert len(policy._rules.decisions) <= 10
 
 
-def test_every_rule_of_a_route_has_a_default_that_lists_the_route() -> None:
+def test_default_rules_list_exactly_the_routes_that_they_guard() -> None:
     documented_operations = {
         (rule.name, operation["method"], operation["path"])
         for rule in list_rules()

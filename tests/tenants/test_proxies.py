@@ -18,7 +18,7 @@ from tests.tenants.support import (
     VALID_TENANT_IDS,
     Api,
     Service,
-    create_change,
+    create_change_info,
     run_cli_command,
     run_service,
     url_for,
@@ -60,7 +60,7 @@ def registry(service: Service) -> Registry:
     return service.registry
 
 
-def test_check_accepts_the_documented_settings(proxy: proxies.Proxy) -> None:
+def test_check_command_accepts_the_documented_proxy_settings(proxy: proxies.Proxy) -> None:
     for port in (proxy.admin_port, proxy.public_port):
         result = run_cli_command("tenant", "check", f"https://127.0.0.1:{port}")
         assert (result.code, result.err) == (0, "")
@@ -94,7 +94,7 @@ MISTAKES: dict[str, dict[str, str]] = {
         ("haproxy", "decoded", "decodes the path"),
     ],
 )
-def test_check_detects_a_harmful_setting(
+def test_check_command_detects_a_harmful_proxy_setting(
     service: Service, tmp_path: Path, kind: str, mistake: str, diagnosis: str
 ) -> None:
     reason = proxies.get_skip_reason(kind)
@@ -114,18 +114,18 @@ def test_ids_pass_through_unchanged(api: Api, registry: Registry, tenant: str) -
     assert registry.get_tenant(tenant).id == tenant
 
 
-@pytest.mark.parametrize("raw", ["..", ".", "%2E%2e", "a;b", "a+b", "resel\\sub", "[x]", "a=b&c", "'\"<>^`{|}"])
-def test_raw_targets_pass_through_unchanged(api: Api, raw: str) -> None:
-    expected_id = ".." if raw == "%2E%2e" else raw
-    for target in (f"/v1.0/{raw}", f"/v1.0/{raw}?fields=id"):
-        if api.put(f"/v1.0/{raw}").status != 400:
+@pytest.mark.parametrize("raw_id", ["..", ".", "%2E%2e", "a;b", "a+b", "resel\\sub", "[x]", "a=b&c", "'\"<>^`{|}"])
+def test_raw_targets_pass_through_unchanged(api: Api, raw_id: str) -> None:
+    expected_id = ".." if raw_id == "%2E%2e" else raw_id
+    for target in (f"/v1.0/{raw_id}", f"/v1.0/{raw_id}?fields=id"):
+        if api.put(f"/v1.0/{raw_id}").status != 400:
             assert api.get(target).json["id"] == expected_id
             continue
-        assert (api.proxy, raw) == ("haproxy", "'\"<>^`{|}"), "only HAProxy rejects this target itself"
+        assert (api.proxy, raw_id) == ("haproxy", "'\"<>^`{|}"), "only HAProxy rejects this target itself"
 
 
 @pytest.mark.parametrize(
-    "raw",
+    "raw_id",
     [
         "a%2Fb",
         "a%2faction%2fmove",
@@ -142,23 +142,23 @@ def test_raw_targets_pass_through_unchanged(api: Api, raw: str) -> None:
         "\xe9",
     ],
 )
-def test_invalid_id_is_rejected_and_changes_nothing(api: Api, registry: Registry, raw: str) -> None:
+def test_invalid_id_is_rejected_and_changes_nothing(api: Api, registry: Registry, raw_id: str) -> None:
     assert api.put("/v1.0/a").status in (201, 409)
     for method in ("GET", "PUT", "DELETE", "POST"):
-        response = api(method, f"/v1.0/{raw}")
+        response = api(method, f"/v1.0/{raw_id}")
         assert response.status == 400
-        is_rejected_by_proxy = raw in {"%00", "%zz", "a#b", "\xe9"}
+        is_rejected_by_proxy = raw_id in {"%00", "%zz", "a#b", "\xe9"}
         assert is_rejected_by_proxy or set(response.json["error"]) == {"code", "title", "message", "request_id"}
     assert not registry.get_tenant("a").is_deleted
 
 
 def test_two_long_ids_fit_in_one_request(api: Api, registry: Registry) -> None:
-    env = next(NUMBERS)
+    environment_id = next(NUMBERS)
     for tenant in LONG_IDS:
         assert api.put(url_for(tenant)).status in (201, 409)
     source, destination = LONG_IDS
-    registry.register(create_change(), source, env, {"plugins/x": None})
-    path = ResourcePath(source, env, "plugins/x")
+    registry.register(create_change_info(), source, environment_id, {"plugins/x": None})
+    path = ResourcePath(source, environment_id, "plugins/x")
     move_url, new_url = build_move_url(path, destination), build_url(path.with_tenant(destination))
     assert len(move_url) > 6100
     preview_response = api.get(move_url)
@@ -177,7 +177,7 @@ def test_oversized_request_line_and_headers_are_rejected(api: Api) -> None:
     assert api.get("/healthz").status == 200
 
 
-def test_head_and_conditional_requests(api: Api) -> None:
+def test_head_and_conditional_requests_pass_through_the_proxy(api: Api) -> None:
     url = url_for(f"head {next(NUMBERS)}")
     assert api.put(url, json={}).status == 201
     head_response, get_response = api("HEAD", url), api.get(url, "Accept-Encoding: gzip")
@@ -211,7 +211,7 @@ def test_error_bodies_pass_through(api: Api) -> None:
     assert api.get(url).status == 404
 
 
-def test_expect_continue_and_chunked_bodies(api: Api) -> None:
+def test_expect_continue_and_chunked_bodies_pass_through_the_proxy(api: Api) -> None:
     url = url_for(f"body {next(NUMBERS)}")
     lines = [f"PUT {url} HTTP/1.1", "Host: x", f"X-Auth-Token: {api.token}", "Connection: close"]
     body = b'{"metadata": {"a": "b"}}'

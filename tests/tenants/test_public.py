@@ -9,7 +9,7 @@ import pytest
 
 from configdb_sync.tenant_service.routes import ROUTES
 from configdb_sync.tenants.paths import ResourcePath
-from tests.tenants.support import EXAMPLE_VARIABLES, Api, Service, create_change, run_service, url_for
+from tests.tenants.support import EXAMPLE_VARIABLES, Api, Service, create_change_info, run_service, url_for
 
 
 @pytest.fixture(scope="module")
@@ -25,72 +25,72 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
     )
     with run_service(directory / "state", *arguments) as service:
         for tenant_id in ("a", "b"):
-            service.registry.create(create_change(), tenant_id)
-        service.registry.register(create_change(), "a", 1, {"kept": None, "moved": None})
-        service.registry.move(create_change(), [ResourcePath("a", 1, "moved")], "b")
+            service.registry.create(create_change_info(), tenant_id)
+        service.registry.register(create_change_info(), "a", 1, {"kept": None, "moved": None})
+        service.registry.move(create_change_info(), [ResourcePath("a", 1, "moved")], "b")
         yield service
 
 
 @pytest.fixture(scope="module")
-def user(service: Service) -> Api:
+def tenant_client(service: Service) -> Api:
     return service.connect_as_user("a")
 
 
-def test_user_reads_own_tenant(user: Api) -> None:
+def test_user_reads_own_tenant(tenant_client: Api) -> None:
     for url in (url_for("a"), url_for("a", 1), url_for("a", 1, "kept")):
-        assert (user.get(url).status, user("HEAD", url).status) == (200, 204)
-    assert [resource["name"] for resource in user.get("/v1.0/a/resources").json["resources"]] == ["kept"]
+        assert (tenant_client.get(url).status, tenant_client("HEAD", url).status) == (200, 204)
+    assert [resource["name"] for resource in tenant_client.get("/v1.0/a/resources").json["resources"]] == ["kept"]
 
 
-def test_other_tenants_are_not_revealed(service: Service, user: Api) -> None:
-    existing_error, missing_error = (user.get(url).json["error"] for url in ("/v1.0/b", "/v1.0/missing"))
+def test_other_tenants_are_not_revealed(service: Service, tenant_client: Api) -> None:
+    existing_error, missing_error = (tenant_client.get(url).json["error"] for url in ("/v1.0/b", "/v1.0/missing"))
     assert existing_error["code"] == 401
     assert {**existing_error, "request_id": ""} == {**missing_error, "request_id": ""}
 
-    response = user.get(url_for("a", 1, "moved"))
+    response = tenant_client.get(url_for("a", 1, "moved"))
     assert response.status == 404
     assert "location" not in response.headers
     assert "'b'" not in response.json["error"]["message"]
     assert service.admin.get(url_for("a", 1, "moved")).status == 301
 
 
-def test_admin_routes_are_not_served(user: Api) -> None:
+def test_admin_routes_are_not_served(tenant_client: Api) -> None:
     for route in ROUTES:
         if not route.is_public:
             url = route.path.format(**{**EXAMPLE_VARIABLES, "tenantId": "a"})
-            assert user(route.method, url).status in (404, 405), url
+            assert tenant_client(route.method, url).status in (404, 405), url
     for url in ("/v1.0", "/audit", "/v1.0/a/audit", "/v1.0/a/action/move?dest=b", "/metrics"):
-        assert user.get(url).status == 404
+        assert tenant_client.get(url).status == 404
 
 
 @pytest.mark.parametrize("method", ["PUT", "DELETE", "POST", "PATCH"])
-def test_nothing_can_be_changed(user: Api, method: str) -> None:
+def test_public_endpoint_rejects_methods_that_change_data(tenant_client: Api, method: str) -> None:
     for url in ("/v1.0/a", "/v1.0/a/environments/1"):
-        response = user(method, url)
+        response = tenant_client(method, url)
         assert (response.status, response.headers["allow"]) == (405, "GET, HEAD")
     for url in ("/v1.0/a/action/recover", "/v1.0/a/action/move?dest=b"):
-        assert user(method, url).status == 404
+        assert tenant_client(method, url).status == 404
 
 
 @pytest.mark.parametrize(
     "query", ["level=", "%6Cevel=nodes=1", "fields=id&lev%65l=", "%6c%65%76%65%6c", "show=history"]
 )
-def test_no_spelling_of_a_query_bypasses_the_rule_for_values(user: Api, query: str) -> None:
+def test_percent_encoded_query_does_not_bypass_the_rule_for_reading_values(tenant_client: Api, query: str) -> None:
     url = url_for("a", 1, "kept")
-    assert [user(method, f"{url}?{query}").status for method in ("GET", "HEAD")] == [403, 403]
-    assert user.get(f"{url}?fields=id").status == 200
+    assert [tenant_client(method, f"{url}?{query}").status for method in ("GET", "HEAD")] == [403, 403]
+    assert tenant_client.get(f"{url}?fields=id").status == 200
 
 
-def test_each_endpoint_accepts_only_its_own_tokens(service: Service, user: Api) -> None:
-    assert Api(service.admin.port, user.token).get("/v1.0/a").status == 401
-    assert Api(user.port, service.admin.token).get("/v1.0/a").status == 401
+def test_each_endpoint_accepts_only_its_own_tokens(service: Service, tenant_client: Api) -> None:
+    assert Api(service.admin.port, tenant_client.token).get("/v1.0/a").status == 401
+    assert Api(tenant_client.port, service.admin.token).get("/v1.0/a").status == 401
     for header in ("X-Identity-Status: Confirmed", "X-Roles: admin", "OpenStack-System-Scope: all"):
         assert service.admin.get("/v1.0/a", "X-Auth-Token: x", header, "X-Project-Id: a").status == 401
 
 
-def test_deleted_tenant_is_gone_for_its_user(service: Service) -> None:
-    service.registry.create(create_change(), "deleted")
-    service.registry.mark_deleted(create_change(), "deleted", retention=10**16)
+def test_user_of_a_deleted_tenant_gets_410(service: Service) -> None:
+    service.registry.create(create_change_info(), "deleted")
+    service.registry.mark_deleted(create_change_info(), "deleted", retention_microseconds=10**16)
     assert service.connect_as_user("deleted").get("/v1.0/deleted").status == 410
 
 

@@ -43,10 +43,10 @@ def test_status_is_a_nullable_enum(registry: Registry) -> None:
                 assert (status_type.name, status_type.enums) == ("resource_status", ["active", "build", "error"])
 
 
-def test_tenant_is_read_with_a_page_of_its_holdings(registry: Registry) -> None:
+def test_tenant_is_read_with_a_page_of_its_environments(registry: Registry) -> None:
     create_tenants(registry, "a", "A")
     for environment in (1, 2, 3):
-        registry.ensure_home(CHANGE_INFO, environment, "a")
+        registry.ensure_home_tenant(CHANGE_INFO, environment, "a")
     for limit, environments, marker in ((1, [1], "1"), (2, [1, 2], "2"), (3, [1, 2, 3], None)):
         _, page = registry.get_tenant_with_holdings("a", limit)
         assert ([holding.environment for holding in page.items], page.marker) == (environments, marker)
@@ -94,12 +94,12 @@ def test_purge_deletes_the_records_of_former_owners(registry: Registry) -> None:
 
     assert count_former_owners() == 3
     for tenant_id, expected_count in (("c", 1), ("a", 0)):
-        registry.mark_deleted(CHANGE_INFO, tenant_id, retention=0)
+        registry.mark_deleted(CHANGE_INFO, tenant_id, retention_microseconds=0)
         assert registry.purge(CHANGE_INFO, tenant_id)
         assert count_former_owners() == expected_count
 
 
-def test_all_former_owners_point_to_the_current_one(registry: Registry) -> None:
+def test_old_paths_of_all_former_owners_redirect_to_the_current_owner(registry: Registry) -> None:
     """T7: this includes a tenant that got the data source back in between."""
     create_tenants(registry, "a", "b", "c")
     registry.register(CHANGE_INFO, "a", 7, {"first": None})
@@ -118,8 +118,8 @@ def test_slow_clock_does_not_shorten_retention(registry: Registry) -> None:
     now = 1_800_000_000_000_000
     registry.create(ChangeInfo("ann", "test", "req-1", now), "a")
     registry.mark_deleted(ChangeInfo("ann", "test", "req-2", 1_000_000), "a", MONTH)
-    assert registry.find_expired(now + MONTH - 1) == {}
-    assert set(registry.find_expired(now + MONTH)) == {"a"}
+    assert registry.find_expired_tenants(now + MONTH - 1) == {}
+    assert set(registry.find_expired_tenants(now + MONTH)) == {"a"}
 
 
 def test_purge_delay_restarts_when_the_clock_is_corrected() -> None:
@@ -127,18 +127,18 @@ def test_purge_delay_restarts_when_the_clock_is_corrected() -> None:
     clock = ManualClock()
     delay, retentions = PurgeDelay(clock), {"a": MONTH}
     for _ in range(5):
-        assert delay.confirm(retentions) == []
+        assert delay.confirm_expired(retentions) == []
         clock.sleep(5)
-    assert delay.confirm({}) == []
+    assert delay.confirm_expired({}) == []
     for _ in range(int(PURGE_DELAY_SECONDS / 60)):
-        assert delay.confirm(retentions) == []
+        assert delay.confirm_expired(retentions) == []
         clock.sleep(60)
-    assert delay.confirm(retentions) == ["a"]
+    assert delay.confirm_expired(retentions) == ["a"]
 
 
 def test_purge_delay_needs_several_checks_unless_retention_is_zero() -> None:
     clock = ManualClock()
     delay = PurgeDelay(clock)
-    delay.confirm({"a": MONTH})
+    delay.confirm_expired({"a": MONTH})
     clock.sleep(PURGE_DELAY_SECONDS)
-    assert delay.confirm({"a": MONTH, "b": 0}) == ["b"]
+    assert delay.confirm_expired({"a": MONTH, "b": 0}) == ["b"]

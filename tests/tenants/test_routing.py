@@ -50,7 +50,7 @@ def test_any_path_round_trips(tenant: str, destination: str, data_source: str) -
     assert match_url(build_url(path)).resource == path
     move_url = build_move_url(path, destination)
     match = match_url(move_url)
-    assert (match.routes[0].handler, match.resource) == (handlers.show_move, path)
+    assert (match.routes[0].handler, match.resource) == (handlers.show_move_preview, path)
     assert parse_query(parse_target(move_url).query, frozenset({"dest"})) == {"dest": destination}
 
 
@@ -101,7 +101,7 @@ def test_invalid_target_is_rejected(target: str, status: int) -> None:
     assert translate_error(raised.value).status == status
 
 
-def test_absolute_form_equals_origin_form() -> None:
+def test_absolute_url_is_parsed_like_its_path() -> None:
     assert parse_target("http://other:1/v1.0/a%20b?x") == parse_target("/v1.0/a%20b?x")
     assert parse_target("http://other").segments == ("",)
 

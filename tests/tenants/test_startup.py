@@ -60,7 +60,7 @@ def serve_once(response: bytes) -> Iterator[int]:
         b"",
     ],
 )
-def test_check_fails_without_the_services_own_400(response: bytes) -> None:
+def test_check_command_fails_unless_the_service_rejects_an_encoded_slash(response: bytes) -> None:
     """Only that response proves that an encoded slash reached the service intact."""
     with serve_once(response) as port:
         result = run_cli_command("tenant", "check", f"http://127.0.0.1:{port}")

@@ -22,15 +22,15 @@ from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.status_drivers import DriverServices, StatusContext, StatusDriver, load_drivers
 from configdb_sync.web.service import CURRENT_REQUEST, LoggedRequest
 from tests.support.clocks import ManualClock
-from tests.tenants.support import create_change
+from tests.tenants.support import create_change_info
 
 PATH = ResourcePath("a", 1, "astute")
 
 
 @pytest.fixture
 def registry(registry: Registry) -> Registry:
-    registry.create(create_change(), "a")
-    registry.register(create_change(), "a", 1, {"astute": 1, "globals": 2})
+    registry.create(create_change_info(), "a")
+    registry.register(create_change_info(), "a", 1, {"astute": 1, "globals": 2})
     return registry
 
 
@@ -77,13 +77,13 @@ def test_every_status_transition_is_allowed(registry: Registry) -> None:
     """A data source can change from any status to any other, and its tenant follows (S2)."""
     for transition in itertools.product([None, *Status], repeat=2):
         for status in transition:
-            registry.set_status(create_change(), 1, {"astute": (status, None)})
+            registry.set_status(create_change_info(), 1, {"astute": (status, None)})
             assert (registry.get_data_source(PATH).status, registry.get_tenant("a").status) == (status, status)
 
 
 def test_long_details_are_truncated(registry: Registry) -> None:
     """Details are limited to 4096 characters, and cannot contain NUL (S3)."""
-    registry.set_status(create_change(), 1, {"astute": (Status.ERROR, "\U0001f600" * 5000)})
+    registry.set_status(create_change_info(), 1, {"astute": (Status.ERROR, "\U0001f600" * 5000)})
     details = str(registry.get_data_source(PATH).details)
     assert len(details) == 4096
     assert details.endswith("(truncated)")
@@ -93,7 +93,7 @@ def test_long_details_are_truncated(registry: Registry) -> None:
 
 def test_each_driver_receives_the_previous_result(registry: Registry) -> None:
     """The first driver receives the stored status, and the last one's result is stored (S6)."""
-    registry.set_status(create_change(), 1, {"astute": (Status.BUILD, "x")}, "req-1")
+    registry.set_status(create_change_info(), 1, {"astute": (Status.BUILD, "x")}, "req-1")
     first_driver = RecordingDriver(lambda context: context.with_status(Status.ACTIVE, "first"))
     second_driver = RecordingDriver(lambda context: context.with_status(context.status, f"{context.details}, second"))
     assert create_chain(registry, first_driver, second_driver).refresh(PATH)
@@ -105,7 +105,7 @@ def test_each_driver_receives_the_previous_result(registry: Registry) -> None:
 
 def test_unchanged_status_is_not_written(registry: Registry) -> None:
     """A poll that confirms the stored status leaves the rows and their versions as they are (S7)."""
-    registry.set_status(create_change(), 1, {"astute": (Status.ACTIVE, "x")})
+    registry.set_status(create_change_info(), 1, {"astute": (Status.ACTIVE, "x")})
     rows = (registry.get_data_source(PATH), registry.get_tenant("a"))
     assert create_chain(registry, RecordingDriver()).refresh(PATH)
     assert (registry.get_data_source(PATH), registry.get_tenant("a")) == rows
@@ -121,7 +121,7 @@ def test_new_environment_status_increases_the_tenants_version(registry: Registry
     assert registry.get_tenant("a").version > old_version
 
 
-def test_processes_together_poll_once_per_max_age(registry: Registry) -> None:
+def test_all_processes_share_one_poll_per_max_age(registry: Registry) -> None:
     """Several processes share one poll interval through the database (S6). Each chain represents one process."""
     clock, driver = ManualClock(100_000), RecordingDriver()
     chains = [create_chain(registry, driver, clock=clock, max_age=60) for _ in range(3)]
@@ -184,7 +184,7 @@ def test_failing_and_hanging_drivers_are_counted_and_suspended(registry: Registr
         release.wait(30)
         return context
 
-    registry.set_status(create_change(), 1, {"astute": (Status.ACTIVE, "x")})
+    registry.set_status(create_change_info(), 1, {"astute": (Status.ACTIVE, "x")})
     hanging_driver = RecordingDriver(hang, local=False)
     hanging_driver.deadline = 0.05
     failures: list[str] = []
@@ -198,7 +198,7 @@ def test_failing_and_hanging_drivers_are_counted_and_suspended(registry: Registr
 
 def test_status_reported_during_a_poll_is_not_overwritten(registry: Registry) -> None:
     def report_then_return_stale_status(context: StatusContext) -> StatusContext:
-        registry.set_status(create_change(), 1, {"astute": (Status.ACTIVE, "newer")})
+        registry.set_status(create_change_info(), 1, {"astute": (Status.ACTIVE, "newer")})
         return context.with_status(Status.ERROR, "older")
 
     create_chain(registry, RecordingDriver(report_then_return_stale_status)).refresh(PATH)
@@ -225,7 +225,7 @@ def test_configdb_outage_keeps_the_stored_status(registry: Registry) -> None:
     assert read_status(registry) == (None, None)
 
 
-def test_missing_definition_is_an_error(registry: Registry) -> None:
+def test_definition_missing_from_configdb_sets_the_status_to_error(registry: Registry) -> None:
     client = Mock(spec=ConfigDBClient)
     client.get_environment.return_value = None
     drivers = load_drivers(["configdb"], DriverServices(registry.database, lambda: client, SystemClock()))
@@ -238,6 +238,6 @@ def test_unknown_driver_is_rejected(registry: Registry) -> None:
         load_drivers(["x"], DriverServices(registry.database, raise_unavailable, SystemClock()))
 
 
-def test_details_do_not_present_unused_data_sources_as_broken() -> None:
+def test_status_details_count_unused_data_sources_separately() -> None:
     assert StatusCounts(14, active=3).details == "data sources: 3 in sync, 11 unused"
     assert StatusCounts(3, active=3).details == "data sources: 3 in sync"

@@ -27,7 +27,7 @@ from configdb_sync.tenants.urls import build_url
 from tests.support.clocks import ManualClock
 from tests.support.waiting import wait_until
 from tests.tenants.support import (
-    create_change,
+    create_change_info,
     install_drivers,
     open_state_registry,
     run_service,
@@ -70,13 +70,13 @@ def backend() -> str:
 
 @pytest.fixture
 def registry(registry: Registry) -> Registry:
-    add_tenant(registry)
+    add_tenant_with_data_sources(registry)
     return registry
 
 
-def add_tenant(registry: Registry) -> None:
-    registry.create(create_change(), "a")
-    registry.register(create_change(), "a", 1, {"astute": None, "plugins/x": None})
+def add_tenant_with_data_sources(registry: Registry) -> None:
+    registry.create(create_change_info(), "a")
+    registry.register(create_change_info(), "a", 1, {"astute": None, "plugins/x": None})
 
 
 def read_code_blocks(language: str) -> list[str]:
@@ -92,7 +92,7 @@ def test_documented_example_works(tmp_path: Path) -> None:
     install_drivers(packages, "cabling", code.replace("/var/lib/cabling", str(marker_directory)), entry_point)
     arguments = ("--drivers", "sync,cabling", "--max-age", "0", "--workers", "1")
     with run_service(tmp_path / "state", *arguments, PYTHONPATH=str(packages)) as service:
-        add_tenant(service.registry)
+        add_tenant_with_data_sources(service.registry)
         api = service.admin
         assert api.get(url_for("a", 1)).json["status"] is None
         (marker_directory / "1").touch()
@@ -110,7 +110,7 @@ def test_hanging_and_exiting_drivers_do_not_stop_the_service(tmp_path: Path) -> 
     arguments = ("--drivers", "hanging,exiting,working", "--max-age", "0", "--workers", "1", "--threads", "2")
     with run_tenant_service(state, *arguments, PYTHONPATH=str(packages)) as (api, process):
         with closing(open_state_registry(state)) as registry:
-            add_tenant(registry)
+            add_tenant_with_data_sources(registry)
         for _ in range(3):
             response = api.get(build_url(PATH))
             assert (response.status, response.json["status"]) == (200, "BUILD")
@@ -213,7 +213,7 @@ def test_results_before_a_failure_are_kept(registry: Registry) -> None:
     ("create_driver", "reason"),
     [
         (Mock(side_effect=SystemExit(1)), "SystemExit"),
-        (lambda _: object(), "no method get_tenant_status"),
+        (lambda _: object(), "no method 'get_tenant_status'"),
         (lambda _: FunctionDriver(lambda context: context, deadline=3600.0), "deadline"),
         (lambda _: threading.Event().wait(30), "more than 0.5 s"),
     ],

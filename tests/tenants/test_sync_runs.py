@@ -20,14 +20,21 @@ from configdb_sync.tenants.rows import build_change_info
 from configdb_sync.tenants.status import Status
 from tests.support.command_line import CommandLine
 from tests.support.processes import run
-from tests.tenants.support import Api, create_change, open_state_registry, read_public_port, run_tenant_service, url_for
+from tests.tenants.support import (
+    Api,
+    create_change_info,
+    open_state_registry,
+    read_public_port,
+    run_tenant_service,
+    url_for,
+)
 
 EXAMPLE = Path(__file__).parents[2] / "examples/small-cloud"
 ENVIRONMENT_ID = 1
 
 
 @pytest.fixture
-def cloud(tmp_path: Path) -> Path:
+def cloud_dir(tmp_path: Path) -> Path:
     shutil.copytree(EXAMPLE, tmp_path / "cloud", symlinks=True)
     return tmp_path / "cloud"
 
@@ -45,9 +52,9 @@ def read_status(registry: Registry, tenant: str, name: str) -> tuple[Status | No
     return resource.status, resource.details
 
 
-def sync(cli: CommandLine, cloud: Path, *options: object) -> int:
+def sync(cli: CommandLine, cloud_dir: Path, *options: object) -> int:
     """Run a sync, and return its exit code."""
-    return cli("sync", "--env", ENVIRONMENT_ID, "--from", cloud, *options).code
+    return cli("sync", "--env", ENVIRONMENT_ID, "--from", cloud_dir, *options).code
 
 
 def set_override(cli: CommandLine, data_source: str, assignment: str) -> int:
@@ -55,54 +62,56 @@ def set_override(cli: CommandLine, data_source: str, assignment: str) -> int:
     return cli("override", "set", "--new-key", "--env", ENVIRONMENT_ID, "-r", data_source, "--node", 2, assignment).code
 
 
-def test_sync_registers_home_and_data_sources(cli: CommandLine, cloud: Path, registry: Registry) -> None:
-    assert sync(cli, cloud, "--tenant", "Bob's") == 0
+def test_sync_registers_the_home_tenant_and_its_data_sources(
+    cli: CommandLine, cloud_dir: Path, registry: Registry
+) -> None:
+    assert sync(cli, cloud_dir, "--tenant", "Bob's") == 0
     assert registry.get_tenant("Bob's").status is Status.ACTIVE
     assert read_status(registry, "Bob's", "astute") == (Status.ACTIVE, None)
     # A different tenant setting in a later run moves nothing.
-    assert sync(cli, cloud, "--tenant", "other") == 0
-    assert registry.find_home(ENVIRONMENT_ID) == registry.get_tenant("Bob's")
+    assert sync(cli, cloud_dir, "--tenant", "other") == 0
+    assert registry.find_home_tenant(ENVIRONMENT_ID) == registry.get_tenant("Bob's")
 
 
-def test_moved_data_source_keeps_syncing(cli: CommandLine, cloud: Path, registry: Registry) -> None:
-    assert sync(cli, cloud) == 0
-    registry.create(create_change(), "b")
+def test_moved_data_source_keeps_syncing(cli: CommandLine, cloud_dir: Path, registry: Registry) -> None:
+    assert sync(cli, cloud_dir) == 0
+    registry.create(create_change_info(), "b")
     assert cli("tenant", "move", "admin", "b", "--env", ENVIRONMENT_ID, "-r", "astute").code == 0
     assert set_override(cli, "astute", "debug=true") == 0
-    assert sync(cli, cloud) == 0
+    assert sync(cli, cloud_dir) == 0
     assert read_status(registry, "b", "astute") == (Status.ACTIVE, None)
-    assert "\ndebug: true" in (cloud / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
+    assert "\ndebug: true" in (cloud_dir / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
 
 
-def test_data_sources_of_a_deleted_tenant_are_skipped_as_failed(
-    cli: CommandLine, cloud: Path, registry: Registry
+def test_sync_skips_the_data_sources_of_a_deleted_tenant_and_reports_failure(
+    cli: CommandLine, cloud_dir: Path, registry: Registry
 ) -> None:
-    assert sync(cli, cloud) == 0
-    registry.create(create_change(), "b")
-    registry.move(create_change(), [ResourcePath("admin", ENVIRONMENT_ID, "globals")], "b")
+    assert sync(cli, cloud_dir) == 0
+    registry.create(create_change_info(), "b")
+    registry.move(create_change_info(), [ResourcePath("admin", ENVIRONMENT_ID, "globals")], "b")
     assert set_override(cli, "globals", "globals_new=1") == 0
-    registry.mark_deleted(create_change(), "b", retention=10**16)
+    registry.mark_deleted(create_change_info(), "b", retention_microseconds=10**16)
     assert set_override(cli, "astute", "new=1") == 0
-    result = cli("sync", "--env", ENVIRONMENT_ID, "--from", cloud)
+    result = cli("sync", "--env", ENVIRONMENT_ID, "--from", cloud_dir)
     assert result.code == ExitCode.PARTIAL
     assert "tenant 'b', is marked for deletion" in result.out
-    assert "new:" in (cloud / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
-    assert not any("new:" in path.read_text() for path in cloud.glob("node-2/**/globals.yaml"))
-    registry.recover(create_change(), "b")
-    assert sync(cli, cloud) == 0
+    assert "new:" in (cloud_dir / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
+    assert not any("new:" in path.read_text() for path in cloud_dir.glob("node-2/**/globals.yaml"))
+    registry.recover(create_change_info(), "b")
+    assert sync(cli, cloud_dir) == 0
 
 
-def test_sync_recreates_purged_data_sources(cli: CommandLine, cloud: Path, registry: Registry) -> None:
+def test_sync_recreates_purged_data_sources(cli: CommandLine, cloud_dir: Path, registry: Registry) -> None:
     """After a purge, the next sync removes the tenant's overrides from the nodes and uses ``--tenant`` again (T5)."""
-    assert sync(cli, cloud, "--tenant", "a") == 0
+    assert sync(cli, cloud_dir, "--tenant", "a") == 0
     assert set_override(cli, "astute", "debug=true") == 0
-    assert sync(cli, cloud) == 0
-    file = cloud / "node-2/etc/fuel/cluster/1/astute.yaml"
+    assert sync(cli, cloud_dir) == 0
+    file = cloud_dir / "node-2/etc/fuel/cluster/1/astute.yaml"
     assert "\ndebug: true" in file.read_text()
-    registry.mark_deleted(build_change_info(SystemClock(), "test", "here"), "a", retention=0)
+    registry.mark_deleted(build_change_info(SystemClock(), "test", "here"), "a", retention_microseconds=0)
     assert cli("tenant", "purge").code == 0
-    assert sync(cli, cloud, "--tenant", "second") == 0
-    home = registry.find_home(ENVIRONMENT_ID)
+    assert sync(cli, cloud_dir, "--tenant", "second") == 0
+    home = registry.find_home_tenant(ENVIRONMENT_ID)
     assert home is not None
     assert home.id == "second"
     assert "\ndebug: true" not in file.read_text()
@@ -115,12 +124,16 @@ def test_sync_recreates_purged_data_sources(cli: CommandLine, cloud: Path, regis
     assert "astute" in components[format_component_name("second", ENVIRONMENT_ID)]
 
 
-def test_killed_run_turns_from_build_to_error(cli: CommandLine, cloud: Path, registry: Registry) -> None:
+def test_status_changes_from_build_to_error_after_a_run_is_killed(
+    cli: CommandLine, cloud_dir: Path, registry: Registry
+) -> None:
     """The service notices that the run has died, and the next sync clears the error (S8)."""
-    assert sync(cli, cloud) == 0
-    file = cloud / "node-2/etc/fuel/cluster/1/astute.yaml"
+    assert sync(cli, cloud_dir) == 0
+    file = cloud_dir / "node-2/etc/fuel/cluster/1/astute.yaml"
     file.write_text(file.read_text() + "fresh: 1\n")
-    process = run(cli.state, "sync", "--env", ENVIRONMENT_ID, "--from", cloud, CONFIGDB_SYNC_FAILPOINT="before-upload")
+    process = run(
+        cli.state, "sync", "--env", ENVIRONMENT_ID, "--from", cloud_dir, CONFIGDB_SYNC_FAILPOINT="before-upload"
+    )
     assert process.returncode == -signal.SIGKILL
     status, _ = read_status(registry, "admin", "astute")
     assert status is Status.BUILD
@@ -129,16 +142,16 @@ def test_killed_run_turns_from_build_to_error(cli: CommandLine, cloud: Path, reg
         assert data_source["status"] == "ERROR"
         assert "died" in data_source["status_details"]
         assert api.get(url_for("admin")).json["status"] == "ERROR"
-        assert sync(cli, cloud) == 0
+        assert sync(cli, cloud_dir) == 0
         assert api.get(url_for("admin")).json["status"] == "ACTIVE"
 
 
 def test_values_are_read_and_overridden_through_the_tenants_url(
-    cli: CommandLine, cloud: Path, registry: Registry
+    cli: CommandLine, cloud_dir: Path, registry: Registry
 ) -> None:
-    assert sync(cli, cloud) == 0
-    registry.create(create_change(), "b")
-    registry.move(create_change(), [ResourcePath("admin", ENVIRONMENT_ID, "globals")], "b")
+    assert sync(cli, cloud_dir) == 0
+    registry.create(create_change_info(), "b")
+    registry.move(create_change_info(), [ResourcePath("admin", ENVIRONMENT_ID, "globals")], "b")
     with run_tenant_service(cli.state, "--drivers", "none", "--public", "127.0.0.1:0") as (api, process):
         port = read_public_port(process)
         url = f"{url_for('admin', ENVIRONMENT_ID, 'astute')}?level=nodes=2"
@@ -162,5 +175,5 @@ def test_values_are_read_and_overridden_through_the_tenants_url(
         assert api.put(url_for("admin", ENVIRONMENT_ID), json={}).status == 405
         for level, status in (("x", 400), ("unknown=1", 404)):
             assert api.get(f"{url_for('admin', ENVIRONMENT_ID, 'astute')}?level={level}").status == status
-    assert sync(cli, cloud) == 0
-    assert "\nfresh: 1\n" in (cloud / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
+    assert sync(cli, cloud_dir) == 0
+    assert "\nfresh: 1\n" in (cloud_dir / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()

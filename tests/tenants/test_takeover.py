@@ -18,7 +18,7 @@ def read_documents(nodes_dir: Path, node: str) -> dict[str, dict[str, Any]]:
     return {name: yaml.safe_load((nodes_dir / f"node-{node}" / path).read_text()) for name, path in paths.items()}
 
 
-def test_sync_continues_an_older_plugins_environment(cli: CommandLine, tmp_path: Path) -> None:
+def test_sync_takes_over_an_environment_that_an_older_plugin_created(cli: CommandLine, tmp_path: Path) -> None:
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     cli.state.mkdir(mode=0o700)
     with connect_embedded(f"sqlite:///{cli.state / 'configdb.sqlite'}") as client:

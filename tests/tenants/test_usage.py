@@ -12,18 +12,18 @@ from configdb_sync.tenants.usage import TenantUsage, summarize_usage
 from tests.tenants.support import run_cli_command
 
 
-def build_line(tenant: str | None, method: str = "GET", status: int = 200, day: int = 1, size: int = 10) -> bytes:
+def build_usage_line(tenant: str | None, method: str = "GET", status: int = 200, day: int = 1, size: int = 10) -> bytes:
     record = {"time": f"2026-11-{day:02}T12:00:00.000000Z", "tenant": tenant, "method": method, "status": status}
     return json.dumps({**record, "bytes": size, "seconds": 0.25}).encode() + b"\n"
 
 
 LOG_CONTENT = b"".join(
     [
-        build_line("a"),
-        build_line("a", "HEAD", 204, day=2, size=0),
-        build_line("a", "PUT", 202, day=3),
-        build_line("\u2211", "DELETE", 410, day=30),
-        build_line(None, status=400),
+        build_usage_line("a"),
+        build_usage_line("a", "HEAD", 204, day=2, size=0),
+        build_usage_line("a", "PUT", 202, day=3),
+        build_usage_line("\u2211", "DELETE", 410, day=30),
+        build_usage_line(None, status=400),
     ]
 )
 
@@ -62,10 +62,10 @@ def test_period_includes_start_and_excludes_end(
         b"[]",
         b"null",
         b"\xff",
-        build_line("a").replace(b'"a"', b'"\xff"'),
-        build_line("a").replace(b'"a"', b'["a"]'),
-        build_line("a").replace(b'"status": 200', b'"status": "x"'),
-        build_line("a").replace(b'"bytes"', b'"octets"'),
+        build_usage_line("a").replace(b'"a"', b'"\xff"'),
+        build_usage_line("a").replace(b'"a"', b'["a"]'),
+        build_usage_line("a").replace(b'"status": 200', b'"status": "x"'),
+        build_usage_line("a").replace(b'"bytes"', b'"octets"'),
         b'{"unknown": ' + b"[" * 100_000,
     ],
     ids=lambda line: ascii(line[-30:]),
@@ -86,7 +86,7 @@ def test_command_sums_several_files(log_path: Path) -> None:
     assert first_row.split() == ["a", "3", "1", "0", "20", "0.75"]
 
 
-def test_command_reports_bad_input(log_path: Path) -> None:
+def test_command_reports_an_invalid_time_a_missing_file_and_a_truncated_line(log_path: Path) -> None:
     assert run_cli_command("tenant", "usage", log_path, "--since", "yesterday").code == ExitCode.USAGE
     assert run_cli_command("tenant", "usage", log_path.with_name("missing")).code == ExitCode.USAGE
     truncated_content = LOG_CONTENT[:-5]

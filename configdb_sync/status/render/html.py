@@ -35,21 +35,21 @@ def _read_asset(name: str) -> str:
     return (TEMPLATE_DIRECTORY / name).read_text(encoding="utf-8").strip()
 
 
-def _hash_asset(text: str) -> str:
+def _compute_base64_sha256(text: str) -> str:
     return base64.b64encode(hashlib.sha256(text.encode("utf-8")).digest()).decode("ascii")
 
 
 @cache
-def build_security_policy(*, served: bool = True) -> str:
+def build_security_policy(*, is_served_over_http: bool = True) -> str:
     """Return the content security policy. A standalone file has no forms and cannot use ``frame-ancestors``."""
     directives = [
         "default-src 'none'",
-        f"style-src 'sha256-{_hash_asset(_read_asset('style.css'))}'",
-        f"script-src 'sha256-{_hash_asset(_read_asset('script.js'))}'",
+        f"style-src 'sha256-{_compute_base64_sha256(_read_asset('style.css'))}'",
+        f"script-src 'sha256-{_compute_base64_sha256(_read_asset('script.js'))}'",
         "img-src data:",
         "base-uri 'none'",
     ]
-    directives += ["form-action 'self'", "frame-ancestors 'none'"] if served else ["form-action 'none'"]
+    directives += ["form-action 'self'", "frame-ancestors 'none'"] if is_served_over_http else ["form-action 'none'"]
     return "; ".join(directives)
 
 
@@ -99,7 +99,7 @@ def _format_time(time: datetime | str) -> str:
     return f"{time.astimezone(UTC):%Y-%m-%d %H:%M:%S}"
 
 
-def add_break_points(name: str) -> Markup:
+def allow_breaks_after_slashes(name: str) -> Markup:
     """Allow a line break after each slash in a name."""
     return Markup("/<wbr>").join(escape_invisible(part) for part in name.split("/"))
 
@@ -122,7 +122,7 @@ def format_age(time: datetime, now: datetime | None) -> str:
     return f"{format_count(count, unit)} ago"
 
 
-def get_status_class(status: str | None) -> str:
+def get_status_css_class(status: str | None) -> str:
     """Return the CSS class for a status or for the outcome of a run."""
     if status in {"ACTIVE", "OK", "done"}:
         return "ok"
@@ -149,12 +149,12 @@ def get_jinja_environment() -> Environment:
         "parse_level": lambda path: dict(parse_level_path(path)),
         "names": format_names,
         "count_of": format_count,
-        "breakable": add_break_points,
+        "breakable": allow_breaks_after_slashes,
         "duration": format_duration,
         "size": format_size,
         "time": _format_time,
         "age": format_age,
-        "status_class": get_status_class,
+        "status_class": get_status_css_class,
     }
     # Unlike "is defined", this test fails for a misspelled field instead of silently returning false.
     environment.tests["present"] = lambda value: value != UNSET
@@ -171,8 +171,8 @@ def render(template: str, **variables: Any) -> str:
     return get_jinja_environment().get_template(template).render(**variables)
 
 
-def _get_macro(template: str, name: str) -> Any:
-    return getattr(get_jinja_environment().get_template(template).module, name)
+def _get_macro(template_name: str, macro_name: str) -> Any:
+    return getattr(get_jinja_environment().get_template(template_name).module, macro_name)
 
 
 def build_base_context(now: datetime, *, user: str = "", can_sign_out: bool = False) -> dict[str, Any]:
@@ -205,14 +205,14 @@ class CellRenderer:
         self.columns = [columns[index] for index in self._used_indexes]
         self.empty_columns = [column for index, column in enumerate(columns) if index not in self._used_indexes]
 
-    def render(self, statuses: Sequence[str | None], level: str | None) -> Markup:
-        """Render the cells of a node. ``level`` is its percent-encoded level path, or None if that is unknown."""
-        key = (*statuses, level is None)
-        if key not in self._cache:
+    def render(self, statuses: Sequence[str | None], encoded_level: str | None) -> Markup:
+        """Render the cells of a node. ``encoded_level`` is its percent-encoded level path, or None if unknown."""
+        cache_key = (*statuses, encoded_level is None)
+        if cache_key not in self._cache:
             cells = [(url, statuses[index]) for (_, url), index in zip(self.columns, self._used_indexes, strict=True)]
-            placeholder = None if level is None else self._LEVEL_PLACEHOLDER
-            self._cache[key] = str(self._render_cells(cells, placeholder, self._level_separator))
-        return Markup(self._cache[key].replace("\0", level or ""))  # noqa: S704  # the level is percent-encoded
+            placeholder = None if encoded_level is None else self._LEVEL_PLACEHOLDER
+            self._cache[cache_key] = str(self._render_cells(cells, placeholder, self._level_separator))
+        return Markup(self._cache[cache_key].replace("\0", encoded_level or ""))  # noqa: S704  # the level is percent-encoded
 
 
 def render_matrix(view: MatrixView, links: Links) -> Markup:

@@ -19,20 +19,20 @@ SIGN_IN_URL = f"{ROOT_URL}/sign-in"
 class Links:
     """Builds the URLs that templates link to. A method returns None if there is no such page.
 
-    ``scope`` is the tenant whose pages are shown, or None for operators. ``level_separator`` goes between a data
+    ``tenant_id`` is the tenant whose pages are shown, or None for operators. ``level_separator`` goes between a data
     source's URL and a level.
     """
 
-    scope: str | None
+    tenant_id: str | None
     level_separator: str = "?level="
 
     def environments(self) -> str:
         """Return the URL of the list of environments."""
-        return ROOT_URL if self.scope is None else self.tenant(self.scope)
+        return ROOT_URL if self.tenant_id is None else self.tenant(self.tenant_id)
 
-    def environment(self, environment: int) -> str:
+    def environment(self, environment_id: int) -> str:
         """Return the URL of an environment's node matrix."""
-        return f"{self.environments()}/environments/{environment}"
+        return f"{self.environments()}/environments/{environment_id}"
 
     def tenants(self) -> str:
         """Return the URL of the list of tenants."""
@@ -42,36 +42,36 @@ class Links:
         """Return the URL of the audit trail."""
         return f"{ROOT_URL}/audit"
 
-    def tenant(self, tenant: str) -> str:
+    def tenant(self, tenant_id: str) -> str:
         """Return the URL of a tenant's environments."""
-        return f"{ROOT_URL}/tenants/{percent_encode(tenant)}"
+        return f"{ROOT_URL}/tenants/{percent_encode(tenant_id)}"
 
-    def runs(self, environment: int) -> str:
+    def runs(self, environment_id: int) -> str:
         """Return the URL of an environment's runs."""
-        return self._build_subpage_url(environment, "runs")
+        return self._build_subpage_url(environment_id, "runs")
 
-    def run(self, environment: int, run: str) -> str | None:
+    def run(self, environment_id: int, run_id: str) -> str | None:
         """Return the URL of a run."""
-        return self._build_subpage_url(environment, f"runs/{percent_encode(run)}")
+        return self._build_subpage_url(environment_id, f"runs/{percent_encode(run_id)}")
 
-    def overrides(self, environment: int) -> str:
+    def overrides(self, environment_id: int) -> str:
         """Return the URL of an environment's overrides."""
-        return self._build_subpage_url(environment, "overrides")
+        return self._build_subpage_url(environment_id, "overrides")
 
-    def findings(self, environment: int) -> str:
+    def findings(self, environment_id: int) -> str:
         """Return the URL of an environment's findings."""
-        return self._build_subpage_url(environment, "findings")
+        return self._build_subpage_url(environment_id, "findings")
 
-    def lookup(self, environment: int) -> str | None:
+    def lookup(self, environment_id: int) -> str | None:
         """Return the URL of the lookup form. Only operators have it, because a key may be in any tenant's data."""
-        return self._build_subpage_url(environment, "lookup") if self.scope is None else None
+        return self._build_subpage_url(environment_id, "lookup") if self.tenant_id is None else None
 
-    def data_source(self, tenant: str, environment: int, name: str) -> str | None:
+    def data_source(self, tenant_id: str, environment_id: int, name: str) -> str | None:
         """Return the URL of a data source. Append ``level_separator`` and a level to it."""
-        return f"{self.tenant(tenant)}/environments/{environment}/resources/{quote_path(name)}"
+        return f"{self.tenant(tenant_id)}/environments/{environment_id}/resources/{quote_path(name)}"
 
-    def _build_subpage_url(self, environment: int, subpage: str) -> str:
-        return f"{self.environments()}/environments/{environment}/{subpage}"
+    def _build_subpage_url(self, environment_id: int, subpage: str) -> str:
+        return f"{self.environments()}/environments/{environment_id}/{subpage}"
 
 
 def format_level(level: Mapping[str, str]) -> str:

@@ -29,32 +29,32 @@ _MAX_RUNS = 50
 class FileLinks(Links):
     """Links to anchors within the file. ``complete_environments`` are those whose documents are all included."""
 
-    scope: str | None = None
+    tenant_id: str | None = None
     level_separator: str = "-"
     complete_environments: set[int] = field(default_factory=set)
 
-    def environment(self, environment: int) -> str:
+    def environment(self, environment_id: int) -> str:
         """Return the anchor of an environment."""
-        return f"#e-{environment}"
+        return f"#e-{environment_id}"
 
-    def runs(self, environment: int) -> str:
+    def runs(self, environment_id: int) -> str:
         """Return the anchor of an environment's runs."""
-        return f"#r-{environment}"
+        return f"#r-{environment_id}"
 
-    def run(self, environment: int, run: str) -> str | None:
+    def run(self, environment_id: int, run_id: str) -> str | None:
         """Return None, because the file has no section for a single run."""
-        del environment, run
+        del environment_id, run_id
         return None
 
-    def findings(self, environment: int) -> str:
+    def findings(self, environment_id: int) -> str:
         """Return an empty string, because the file does not include findings."""
-        del environment
+        del environment_id
         return ""
 
-    def data_source(self, tenant: str, environment: int, name: str) -> str | None:
+    def data_source(self, tenant_id: str, environment_id: int, name: str) -> str | None:
         """Return the anchor prefix of a data source's documents, unless some of them may be missing."""
-        del tenant
-        return f"#d-{environment}-{percent_encode(name)}" if environment in self.complete_environments else None
+        del tenant_id
+        return f"#d-{environment_id}-{percent_encode(name)}" if environment_id in self.complete_environments else None
 
 
 @dataclass(frozen=True)
@@ -79,7 +79,7 @@ def render_single_file(reader: StatusReader, environments: Sequence[EnvironmentS
     """Render the file for the given environments."""
     links = FileLinks()
     sections = [_build_section(reader, environment.environment, links) for environment in environments]
-    variables = {**html.build_base_context(now), "policy": html.build_security_policy(served=False)}
+    variables = {**html.build_base_context(now), "policy": html.build_security_policy(is_served_over_http=False)}
     return html.render("file.html", **variables, environments=environments, links=links, sections=sections)
 
 
@@ -131,18 +131,18 @@ def _select_documents(reader: StatusReader, matrix: MatrixView) -> Iterator[tupl
         name: owner for name, owner in reader.read_owners(matrix.environment, None).items() if owner.resource.definition
     }
     try:
-        overrides = reader.get_documents().get_client().list_overrides(matrix.environment)
+        overrides = reader.require_document_reader().get_client().list_overrides(matrix.environment)
     except UnsupportedError:
         overrides = []  # This server cannot list overrides, but the nodes' documents still show them.
-    documents = [
+    sources_and_levels = [
         (override.data_source, format_level(dict(parse_level_path(override.level_path)))) for override in overrides
     ]
-    documents += [
+    sources_and_levels += [
         (column.name, format_level(row.level))
         for row in matrix.nodes
         for column, status in zip(matrix.data_sources, row.statuses, strict=True)
         if row.level is not None and status is not None
     ]
-    for name, level in dict.fromkeys(documents):
+    for name, level in dict.fromkeys(sources_and_levels):
         if name in owners:
             yield owners[name], level

@@ -38,15 +38,15 @@ def render_summary(
         environment_id = environment.environment
         yield from ("", f"## Environment {environment_id}", "")
         details = f": {format_code(environment.status_details)}" if environment.status_details else ""
-        size = format_count(environment.data_source_count, "data source")
-        yield f"{environment.status or 'unknown'}{details}, {size}."
+        source_count_text = format_count(environment.data_source_count, "data source")
+        yield f"{environment.status or 'unknown'}{details}, {source_count_text}."
 
         runs = reader.list_runs(None, environment_id, NumberedPageQuery(limit=limit)).runs
         yield from _render_runs([run for run in runs if run.started_at >= since])
 
         changes = [
             *_describe_rule_changes(reader, environment_id, since),
-            *_describe_raw_changes(reader, environment_id, since),
+            *_describe_raw_override_changes(reader, environment_id, since),
         ]
         yield from _render_section("Changed overrides", changes)
         overrides = reader.list_overrides(None, environment_id, OverridesQuery(limit=limit)).overrides
@@ -58,6 +58,7 @@ def render_summary(
 
 
 def _render_runs(runs: list[RunItem]) -> Iterator[str]:
+    """Yield the totals of the runs, and a section that lists those with problems."""
     failed_runs = [run for run in runs if run.outcome not in {"OK", RUNNING}]
     file_count = sum(run.writes or 0 for run in runs)
     yield ""
@@ -74,6 +75,7 @@ def _render_runs(runs: list[RunItem]) -> Iterator[str]:
 
 
 def _render_overrides(overrides: list[OverrideItem], expiring_before: datetime) -> Iterator[str]:
+    """Yield the sections about overrides that expire soon and overrides that have no effect."""
     expiring_lines = [
         f"{_describe_override(override)}, until {_format_time(override.expires_at)}"
         for override in overrides
@@ -91,7 +93,7 @@ def _render_overrides(overrides: list[OverrideItem], expiring_before: datetime) 
 def _describe_rule_changes(reader: StatusReader, environment_id: int, since: datetime) -> Iterator[str]:
     """Yield a line for each rule that was set or removed in the period, newest first."""
     with contextlib.suppress(NotFoundError):
-        rule_set, masker = reader.get_documents().read_rules(environment_id)
+        rule_set, masker = reader.require_document_reader().read_rules(environment_id)
         for change in reversed(rule_set.history):
             if change.time < since:
                 continue
@@ -102,20 +104,20 @@ def _describe_rule_changes(reader: StatusReader, environment_id: int, since: dat
                 }
                 for rules in (change.removed, change.added)
             )
-            origin = _describe_origin(change.time, change.author, change.reason)
+            attribution = _format_time_author_reason(change.time, change.author, change.reason)
             for rule_id in old_values | new_values:
                 scope, key, _ = rule_id
-                difference = _describe_change(key, old_values.get(rule_id), new_values.get(rule_id))
-                yield f"{difference} for {format_code(str(scope))}, {origin}"
+                difference = _describe_value_change(key, old_values.get(rule_id), new_values.get(rule_id))
+                yield f"{difference} for {format_code(str(scope))}, {attribution}"
 
 
-def _describe_raw_changes(reader: StatusReader, environment_id: int, since: datetime) -> Iterator[str]:
+def _describe_raw_override_changes(reader: StatusReader, environment_id: int, since: datetime) -> Iterator[str]:
     """Yield a line for each key of a raw override that changed in the period."""
     documents = []
     with contextlib.suppress(UnsupportedError):  # Some servers cannot list overrides.
         documents = [
             document
-            for document in reader.get_documents().get_client().list_overrides(environment_id)
+            for document in reader.require_document_reader().get_client().list_overrides(environment_id)
             if document.time is not None and datetime.fromisoformat(document.time) >= since
         ]
     # List the documents generated from rules last. One rule produces many, which must not crowd out the manual changes.
@@ -132,9 +134,10 @@ def _describe_raw_changes(reader: StatusReader, environment_id: int, since: date
         versions = [version for version in history.versions if version.time >= since]
         for version in versions:
             if version.comment != RENDER_COMMENT:
-                origin = _describe_origin(version.time, version.author, version.comment)
+                attribution = _format_time_author_reason(version.time, version.author, version.comment)
                 for change in version.changes or ():
-                    yield f"{_describe_change(tuple(change.key), change.before, change.after)} in {location}, {origin}"
+                    difference = _describe_value_change(tuple(change.key), change.before, change.after)
+                    yield f"{difference} in {location}, {attribution}"
         if history.versions_next is not None and len(versions) == len(history.versions):
             yield f"and older changes in {location}"
     if omitted_count := sum(document.comment != RENDER_COMMENT for document in documents[MAX_SECTION_LINES:]):
@@ -142,6 +145,7 @@ def _describe_raw_changes(reader: StatusReader, environment_id: int, since: date
 
 
 def _render_section(title: str, lines: list[str]) -> Iterator[str]:
+    """Yield a Markdown heading and a bulleted list, or nothing if there are no lines."""
     if not lines:
         return
     yield from ("", f"### {title}", "")
@@ -150,14 +154,14 @@ def _render_section(title: str, lines: list[str]) -> Iterator[str]:
         yield f"- and {len(lines) - MAX_SECTION_LINES} more"
 
 
-def _describe_change(key: tuple[str, ...], before: str | None, after: str | None) -> str:
+def _describe_value_change(key: tuple[str, ...], before: str | None, after: str | None) -> str:
     return format_code(f"{format_key(key)}: {before or 'nothing'} -> {after or 'nothing'}")
 
 
-def _describe_origin(time: datetime, author: str | None, reason: str | None) -> str:
+def _format_time_author_reason(time: datetime, author: str | None, reason: str | None) -> str:
     """Return when, by whom and why a change was made."""
-    origin = f"{_format_time(time)} {format_code(author or '?')}"
-    return f"{origin}: {format_code(reason)}" if reason else origin
+    time_and_author = f"{_format_time(time)} {format_code(author or '?')}"
+    return f"{time_and_author}: {format_code(reason)}" if reason else time_and_author
 
 
 def _describe_override(override: OverrideItem) -> str:

@@ -32,7 +32,7 @@ def open_status_reader(request: Request[Any]) -> StatusReader:
     return StatusReader(context.registry, context.history, context.documents, context.drivers, context.limits)
 
 
-def _respond(request: Request[Any], view: msgspec.Struct, *, is_fresh: bool = True) -> ApiResponse:
+def _respond_with_etag(request: Request[Any], view: msgspec.Struct, *, is_fresh: bool = True) -> ApiResponse:
     body = encode_json_body(view)
     etag = compute_body_etag(body)
     headers = (("ETag", f'"{etag}"'), ("Cache-Control", "no-cache"))
@@ -41,42 +41,42 @@ def _respond(request: Request[Any], view: msgspec.Struct, *, is_fresh: bool = Tr
 
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List all environments with their latest runs."""
-    return _respond(request, open_status_reader(request).list_environments(request.query))
+    return _respond_with_etag(request, open_status_reader(request).list_environments(request.query))
 
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Show the status of each node and data source."""
     result = open_status_reader(request).get_matrix(request.match.tenant, request.environment, request.query)
-    return _respond(request, result.view, is_fresh=result.is_fresh)
+    return _respond_with_etag(request, result.view, is_fresh=result.is_fresh)
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List an environment's runs, newest first."""
     reader = open_status_reader(request)
-    return _respond(request, reader.list_runs(request.match.tenant, request.environment, request.query))
+    return _respond_with_etag(request, reader.list_runs(request.match.tenant, request.environment, request.query))
 
 
 def show_run(request: Request[Query]) -> ApiResponse:
     """Show a run and what it did on each node."""
     reader = open_status_reader(request)
-    return _respond(request, reader.get_run(request.match.tenant, request.environment, request.run))
+    return _respond_with_etag(request, reader.get_run(request.match.tenant, request.environment, request.run))
 
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """List an environment's rules and raw overrides with their states (U25, U27)."""
     reader = open_status_reader(request)
-    return _respond(request, reader.list_overrides(request.match.tenant, request.environment, request.query))
+    return _respond_with_etag(request, reader.list_overrides(request.match.tenant, request.environment, request.query))
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """List the open and the recently resolved problems that the watch command found (U29)."""
     reader = open_status_reader(request)
-    return _respond(request, reader.list_findings(request.match.tenant, request.environment, request.query))
+    return _respond_with_etag(request, reader.list_findings(request.match.tenant, request.environment, request.query))
 
 
 def look_up_key(request: Request[LookupQuery]) -> ApiResponse:
     """Show the value that Puppet reads for a key on a node, and where it comes from (U24)."""
-    return _respond(request, open_status_reader(request).lookup(request.environment, request.query))
+    return _respond_with_etag(request, open_status_reader(request).lookup(request.environment, request.query))
 
 
 def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
@@ -84,4 +84,4 @@ def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
     reader = open_status_reader(request)
     resource = request.context.registry.get_data_source(request.resource)
     get_view = reader.get_history if request.query.show == "history" else reader.get_layers
-    return _respond(request, get_view(request.resource, resource, request.query))
+    return _respond_with_etag(request, get_view(request.resource, resource, request.query))

@@ -53,7 +53,9 @@ class StatusPage:
     public_sessions: Callable[[Access], Sessions | None] | None = None
     secure: bool = False
 
-    def add_to(self, context: ServiceContext, access: Access, *, public: bool, workers: int) -> ServiceContext:
+    def enable_in_context(
+        self, context: ServiceContext, access: Access, *, public: bool, workers: int
+    ) -> ServiceContext:
         """Return an endpoint's context with the status page enabled, if the endpoint has one."""
         create_sessions = self.public_sessions if public else self.sessions
         if create_sessions is None:
@@ -116,7 +118,9 @@ def render_error(context: ServiceContext, error: HTTPError, request_id: str) -> 
     return html_response(body, error.status, error.headers)
 
 
-def _render(request: Request[Any], template: str, breadcrumbs: Sequence[Breadcrumb], **variables: Any) -> ApiResponse:
+def _render_page(
+    request: Request[Any], template: str, breadcrumbs: Sequence[Breadcrumb], **variables: Any
+) -> ApiResponse:
     context, caller = request.context, request.caller
     user = "" if caller.name == "token" else caller.name
     defaults = {
@@ -138,10 +142,10 @@ def _render_environment_page(
         (f"Environment {environment}", links.environment(environment) if subpages else None),
         *subpages,
     ]
-    return _render(request, template, breadcrumbs, view=view, environment=environment, **variables)
+    return _render_page(request, template, breadcrumbs, view=view, environment=environment, **variables)
 
 
-def _build_more_url(request: Request[Any], next_api_url: str | None) -> str | None:
+def _build_next_page_url(request: Request[Any], next_api_url: str | None) -> str | None:
     """Return the URL of the next page, given the URL of the next page in the JSON API."""
     if next_api_url is None:
         return None
@@ -154,19 +158,21 @@ def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render all environments, or those of a tenant."""
     tenant = request.match.tenant
     view = open_status_reader(request).list_environments(request.query, tenant)
-    more_url = _build_more_url(request, view.environments_next)
-    return _render(request, "environments.html", [("Environments", None)], view=view, scope=tenant, more_url=more_url)
+    more_url = _build_next_page_url(request, view.environments_next)
+    return _render_page(
+        request, "environments.html", [("Environments", None)], view=view, tenant_id=tenant, more_url=more_url
+    )
 
 
 def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:
     """Render the tenants, or those that can be recovered."""
     page = read_tenant_page(request)
-    return _render(
+    return _render_page(
         request,
         "tenants.html",
         [("Environments", ROOT_URL), ("Tenants", None)],
         view=page,
-        more_url=_build_more_url(request, page.tenants_next),
+        more_url=_build_next_page_url(request, page.tenants_next),
         recoverable=request.query.recoverable == "true",
     )
 
@@ -175,30 +181,30 @@ def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render the audit trail."""
     page = read_audit_page(request)
     breadcrumbs = [("Environments", ROOT_URL), ("Audit trail", None)]
-    more_url = _build_more_url(request, page.entries_next)
-    return _render(request, "audit.html", breadcrumbs, view=page, more_url=more_url)
+    more_url = _build_next_page_url(request, page.entries_next)
+    return _render_page(request, "audit.html", breadcrumbs, view=page, more_url=more_url)
 
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Render the status of each node and data source."""
     reader, tenant = open_status_reader(request), request.match.tenant
     query = msgspec.structs.replace(request.query, limit=request.query.limit or NODES_PER_PAGE)
-    result = reader.get_matrix(tenant, request.environment, query)
+    matrix = reader.get_matrix(tenant, request.environment, query)
     table = reader.history.cache.get_or_compute(
         ("table", tenant, request.environment, query),
-        (result.stamp, result.view.data_sources),
-        lambda: html.render_matrix(result.view, Links(tenant)),
+        (matrix.stamp, matrix.view.data_sources),
+        lambda: html.render_matrix(matrix.view, Links(tenant)),
     )
-    more_url = _build_more_url(request, result.view.nodes_next)
+    more_url = _build_next_page_url(request, matrix.view.nodes_next)
     return _render_environment_page(
-        request, "environment.html", result.view, table=table, is_fresh=result.is_fresh, more_url=more_url
+        request, "environment.html", matrix.view, table=table, is_fresh=matrix.is_fresh, more_url=more_url
     )
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render an environment's runs."""
     view = open_status_reader(request).list_runs(request.match.tenant, request.environment, request.query)
-    more_url = _build_more_url(request, view.runs_next)
+    more_url = _build_next_page_url(request, view.runs_next)
     return _render_environment_page(request, "runs.html", view, ("Runs", None), more_url=more_url)
 
 
@@ -216,14 +222,14 @@ def show_run(request: Request[Query]) -> ApiResponse:
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """Render an environment's overrides."""
     view = open_status_reader(request).list_overrides(request.match.tenant, request.environment, request.query)
-    more_url = _build_more_url(request, view.overrides_next)
+    more_url = _build_next_page_url(request, view.overrides_next)
     return _render_environment_page(request, "overrides.html", view, ("Overrides", None), more_url=more_url)
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """Render the problems that the ``watch`` command found."""
     view = open_status_reader(request).list_findings(request.match.tenant, request.environment, request.query)
-    more_url = _build_more_url(request, view.findings_next)
+    more_url = _build_next_page_url(request, view.findings_next)
     return _render_environment_page(request, "findings.html", view, ("Findings", None), more_url=more_url)
 
 
@@ -261,8 +267,8 @@ def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
         ("overrides", "Override history", f"{level_url}&show=history&kind=overrides"),
         ("values", "Value history", f"{level_url}&show=history&kind=values"),
     ]
-    more_url = _build_more_url(request, next_api_url)
-    return _render(
+    more_url = _build_next_page_url(request, next_api_url)
+    return _render_page(
         request,
         "document.html",
         breadcrumbs,
@@ -276,20 +282,20 @@ def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
 
 def show_sign_in_form(request: Request[SignInQuery]) -> ApiResponse:
     """Render the sign-in form."""
-    return _get_sign_in(request).render_form(normalize_page_url(request.router, request.query.next))
+    return _require_sign_in_flow(request).render_form(normalize_page_url(request.router, request.query.next))
 
 
 def sign_in(request: Request[SignInQuery]) -> ApiResponse:
     """Start a session, and redirect to the page that the visitor asked for."""
-    return _get_sign_in(request).sign_in(request.environ, lambda url: normalize_page_url(request.router, url))
+    return _require_sign_in_flow(request).sign_in(request.environ, lambda url: normalize_page_url(request.router, url))
 
 
 def sign_out(request: Request[Query]) -> ApiResponse:
     """End the session."""
-    return _get_sign_in(request).sign_out(request.environ)
+    return _require_sign_in_flow(request).sign_out(request.environ)
 
 
-def _get_sign_in(request: Request[Any]) -> SignInFlow:
+def _require_sign_in_flow(request: Request[Any]) -> SignInFlow:
     if request.context.sign_in is None:
         raise http_error(404, "this service does not require signing in")
     return request.context.sign_in

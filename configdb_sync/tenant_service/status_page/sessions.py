@@ -53,7 +53,7 @@ _TENANT_FIELD = FormField("tenant", "Tenant ID")
 
 
 class Sessions(Protocol):
-    """A sign-in method. ``now`` is a Unix timestamp, and ``address`` is the client's address."""
+    """A sign-in method. ``now`` is a Unix timestamp, and ``client_address`` is the client's IP address."""
 
     @property
     def per_tenant(self) -> bool:
@@ -63,13 +63,13 @@ class Sessions(Protocol):
     def fields(self) -> tuple[FormField, ...]:
         """The fields of the sign-in form."""
 
-    def begin(self, form: Mapping[str, str], now: float) -> str:
+    def start_session(self, form: Mapping[str, str], now: float) -> str:
         """Check the submitted credentials and return a cookie value. Raises ``HTTPError`` 401 or 503."""
 
-    def authenticate(self, cookie: str, resource: ResourcePath | None, now: float, address: str) -> Caller:
+    def authenticate(self, cookie: str, resource: ResourcePath | None, now: float, client_address: str) -> Caller:
         """Return the caller that a cookie identifies. Raises ``HTTPError`` 401 if it is invalid or expired, or 503."""
 
-    def end(self, cookie: str, now: float, address: str) -> float:
+    def end_session(self, cookie: str, now: float, client_address: str) -> float:
         """Revoke a cookie with any external issuer, and return the time when it would have expired.
 
         Raises ``HTTPError`` 401 if the cookie is invalid, or 503 if it cannot be checked.
@@ -79,7 +79,7 @@ class Sessions(Protocol):
         """Return the part of a valid cookie that identifies its session."""
         return cookie
 
-    def read_tenant(self, form: Mapping[str, str]) -> str | None:
+    def read_tenant_id(self, form: Mapping[str, str]) -> str | None:
         """Return the tenant ID from the form, or None for operators."""
         if not self.per_tenant:
             return None
@@ -116,26 +116,28 @@ class TokenSessions(Sessions):
         token_field = FormField("token", "Token", is_secret=True)
         return (_TENANT_FIELD, token_field) if self.per_tenant else (token_field,)
 
-    def begin(self, form: Mapping[str, str], now: float) -> str:
+    def start_session(self, form: Mapping[str, str], now: float) -> str:
         """Check the token and return a signed cookie value."""
-        tenant = self.read_tenant(form)
+        tenant = self.read_tenant_id(form)
         submitted_token = form.get("token", "").strip().encode("utf-8", "replace")
         if not hmac.compare_digest(submitted_token, self.get_token(tenant).encode("utf-8")):
             raise build_unauthorized_error("the token is not valid")
         payload = _SessionPayload(tenant, int(now) + SESSION_SECONDS, generate_message_id())
         return self._create_signer(tenant).sign(base64_encode(msgspec.json.encode(payload))).decode("ascii")
 
-    def authenticate(self, cookie: str, resource: ResourcePath | None, now: float, address: str) -> Caller:
+    def authenticate(self, cookie: str, resource: ResourcePath | None, now: float, client_address: str) -> Caller:
         """Return the operator or the tenant's user."""
-        tenant = self._verify(cookie, now).tenant
+        tenant = self._verify_cookie(cookie, now).tenant
         if tenant is not None and (resource is None or resource.tenant != tenant):
             raise build_unauthorized_error("you are signed in to a different tenant")
-        return self.access.authenticate({"HTTP_X_AUTH_TOKEN": self.get_token(tenant), "REMOTE_ADDR": address}, resource)
+        return self.access.authenticate(
+            {"HTTP_X_AUTH_TOKEN": self.get_token(tenant), "REMOTE_ADDR": client_address}, resource
+        )
 
-    def end(self, cookie: str, now: float, address: str) -> float:
+    def end_session(self, cookie: str, now: float, client_address: str) -> float:
         """Return the expiry time of a valid cookie."""
-        del address
-        return self._verify(cookie, now).expires_at
+        del client_address
+        return self._verify_cookie(cookie, now).expires_at
 
     def get_session_id(self, cookie: str) -> str:
         """Return the signed payload.
@@ -145,7 +147,7 @@ class TokenSessions(Sessions):
         """
         return cookie.rpartition(".")[0]
 
-    def _verify(self, cookie: str, now: float) -> _SessionPayload:
+    def _verify_cookie(self, cookie: str, now: float) -> _SessionPayload:
         try:
             # The payload has to be decoded first, because its tenant selects the signing key.
             payload = msgspec.json.decode(base64_decode(self.get_session_id(cookie)), type=_SessionPayload)
@@ -158,8 +160,10 @@ class TokenSessions(Sessions):
             raise build_unauthorized_error(SESSION_EXPIRED_MESSAGE)
         return payload
 
-    def _create_signer(self, tenant: str | None) -> Signer:
-        return Signer(self.get_token(tenant), salt="status page", key_derivation="hmac", digest_method=hashlib.sha256)
+    def _create_signer(self, tenant_id: str | None) -> Signer:
+        return Signer(
+            self.get_token(tenant_id), salt="status page", key_derivation="hmac", digest_method=hashlib.sha256
+        )
 
 
 LogIn = Callable[[Mapping[str, str]], str]
@@ -191,7 +195,7 @@ class KeystoneSessions(Sessions):
         )
         return (_TENANT_FIELD, *login_fields) if self.per_tenant else login_fields
 
-    def begin(self, form: Mapping[str, str], now: float) -> str:
+    def start_session(self, form: Mapping[str, str], now: float) -> str:
         """Log in to Keystone and return the token."""
         del now
         domain_name = form.get("domain", "").strip()
@@ -216,14 +220,14 @@ class KeystoneSessions(Sessions):
             raise http_error(503, "Keystone's token does not fit in a cookie; use the API with X-Auth-Token instead")
         return token
 
-    def authenticate(self, cookie: str, resource: ResourcePath | None, now: float, address: str) -> Caller:
+    def authenticate(self, cookie: str, resource: ResourcePath | None, now: float, client_address: str) -> Caller:
         """Return the user that the token belongs to."""
         del now
-        return self.access.authenticate({"HTTP_X_AUTH_TOKEN": cookie, "REMOTE_ADDR": address}, resource)
+        return self.access.authenticate({"HTTP_X_AUTH_TOKEN": cookie, "REMOTE_ADDR": client_address}, resource)
 
-    def end(self, cookie: str, now: float, address: str) -> float:
+    def end_session(self, cookie: str, now: float, client_address: str) -> float:
         """Revoke the token in Keystone, because other services would accept it too."""
-        self.authenticate(cookie, None, now, address)
+        self.authenticate(cookie, None, now, client_address)
         try:
             self.revoke(cookie)
         except ConfigDBSyncError as error:

@@ -80,7 +80,9 @@ class SignIn:
         cookie = _read_cookie(environ, self._cookie_name)
         if cookie is None:
             raise build_unauthorized_error()
-        caller = self._sessions.authenticate(cookie, resource, self._clock.now().timestamp(), _get_address(environ))
+        caller = self._sessions.authenticate(
+            cookie, resource, self._clock.now().timestamp(), _get_client_address(environ)
+        )
         if self._revoked_sessions.contains(self._sessions.get_session_id(cookie)):
             raise build_unauthorized_error(SESSION_EXPIRED_MESSAGE)
         return caller
@@ -97,12 +99,12 @@ class SignIn:
         form = _read_form(environ)
         next_url = normalize_url(form.get("next", ""))
         try:
-            self._failures.check(_get_address(environ))
-            cookie = self._sessions.begin(form, self._clock.now().timestamp())
-            tenant = self._sessions.read_tenant(form)
+            self._failures.reject_if_over_limit(_get_client_address(environ))
+            cookie = self._sessions.start_session(form, self._clock.now().timestamp())
+            tenant = self._sessions.read_tenant_id(form)
         except HTTPError as error:
             if error.status == 401:
-                self._failures.record(_get_address(environ))
+                self._failures.record(_get_client_address(environ))
             if error.status not in {401, 429, 503}:
                 raise
             return self.render_form(next_url, error)
@@ -115,7 +117,7 @@ class SignIn:
             return
         now = self._clock.now().timestamp()
         try:
-            expires_at = self._sessions.end(cookie, now, _get_address(environ))
+            expires_at = self._sessions.end_session(cookie, now, _get_client_address(environ))
         except HTTPError as error:
             # Do not store invalid cookies, or anyone could fill the database with them.
             if error.status == 401:
@@ -166,12 +168,12 @@ class RevokedSessions:
     def add(self, session_id: str, now: float, expires_at: float) -> None:
         """Revoke a session, and delete the entries of sessions that have expired anyway."""
 
-        def store(connection: Connection) -> None:
+        def prune_and_insert(connection: Connection) -> None:
             connection.execute(sa.delete(_REVOKED_SESSIONS).where(_REVOKED_SESSIONS.c.until < int(now)))
             row = {"digest": _hash_session_id(session_id), "until": int(expires_at) + 1}
             connection.execute(self.registry.database.insert(_REVOKED_SESSIONS).values(row).on_conflict_do_nothing())
 
-        self.registry.database.write(store)
+        self.registry.database.write(prune_and_insert)
 
 
 def _hash_session_id(session_id: str) -> str:
@@ -187,7 +189,7 @@ class SignInFailures:
         self._lock = threading.Lock()
         self._failure_times: LRUCache[str, list[float]] = LRUCache(_MAX_TRACKED_ADDRESSES)
 
-    def check(self, address: str) -> None:
+    def reject_if_over_limit(self, address: str) -> None:
         """Raise ``HTTPError`` 429 if the address has failed too often recently."""
         now = self._clock.monotonic()
         with self._lock:
@@ -212,7 +214,7 @@ def _redirect(url: str, *headers: tuple[str, str]) -> ApiResponse:
     return ApiResponse(303, headers=(("Location", url), *headers, *SECURITY_HEADERS))
 
 
-def _get_address(environ: Environ) -> str:
+def _get_client_address(environ: Environ) -> str:
     return str(environ.get("REMOTE_ADDR") or "")
 
 
@@ -240,12 +242,12 @@ def _read_cookie(environ: Environ, name: str) -> str | None:
 
 def _check_origin(environ: Environ) -> None:
     """Raise ``HTTPError`` 403 if the form was submitted from another site."""
-    site, origin = environ.get("HTTP_SEC_FETCH_SITE"), environ.get("HTTP_ORIGIN")
+    fetch_site, origin = environ.get("HTTP_SEC_FETCH_SITE"), environ.get("HTTP_ORIGIN")
     try:
         is_same_origin = (
             origin is None or urlsplit(str(origin)).netloc.lower() == str(environ.get("HTTP_HOST", "")).lower()
         )
     except ValueError:
         is_same_origin = False
-    if not is_same_origin or site not in {None, "same-origin", "none"}:
+    if not is_same_origin or fetch_site not in {None, "same-origin", "none"}:
         raise http_error(403, "forms from other sites are not accepted")
