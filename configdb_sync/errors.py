@@ -43,17 +43,17 @@ class ConfigDBSyncError(Exception):
     request_id: str | None = None
 
     def __str__(self) -> str:
-        subjects = {
+        context_fields = {
             "node": self.node,
             "file": self.file,
             "data source": self.data_source if self.file is None else None,
         }
-        parts = [f"{name} {value}" for name, value in subjects.items() if value is not None]
+        context_phrases = [f"{name} {value}" for name, value in context_fields.items() if value is not None]
         if self.phase in _PHASE_DESCRIPTIONS:
-            parts.append(_PHASE_DESCRIPTIONS[self.phase])
+            context_phrases.append(_PHASE_DESCRIPTIONS[self.phase])
         if self.request_id is not None:
-            parts.append(f"request {self.request_id}")
-        context = ", ".join(parts)
+            context_phrases.append(f"request {self.request_id}")
+        context = ", ".join(context_phrases)
         text = f"{context}: {self.message}" if context else self.message
         return f"{text} ({self.hint})" if self.hint else text
 

@@ -71,7 +71,7 @@ def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tu
             database_info.url, database_info.tables, description=database_info.description, is_converting=True
         )
         with closing(database):
-            row_count = conversion.convert(database, database_info.tables, decrypt=decrypt)
+            row_count = conversion.convert_database(database, database_info.tables, decrypt=decrypt)
         yield database_info.description, row_count
 
 

@@ -97,32 +97,32 @@ def describe_file(path: Path) -> BackupFile:
         return BackupFile(path.stat().st_size, hashlib.file_digest(file, "sha256").hexdigest())
 
 
-def write(path: Path, manifest: BackupManifest, files: Mapping[str, Path]) -> None:
-    """Atomically write an archive with mode 0600. ``files`` maps member names to source paths.
+def write(path: Path, manifest: BackupManifest, paths_by_name: Mapping[str, Path]) -> None:
+    """Atomically write an archive with mode 0600. ``paths_by_name`` maps member names to source paths.
 
     Raises ``StateError`` if ``path`` exists or cannot be written.
     """
-    temporary = path.with_name(f".{path.name}.{os.getpid()}")
+    temporary_path = path.with_name(f".{path.name}.{os.getpid()}")
     try:
         if path.exists():
             raise StateError(f"{path} already exists", hint="choose another file name")
         with (
-            create_private_file(temporary) as file,
+            create_private_file(temporary_path) as file,
             tarfile.open(fileobj=file, mode="w:gz", compresslevel=6, format=tarfile.USTAR_FORMAT) as tar,
         ):
             _add_member(tar, MANIFEST_NAME, io.BytesIO(content := encode_manifest(manifest)), len(content))
-            for name, source in files.items():
-                with source.open("rb") as source_file:
+            for name, source_path in paths_by_name.items():
+                with source_path.open("rb") as source_file:
                     _add_member(tar, name, source_file, manifest.parts[name].size)
         # Unlike a rename, a hard link fails if the target exists.
-        os.link(temporary, path)
+        os.link(temporary_path, path)
     except OSError as error:
         raise StateError(
             f"the backup {path} cannot be written: {error.strerror or error}", hint="choose another file name"
         ) from None
     finally:
         with contextlib.suppress(OSError):
-            temporary.unlink(missing_ok=True)
+            temporary_path.unlink(missing_ok=True)
 
 
 def _add_member(tar: tarfile.TarFile, name: str, source: IO[bytes], size: int) -> None:
@@ -143,30 +143,32 @@ def unpack(path: Path, directory: Path) -> BackupManifest:
             open_private_file(path, "the backup", hint=_BAD_BACKUP_HINT) as file,
             gzip.GzipFile(fileobj=file, mode="rb") as stream,
         ):
-            member = _read_header(stream)
+            member = _read_member_header(stream)
             if member is None or member.name != MANIFEST_NAME or member.size > MAX_MANIFEST_BYTES:
                 raise StateError(f"{path} is not a configdb-sync backup", hint=_BAD_BACKUP_HINT)
-            manifest = decode_manifest(b"".join(_iter_content(stream, member)))
-            pending_parts = dict(manifest.parts)
-            while (member := _read_header(stream)) is not None:
-                if member.name not in pending_parts:
+            manifest = decode_manifest(b"".join(_iter_member_chunks(stream, member)))
+            pending_files = dict(manifest.parts)
+            while (member := _read_member_header(stream)) is not None:
+                if member.name not in pending_files:
                     raise StateError(
                         f"{path} contains a duplicate or unlisted file {member.name[:60]!r}",
                         hint=_BAD_BACKUP_HINT,
                     )
-                _extract(directory / member.name, _iter_content(stream, member), pending_parts.pop(member.name))
+                _extract_and_verify(
+                    directory / member.name, _iter_member_chunks(stream, member), pending_files.pop(member.name)
+                )
     except (tarfile.TarError, gzip.BadGzipFile, EOFError, zlib.error):
         raise StateError(f"{path} is damaged or not a backup", hint=_BAD_BACKUP_HINT) from None
     except OSError as error:
         raise StateError(
             f"the backup {path} cannot be read: {error.strerror or 'not an archive'}", hint=_BAD_BACKUP_HINT
         ) from None
-    if pending_parts:
-        raise StateError(f"{path} is incomplete: missing {', '.join(sorted(pending_parts))}", hint=_BAD_BACKUP_HINT)
+    if pending_files:
+        raise StateError(f"{path} is incomplete: missing {', '.join(sorted(pending_files))}", hint=_BAD_BACKUP_HINT)
     return manifest
 
 
-def _read_header(stream: gzip.GzipFile) -> tarfile.TarInfo | None:
+def _read_member_header(stream: gzip.GzipFile) -> tarfile.TarInfo | None:
     """Return the next member, which is a regular file with a known name, or None at the end of the archive.
 
     ``TarFile`` is not used for reading, because it loads extended headers of any size into memory and follows chains
@@ -184,7 +186,7 @@ def _read_header(stream: gzip.GzipFile) -> tarfile.TarInfo | None:
     return member
 
 
-def _iter_content(stream: gzip.GzipFile, member: tarfile.TarInfo) -> Iterator[bytes]:
+def _iter_member_chunks(stream: gzip.GzipFile, member: tarfile.TarInfo) -> Iterator[bytes]:
     """Yield the content of the member whose header was just read, then skip the padding up to the next header."""
     for offset in range(0, member.size, _CHUNK_BYTES):
         yield _read_exactly(stream, min(_CHUNK_BYTES, member.size - offset))
@@ -198,18 +200,18 @@ def _read_exactly(stream: gzip.GzipFile, size: int) -> bytes:
     return content
 
 
-def _extract(target: Path, chunks: Iterator[bytes], expected: BackupFile) -> None:
+def _extract_and_verify(target_path: Path, chunks: Iterator[bytes], manifest_entry: BackupFile) -> None:
     """Write a file from the archive. Raises ``StateError`` unless it has the size and digest in the manifest."""
-    digest, remaining_bytes = hashlib.sha256(), expected.size
-    with create_private_file(target) as file:
+    digest, remaining_bytes = hashlib.sha256(), manifest_entry.size
+    with create_private_file(target_path) as file:
         for chunk in chunks:
             remaining_bytes -= len(chunk)
             if remaining_bytes < 0:
                 break
             digest.update(chunk)
             file.write(chunk)
-    if remaining_bytes or digest.hexdigest() != expected.sha256:
+    if remaining_bytes or digest.hexdigest() != manifest_entry.sha256:
         raise StateError(
-            f"{target.name} in the backup does not match the manifest: the archive is damaged or was modified",
+            f"{target_path.name} in the backup does not match the manifest: the archive is damaged or was modified",
             hint=_BAD_BACKUP_HINT,
         )

@@ -52,7 +52,7 @@ _CANONICAL_ENCODER = json.JSONEncoder(separators=(",", ":"), allow_nan=False, so
 _COMPACT_ENCODER = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
 
 
-def _reject_constant(text: str) -> float:
+def _reject_nan_and_infinity(text: str) -> float:
     raise ValueError(f"{text} is not JSON")
 
 
@@ -70,9 +70,9 @@ def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     return members
 
 
-_STRICT_DECODER = json.JSONDecoder(parse_constant=_reject_constant, parse_float=_parse_finite_float)
+_STRICT_DECODER = json.JSONDecoder(parse_constant=_reject_nan_and_infinity, parse_float=_parse_finite_float)
 _UNIQUE_KEYS_DECODER = json.JSONDecoder(
-    parse_constant=_reject_constant, parse_float=_parse_finite_float, object_pairs_hook=_reject_duplicate_keys
+    parse_constant=_reject_nan_and_infinity, parse_float=_parse_finite_float, object_pairs_hook=_reject_duplicate_keys
 )
 _NOT_CACHED = (None, "")
 _match_whitespace = re.compile(r"[ \t\n\r]*").match
@@ -110,16 +110,20 @@ def iter_members(text: str, cache: Mapping[str, tuple[Json, str]] | None = None)
         position = _skip_whitespace(text, position)
         if text[position : position + 1] != ":":
             raise json.JSONDecodeError("Expecting ':' delimiter", text, position)
-        start = _skip_whitespace(text, position + 1)
+        value_start = _skip_whitespace(text, position + 1)
         value, value_text = cache.get(key, _NOT_CACHED) if cache else _NOT_CACHED
-        if value_text and text.startswith(value_text, start) and _is_member_end(text, start + len(value_text)):
-            position = start + len(value_text)
+        if (
+            value_text
+            and text.startswith(value_text, value_start)
+            and _is_member_end(text, value_start + len(value_text))
+        ):
+            position = value_start + len(value_text)
         else:
             try:
-                value, position = _STRICT_DECODER.raw_decode(text, start)
+                value, position = _STRICT_DECODER.raw_decode(text, value_start)
             except RecursionError as error:
                 raise ValueError("nested too deeply") from error
-            value_text = text[start:position]
+            value_text = text[value_start:position]
         yield key, value, value_text
         position = _skip_whitespace(text, position)
         has_more = text[position : position + 1] == ","
@@ -171,15 +175,15 @@ def _skip_whitespace(text: str, position: int) -> int:
 def check_depth(value: Json) -> None:
     """Raise ValueError if ``value`` is nested more than ``MAX_DEPTH`` levels deep."""
     # Visit only containers, because most values in a document are scalars.
-    level = [value] if isinstance(value, (dict, list)) else []
+    containers = [value] if isinstance(value, (dict, list)) else []
     for _ in range(MAX_DEPTH):
-        level = [
+        containers = [
             child
-            for container in level
+            for container in containers
             for child in (container.values() if isinstance(container, dict) else container)
             if isinstance(child, (dict, list))
         ]
-        if not level:
+        if not containers:
             return
     raise ValueError("nested too deeply")
 
@@ -189,10 +193,10 @@ def dumps(value: Json) -> str:
     return _COMPACT_ENCODER.encode(value)
 
 
-def join_members(texts: Iterable[str]) -> str:
+def join_members(member_texts: Iterable[str]) -> str:
     """Join ``"key":value`` strings into a compact JSON object, copying each only once."""
-    parts = [part for text in texts for part in (",", text)]
-    return "".join(["{", *parts[1:], "}"])
+    fragments = [fragment for member_text in member_texts for fragment in (",", member_text)]
+    return "".join(["{", *fragments[1:], "}"])
 
 
 def compress_json(value: Document) -> bytes:
@@ -258,8 +262,8 @@ def _has_same_types(first: Json, second: Json) -> bool:
 
 def describe_type(value: Json) -> str:
     """Return the JSON type of a value for an error message, such as ``an array``."""
-    names = {dict: "an object", list: "an array", str: "a string", bool: "a boolean", type(None): "null"}
-    return names.get(type(value), "a number")
+    descriptions_by_type = {dict: "an object", list: "an array", str: "a string", bool: "a boolean", type(None): "null"}
+    return descriptions_by_type.get(type(value), "a number")
 
 
 def is_valid_unicode(text: str) -> bool:

@@ -86,25 +86,26 @@ class Masker:
 
         Null, booleans and ``ABSENT`` reveal nothing, so they are not masked.
         """
-        return self._mask(tuple(path), value, secret=self.is_secret(path))
+        return self._mask_leaves(tuple(path), value, secret=self.is_secret(path))
 
     def mask_sensitive(self, path: Path, value: Json) -> Json:
         """Like ``mask``, but mask only ``secret_keys`` and ``secret_values``, not values that merely look secret."""
         if path in self.secret_keys or (isinstance(value, str) and self._contains_secret_value(value)):
-            return self._mask(path, value, secret=True)
+            return self._mask_leaves(path, value, secret=True)
         if isinstance(value, dict):
             return {key: self.mask_sensitive((*path, key), child) for key, child in value.items()}
         return [self.mask_sensitive(path, child) for child in value] if isinstance(value, list) else value
 
-    def _mask(self, path: Path, value: Json, *, secret: bool) -> Json:
+    def _mask_leaves(self, path: Path, value: Json, *, secret: bool) -> Json:
+        """Mask the secret leaves of the ``value`` at ``path``. If ``secret`` is true, all its leaves are secret."""
         secret = secret or path in self.secret_keys
         if isinstance(value, dict):
             return {
-                key: self._mask((*path, key), child, secret=secret or is_secret_name(key))
+                key: self._mask_leaves((*path, key), child, secret=secret or is_secret_name(key))
                 for key, child in value.items()
             }
         if isinstance(value, list):
-            return [self._mask(path, child, secret=secret) for child in value]
+            return [self._mask_leaves(path, child, secret=secret) for child in value]
         if value is None or value is ABSENT or isinstance(value, bool):
             return value
         if secret or (isinstance(value, str) and (self._contains_secret_value(value) or _SECRET_TEXT.search(value))):

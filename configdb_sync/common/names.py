@@ -46,21 +46,21 @@ def format_names(names: Iterable[str]) -> str:
     return f"{', '.join(name_list[:10])}, ... ({len(name_list)})"
 
 
-def format_component_name(tenant: str, environment: int) -> str:
+def format_component_name(tenant_id: str, environment_id: int) -> str:
     """Return ``<tenant>/<environment>``, the component that groups a tenant's data sources in an environment.
 
     A name longer than ``MAX_NAME_LENGTH`` is truncated and ends with a digest of the full name.
     """
-    name = f"{tenant}/{environment}"
+    name = f"{tenant_id}/{environment_id}"
     if len(name) <= MAX_NAME_LENGTH:
         return name
     digest = hashlib.sha256(name.encode()).hexdigest()[:_DIGEST_LENGTH]
     return f"{name[: MAX_NAME_LENGTH - _DIGEST_LENGTH - 1]}~{digest}"
 
 
-def format_records_component_name(environment: int) -> str:
+def format_records_component_name(environment_id: int) -> str:
     """Return the component name for the records. Its leading slash keeps it distinct from tenants' components."""
-    return f"/configdb-sync/{environment}"
+    return f"/configdb-sync/{environment_id}"
 
 
 def format_level_path(levels: Iterable[tuple[str, str]]) -> str:
@@ -70,14 +70,14 @@ def format_level_path(levels: Iterable[tuple[str, str]]) -> str:
 
 def parse_level_path(path: str) -> LevelPath:
     """Reverse ``format_level_path``. Level names and values never contain a slash."""
-    parts = path.strip("/").split("/") if path != "/" else []
-    return tuple(zip(parts[::2], parts[1::2], strict=True))
+    segments = path.strip("/").split("/") if path != "/" else []
+    return tuple(zip(segments[::2], segments[1::2], strict=True))
 
 
 def natural_sort_key(name: str) -> tuple[tuple[str | tuple[int, str], ...], str]:
     """Return a sort key that puts ``2`` before ``10``, numbers before names, and keeps ``07`` and ``7`` apart."""
-    parts = _DIGITS.split(name)
-    return tuple(_numeric_sort_key(part) if index % 2 else part for index, part in enumerate(parts)), name
+    chunks = _DIGITS.split(name)
+    return tuple(_numeric_sort_key(chunk) if index % 2 else chunk for index, chunk in enumerate(chunks)), name
 
 
 def _numeric_sort_key(digits: str) -> tuple[int, str]:
@@ -86,10 +86,12 @@ def _numeric_sort_key(digits: str) -> tuple[int, str]:
     return len(significant_digits), significant_digits
 
 
-def sanitize_line(text: str, limit: int | None = None) -> str:
-    """Escape unprintable characters so that the text stays on one line, and truncate it to ``limit``."""
+def sanitize_line(text: str, max_length: int | None = None) -> str:
+    """Escape unprintable characters so that the text stays on one line, and truncate it to ``max_length``."""
     escaped_text = "".join(character if character.isprintable() else _escape_character(character) for character in text)
-    return escaped_text if limit is None or len(escaped_text) <= limit else f"{escaped_text[: limit - 1]}…"
+    return (
+        escaped_text if max_length is None or len(escaped_text) <= max_length else f"{escaped_text[: max_length - 1]}…"
+    )
 
 
 def _escape_character(character: str) -> str:

@@ -134,20 +134,20 @@ def find_path_risk(path: Path) -> str | None:
         if directory != Path("/") and _is_writable_by_others(directory_stat := directory.stat()):
             mode = stat.S_IMODE(directory_stat.st_mode)
             return f"other users can replace files in {directory} (owner {directory_stat.st_uid}, mode {mode:04o})"
-        entry = directory / name
+        child = directory / name
         try:
-            entry_stat = entry.lstat()
+            child_stat = child.lstat()
         except FileNotFoundError:
             return None
-        if not stat.S_ISLNK(entry_stat.st_mode):
-            directory = entry
+        if not stat.S_ISLNK(child_stat.st_mode):
+            directory = child
             continue
         link_count += 1
-        if not has_trusted_owner(entry_stat):
-            return f"{entry} is a symlink owned by user {entry_stat.st_uid}"
+        if not has_trusted_owner(child_stat):
+            return f"{child} is a symlink owned by user {child_stat.st_uid}"
         if link_count > _MAX_SYMLINKS:
-            return f"too many levels of symlinks at {entry}"
-        target = entry.readlink()
+            return f"too many levels of symlinks at {child}"
+        target = child.readlink()
         if target.is_absolute():
             directory, target = Path("/"), target.relative_to(target.anchor)
         remaining_parts = [*target.parts, *remaining_parts]

@@ -27,11 +27,11 @@ def format_masked_value(
     if isinstance(value, dict) and value:
         return f"{{{len(value)} {'key' if len(value) == 1 else 'keys'}}}"
     if not isinstance(value, list):
-        text = _dump_masked(path, value, masker)
+        text = _to_masked_json(path, value, masker)
     elif value and masker.is_secret(path):
         text = masker.format_placeholder(value)
     else:
-        text = f"[{_dump_first_items(path, value, masker, max_length)}]"
+        text = f"[{_format_first_items(path, value, masker, max_length)}]"
     return _shorten(text, max_length)
 
 
@@ -52,41 +52,41 @@ def format_difference(
 
     if isinstance(before, list) and isinstance(after, list):
         # Skip the equal items without masking them: a list may have an entry for every node.
-        index = _find_first_difference(before, after)
-        before_text = _dump_items_around(path, before, index, masker, max_length)
-        after_text = _dump_items_around(path, after, index, masker, max_length)
+        difference_index = _find_first_difference(before, after)
+        before_text = _format_items_around(path, before, difference_index, masker, max_length)
+        after_text = _format_items_around(path, after, difference_index, masker, max_length)
     else:
-        before_text, after_text = _dump_masked(path, before, masker), _dump_masked(path, after, masker)
+        before_text, after_text = _to_masked_json(path, before, masker), _to_masked_json(path, after, masker)
     context_length = max_length // 4
-    start = _find_first_difference(before_text, after_text) - context_length
-    if start > 0:
-        before_text, after_text = _ELLIPSIS + before_text[start:], _ELLIPSIS + after_text[start:]
+    excerpt_start = _find_first_difference(before_text, after_text) - context_length
+    if excerpt_start > 0:
+        before_text, after_text = _ELLIPSIS + before_text[excerpt_start:], _ELLIPSIS + after_text[excerpt_start:]
     return _shorten(before_text, max_length), _shorten(after_text, max_length)
 
 
 def format_value(masked_value: JsonOrAbsent, max_length: int = MAX_VALUE_LENGTH) -> str:
     """Return the start of a value that is already masked, as JSON."""
-    return _shorten(_dump(masked_value), max_length)
+    return _shorten(_to_json_text(masked_value), max_length)
 
 
 def format_distinct_values(masked_values: Sequence[JsonOrAbsent], max_length: int = MAX_VALUE_LENGTH) -> list[str]:
     """Like ``format_value`` for several values of one key, but show the part in which long values differ."""
-    texts = [_dump(value, sort_keys=True) for value in masked_values]
+    texts = [_to_json_text(value, sort_keys=True) for value in masked_values]
     # In sorted order, a text shares its longest prefix with one of its neighbors.
     prefix_lengths = dict.fromkeys(sorted(texts), 0)
     for first, second in itertools.pairwise(list(prefix_lengths)):
         prefix_lengths[second] = _find_first_difference(first, second)
         prefix_lengths[first] = max(prefix_lengths[first], prefix_lengths[second])
 
-    def excerpt(text: str) -> str:
+    def format_excerpt(text: str) -> str:
         if len(text) > max_length and prefix_lengths[text] > max_length // 2:
             text = _ELLIPSIS + text[prefix_lengths[text] - max_length // 4 :]
         return _shorten(text, max_length)
 
-    return [excerpt(text) for text in texts]
+    return [format_excerpt(text) for text in texts]
 
 
-def _dump(value: JsonOrAbsent, *, sort_keys: bool = False) -> str:
+def _to_json_text(value: JsonOrAbsent, *, sort_keys: bool = False) -> str:
     return "(absent)" if value is ABSENT else json.dumps(value, ensure_ascii=False, sort_keys=sort_keys)
 
 
@@ -98,28 +98,28 @@ def _find_first_difference(first: Sequence[Json], second: Sequence[Json]) -> int
     return min(len(first), len(second))
 
 
-def _dump_masked(path: Sequence[str], value: Json, masker: Masker, *, sort_keys: bool = False) -> str:
-    return _dump(masker.mask(path, value), sort_keys=sort_keys)
+def _to_masked_json(path: Sequence[str], value: Json, masker: Masker, *, sort_keys: bool = False) -> str:
+    return _to_json_text(masker.mask(path, value), sort_keys=sort_keys)
 
 
-def _dump_first_items(path: Sequence[str], items: list[Json], masker: Masker, max_length: int) -> str:
+def _format_first_items(path: Sequence[str], items: list[Json], masker: Masker, max_length: int) -> str:
     """Join the masked items of a list, stopping after the first that exceeds ``max_length``."""
     text = ""
     for item in items:
-        text += (", " if text else "") + _dump_masked(path, item, masker)
+        text += (", " if text else "") + _to_masked_json(path, item, masker)
         if len(text) > max_length:
             break
     return text
 
 
-def _dump_items_around(path: Sequence[str], items: list[Json], index: int, masker: Masker, max_length: int) -> str:
+def _format_items_around(path: Sequence[str], items: list[Json], index: int, masker: Masker, max_length: int) -> str:
     """Return a list's masked text from the item before ``index`` to at least ``max_length`` characters after it."""
-    start = max(index - 1, 0)
+    start_index = max(index - 1, 0)
     # Keys are sorted so that a different key order is not mistaken for the difference.
-    parts = [_dump_masked(path, item, masker, sort_keys=True) for item in items[start : index + 1]]
-    if following_text := _dump_first_items(path, items[index + 1 :], masker, max_length):
-        parts.append(following_text)
-    return f"{_ELLIPSIS if start else '['}{', '.join(parts)}]"
+    item_texts = [_to_masked_json(path, item, masker, sort_keys=True) for item in items[start_index : index + 1]]
+    if following_text := _format_first_items(path, items[index + 1 :], masker, max_length):
+        item_texts.append(following_text)
+    return f"{_ELLIPSIS if start_index else '['}{', '.join(item_texts)}]"
 
 
 def _shorten(text: str, max_length: int) -> str:

@@ -36,21 +36,22 @@ def select_in_source(
     node_ids = source.list_ids()
     if not roles and set(names) <= set(node_ids):
         return tuple(names or node_ids)
-    nodes = {node.id: node for node in known_nodes}
+    nodes_by_id = {node.id: node for node in known_nodes}
     reader = HieraReader()
     for snapshot in source.read(node_ids):
         if isinstance(snapshot, NodeSnapshot) and (facts := _read_facts(snapshot, reader)):
             # A node's level value also works as a name. The files do not contain it, so keep the known levels.
-            levels = nodes[snapshot.node_id].levels if snapshot.node_id in nodes else ()
+            levels = nodes_by_id[snapshot.node_id].levels if snapshot.node_id in nodes_by_id else ()
             node = replace(Node.from_facts(facts, levels), id=snapshot.node_id)
-            nodes[node.id] = node if facts.environment == environment_id else replace(node, roles=())
-    if roles and (unidentified_ids := [node_id for node_id in node_ids if node_id not in nodes]):
+            nodes_by_id[node.id] = node if facts.environment == environment_id else replace(node, roles=())
+    if roles and (unidentified_ids := [node_id for node_id in node_ids if node_id not in nodes_by_id]):
         _LOG.warning("skipping nodes whose roles are unknown: %s", format_names(unidentified_ids))
-    candidates = [nodes.get(node_id) or Node(node_id) for node_id in dict.fromkeys([*node_ids, *expected_ids])]
+    candidates = [nodes_by_id.get(node_id) or Node(node_id) for node_id in dict.fromkeys([*node_ids, *expected_ids])]
     return tuple(node.id for node in select_nodes(candidates, names, roles))
 
 
 def _read_facts(snapshot: NodeSnapshot, reader: HieraReader) -> NodeFacts | None:
+    """Return the node's ID, environment and roles from its base files, or None if they are missing or invalid."""
     try:
         layout = detect_layout(snapshot.files)
         paths = [path for path in layout.base_files if path in snapshot.files]

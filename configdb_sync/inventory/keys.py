@@ -10,7 +10,7 @@ from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key, split_key
 
-_SYNTAX_HINT = 'write a.b, or a."b.c" if a segment contains a dot'
+_SYNTAX_HINT = 'separate segments with dots (a.b), and quote a segment that contains a dot (a."b.c")'
 _ASSIGNMENT = re.compile(r"""((?:"[^"]*"|'[^']*'|[^='"])+)=(.*)""", re.DOTALL)
 _MAX_SEGMENTS = 50
 _MAX_SUGGESTIONS = 5
@@ -113,8 +113,8 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
                 candidate = (*path[:depth], name, *path[depth + 1 :])
                 if get_value(document, candidate) is not ABSENT:
                     scores[candidate] = difflib.SequenceMatcher(None, segment, name).ratio()
-        for top_key, block in document.items():
-            if isinstance(block, dict) and path[-1] in block and (top_key, path[-1]) != path:
+        for top_key, top_value in document.items():
+            if isinstance(top_value, dict) and path[-1] in top_value and (top_key, path[-1]) != path:
                 scores.setdefault((top_key, path[-1]), _OTHER_BLOCK_SCORE)
     ranked_paths = sorted(scores, key=lambda candidate: (-scores[candidate], candidate))
     return [format_key(candidate) for candidate in ranked_paths[:_MAX_SUGGESTIONS]]

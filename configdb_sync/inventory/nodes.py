@@ -41,8 +41,8 @@ class Node:
     def from_facts(cls, facts: NodeFacts, levels: LevelPath = ()) -> Node:
         """Create a node from the contents of its base files."""
         role_list, name = facts.scope.get("roles"), facts.scope.get("user_node_name")
-        candidates = [*(role_list if isinstance(role_list, list) else []), facts.scope.get("role")]
-        roles = tuple(dict.fromkeys(role for role in candidates if isinstance(role, str) and role))
+        role_candidates = [*(role_list if isinstance(role_list, list) else []), facts.scope.get("role")]
+        roles = tuple(dict.fromkeys(role for role in role_candidates if isinstance(role, str) and role))
         return cls(facts.uid, levels, facts.fqdn, name if isinstance(name, str) else None, roles)
 
     @property
@@ -172,7 +172,7 @@ class Inventory:
         except UnknownNodeError:
             if not allow_new:
                 raise
-            return self._locate_new_node(name, levels)
+            return self._build_new_node_levels(name, levels)
         for level, value in levels:
             if level != self.addresses.node_level and (level, value) not in node.levels:
                 actual_levels = ",".join(map("=".join, node.levels))
@@ -181,16 +181,16 @@ class Inventory:
                 )
         return node.levels
 
-    def _locate_new_node(self, name: str, levels: LevelPath) -> LevelPath:
+    def _build_new_node_levels(self, name: str, levels: LevelPath) -> LevelPath:
         """Return the full level path of a node that has not been synced, filling in the levels that are constant."""
         addresses = self.addresses
-        node_value = (
+        node_level_value = (
             name if addresses.matches_node_template(name) else addresses.get_level_value(self.resolve_id(name), None)
         )
-        values = {**addresses.constant_levels, **dict(levels), addresses.node_level: node_value}
+        values_by_level = {**addresses.constant_levels, **dict(levels), addresses.node_level: node_level_value}
         level_names = [level for level, _ in addresses.levels]
-        path = tuple((level, value) for level in level_names if (value := values.get(level)))
-        if not len(path) == len(level_names) == len(values):
+        path = tuple((level, value) for level in level_names if (value := values_by_level.get(level)))
+        if not len(path) == len(level_names) == len(values_by_level):
             raise SettingsError(
                 f"the levels of the new node {name!r} cannot be derived from its name",
                 hint=f"give a value for each level: {','.join(map('='.join, addresses.levels))}",

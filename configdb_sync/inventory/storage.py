@@ -50,20 +50,20 @@ def load_inventory(
     addresses = Addresses(environment_id, read_recorded_levels(records) or levels)
     index = _parse_index(records)
     level_names = [name for name, _ in addresses.levels]
-    nodes = {node.id: node for node in index.nodes if [name for name, _ in node.levels] == level_names}
-    indexed_levels = {level for node in nodes.values() for level in node.levels}
+    nodes_by_id = {node.id: node for node in index.nodes if [name for name, _ in node.levels] == level_names}
+    indexed_levels = {level for node in nodes_by_id.values() for level in node.levels}
     unindexed_paths = [
-        path for path in _list_levels(client, environment, addresses, fqdns) if path[-1] not in indexed_levels
+        path for path in _list_level_paths(client, environment, addresses, fqdns) if path[-1] not in indexed_levels
     ]
     for path in unindexed_paths:
         if get_innermost_name(path) == addresses.node_level:
             with suppress(NodeError):
                 node = _read_node(client, definitions, addresses, path)
-                nodes.setdefault(node.id, node)
-    occupied_levels = {level for node in nodes.values() for level in node.levels}
+                nodes_by_id.setdefault(node.id, node)
+    occupied_levels = {level for node in nodes_by_id.values() for level in node.levels}
     return Inventory(
         addresses,
-        _sort_nodes(nodes.values()),
+        _sort_nodes(nodes_by_id.values()),
         tuple(data_sources) if index.data_sources is None else index.data_sources,
         tuple(path for path in unindexed_paths if path[-1] not in occupied_levels),
         index.missing_ids,
@@ -83,16 +83,17 @@ def add_to_index(
 
     Indexed nodes that are not in ``existing_ids`` are marked as missing. If it is None, the marks do not change.
     """
-    index = _merge_index(_parse_index(records), nodes, existing_ids)
+    index = _merge_nodes_into_index(_parse_index(records), nodes, existing_ids)
     return _replace_index(records, replace(index, data_sources=tuple(data_sources)))
 
 
 def find_missing_ids(records: Document, nodes: Collection[Node], existing_ids: Collection[str]) -> tuple[str, ...]:
     """Return the IDs of the nodes that ``add_to_index`` would mark as missing."""
-    return _merge_index(_parse_index(records), nodes, existing_ids).missing_ids
+    return _merge_nodes_into_index(_parse_index(records), nodes, existing_ids).missing_ids
 
 
-def _merge_index(index: _Index, nodes: Collection[Node], existing_ids: Collection[str] | None) -> _Index:
+def _merge_nodes_into_index(index: _Index, nodes: Collection[Node], existing_ids: Collection[str] | None) -> _Index:
+    """Return the index with ``nodes`` replacing those with the same ID or level. See ``add_to_index``."""
     node_ids, node_levels = {node.id for node in nodes}, {node.levels[-1:] for node in nodes}
     other_nodes = [node for node in index.nodes if node.id not in node_ids and node.levels[-1:] not in node_levels]
     missing_ids = tuple(
@@ -106,15 +107,15 @@ def _merge_index(index: _Index, nodes: Collection[Node], existing_ids: Collectio
 def remove_from_index(client: ConfigDBClient, address: DocumentAddress, node_ids: Collection[str]) -> None:
     """Remove nodes from the index in the environment's records at ``address``. Raises ``ConfigDBError``."""
 
-    def remove(records: dict[str, Json]) -> dict[str, Json]:
+    def remove_nodes(records: dict[str, Json]) -> dict[str, Json]:
         index = _parse_index(records)
-        remaining = tuple(node for node in index.nodes if node.id not in node_ids)
-        if remaining == index.nodes:
+        remaining_nodes = tuple(node for node in index.nodes if node.id not in node_ids)
+        if remaining_nodes == index.nodes:
             return records
         missing_ids = tuple(node_id for node_id in index.missing_ids if node_id not in node_ids)
-        return _replace_index(records, _Index(remaining, index.data_sources, missing_ids))
+        return _replace_index(records, _Index(remaining_nodes, index.data_sources, missing_ids))
 
-    changes.update_document(client, address, remove)
+    changes.update_document(client, address, remove_nodes)
 
 
 def _read_records(client: ConfigDBClient, environment_id: int, definitions: Mapping[str, Definition]) -> Document:
@@ -138,19 +139,22 @@ def _sort_nodes(nodes: Iterable[Node]) -> tuple[Node, ...]:
     return tuple(sorted(nodes, key=lambda node: natural_sort_key(node.id)))
 
 
-def _list_levels(
+def _list_level_paths(
     client: ConfigDBClient, environment: StoredEnvironment, addresses: Addresses, fqdns: KnownFqdns
 ) -> list[LevelPath]:
     """Return a path to every level value of the environment."""
     paths: list[LevelPath] = []
-    parent: LevelPath = ()
+    parent_path: LevelPath = ()
     try:
-        for name in environment.levels:
-            values = client.list_level_values(environment.id, name)
-            paths += [(*parent, (name, value)) for value in values]
+        for level_name in environment.levels:
+            level_values = client.list_level_values(environment.id, level_name)
+            paths += [(*parent_path, (level_name, value)) for value in level_values]
             # A document belongs to its innermost level, so any value of an outer level leads to it. The embedded server
             # lists only the values that directly hold documents, so the list may be empty.
-            parent = (*parent, (name, values[0] if values else addresses.constant_levels.get(name, "any")))
+            parent_path = (
+                *parent_path,
+                (level_name, level_values[0] if level_values else addresses.constant_levels.get(level_name, "any")),
+            )
     except UnsupportedError:
         candidates = (addresses.resolve_node(node_id, fqdn) for node_id in fqdns for fqdn in fqdns[node_id])
         return [path for path in candidates if path is not None]

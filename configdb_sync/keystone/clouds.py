@@ -113,19 +113,19 @@ def read(environ: Mapping[str, str]) -> Cloud:
     ``SettingsError``.
     """
     cloud_name = environ.get("OS_CLOUD")
-    entry = _load_cloud_entry(cloud_name, environ) if cloud_name else {}
+    cloud_config = _load_cloud_config(cloud_name, environ) if cloud_name else {}
     variables = {
         name.removeprefix("OS_").lower(): value
         for name, value in environ.items()
         if name.startswith("OS_") and value != ""
     }
-    auth = dict(entry.get("auth", {}))
+    auth = dict(cloud_config.get("auth", {}))
     auth |= {name: value for name, value in variables.items() if name not in _NON_AUTH_OPTIONS}
     if "tenant_name" in auth:
         auth.setdefault("project_name", auth.pop("tenant_name"))
 
     def get_option(*names: str) -> str | None:
-        return next((source[name] for source in (variables, entry) for name in names if source.get(name)), None)
+        return next((source[name] for source in (variables, cloud_config) for name in names if source.get(name)), None)
 
     if "auth_url" not in auth:
         raise SettingsError("the Keystone URL is not set", hint="set OS_AUTH_URL, or OS_CLOUD and a clouds.yaml")
@@ -136,35 +136,37 @@ def read(environ: Mapping[str, str]) -> Cloud:
         region=get_option("region_name"),
         interface=(get_option("interface", "endpoint_type") or "public").removesuffix("URL"),
         ca_file=Path(ca_file) if ca_file else None,
-        insecure=variables.get("insecure", "").lower() in {"1", "true", "yes"} or entry.get("verify") is False,
+        insecure=variables.get("insecure", "").lower() in {"1", "true", "yes"} or cloud_config.get("verify") is False,
     )
 
 
-def _load_cloud_entry(name: str, environ: Mapping[str, str]) -> dict[str, Any]:
+def _load_cloud_config(cloud_name: str, environ: Mapping[str, str]) -> dict[str, Any]:
     path = _find_clouds_file(environ)
     clouds = _load_clouds(path)
-    if name not in clouds:
+    if cloud_name not in clouds:
         raise SettingsError(
-            f"{path} has no cloud {name!r}",
+            f"{path} has no cloud {cloud_name!r}",
             hint=f"set OS_CLOUD to one of the clouds in that file: {', '.join(clouds) or 'none'}",
         )
-    entry = _require_mapping(clouds[name], f"cloud {name} of {path}")
+    cloud_config = _require_mapping(clouds[cloud_name], f"cloud {cloud_name!r} in {path}")
     secure_file = path.with_name("secure.yaml")
     if secure_file.is_file():
-        secure = _require_mapping(_load_clouds(secure_file).get(name, {}), f"cloud {name} of {secure_file}")
+        secure_config = _require_mapping(
+            _load_clouds(secure_file).get(cloud_name, {}), f"cloud {cloud_name!r} in {secure_file}"
+        )
         auth = {
-            **_require_mapping(entry.get("auth", {}), f"auth of cloud {name}"),
-            **_require_mapping(secure.get("auth", {}), f"auth of cloud {name}"),
+            **_require_mapping(cloud_config.get("auth", {}), f"the 'auth' section of cloud {cloud_name!r}"),
+            **_require_mapping(secure_config.get("auth", {}), f"the 'auth' section of cloud {cloud_name!r}"),
         }
-        entry = {**entry, **secure, "auth": auth}
-    return _validate_entry(f"{path}, cloud {name}", entry)
+        cloud_config = {**cloud_config, **secure_config, "auth": auth}
+    return _parse_cloud_config(f"{path}, cloud {cloud_name}", cloud_config)
 
 
-def _validate_entry(origin: str, entry: Mapping[str, Any]) -> dict[str, Any]:
-    """Validate the options of a cloud entry that we use, and drop empty auth options."""
-    auth = _require_mapping(entry.get("auth", {}), f"auth of {origin}")
+def _parse_cloud_config(origin: str, cloud_config: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the parsed options of one cloud in ``clouds.yaml``, without unused options and empty auth options."""
+    auth = _require_mapping(cloud_config.get("auth", {}), f"the 'auth' section of {origin}")
     options = {
-        name: parsers.parse_optional_setting(origin, entry, name, parsers.get_login_parser(name))
+        name: parsers.parse_optional_setting(origin, cloud_config, name, parsers.get_login_parser(name))
         for name in ("auth_type", "region_name", "interface", "endpoint_type", "cacert")
     }
     auth_options = {
@@ -176,7 +178,7 @@ def _validate_entry(origin: str, entry: Mapping[str, Any]) -> dict[str, Any]:
     return {
         **options,
         "auth": {name: value for name, value in auth_options.items() if value is not None},
-        "verify": parsers.parse_optional_setting(origin, entry, "verify", parsers.parse_bool),
+        "verify": parsers.parse_optional_setting(origin, cloud_config, "verify", parsers.parse_bool),
     }
 
 
@@ -213,7 +215,7 @@ def _load_clouds(path: Path) -> dict[str, Any]:
         raise SettingsError(
             f"{path} cannot be read: {type(error).__name__}", hint="check that the file is readable and valid YAML"
         ) from None
-    return _require_mapping(_require_mapping(content, str(path)).get("clouds", {}), f"clouds of {path}")
+    return _require_mapping(_require_mapping(content, str(path)).get("clouds", {}), f"the 'clouds' section of {path}")
 
 
 def _require_mapping(value: Any, description: str) -> dict[str, Any]:

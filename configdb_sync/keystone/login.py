@@ -37,7 +37,7 @@ T = TypeVar("T")
 _LOG = logging.getLogger(__name__)
 _LOGIN_HINT = "set credentials in OS_* variables, clouds.yaml, the settings file or the plugin's settings"
 _AUTH_URL_HINT = "check OS_AUTH_URL; it should look like http://<master>:5000/v3 or https://<master>:8443/keystone/v3"
-_DOMAIN_HINT = f"a Fuel master uses {clouds.MASTER_DOMAIN!r}: set the Domain field or OS_DEFAULT_DOMAIN_NAME"
+_DOMAIN_HINT = f"on a Fuel master, set the Domain field or OS_DEFAULT_DOMAIN_NAME to {clouds.MASTER_DOMAIN!r}"
 _SCOPE_OPTIONS = frozenset({"project_id", "project_name", "tenant_id"})
 _VERSION_SUFFIX = re.compile(r"/v\d+(\.\d+)?\Z")
 _GENERIC_401_MESSAGE = "the request you have made requires authentication"
@@ -68,7 +68,7 @@ class Login:
 
     def get_token(self) -> str:
         """Return the cached token or fetch a new one. Raises ``AccessError`` or ``UnavailableError``."""
-        return self.run(lambda: str(self.plugin.get_token(self.connection)))
+        return self.call_translating_errors(lambda: str(self.plugin.get_token(self.connection)))
 
     def renew(self, rejected_token: str) -> str | None:
         """Return a replacement for a rejected token, or None. Concurrent callers share one new login."""
@@ -85,11 +85,11 @@ class Login:
         """
         url = f"{_VERSION_SUFFIX.sub('', self.cloud.auth['auth_url'].rstrip('/'))}/v3/auth/tokens"
         headers = {"X-Auth-Token": token, "X-Subject-Token": token}
-        self.run(lambda: self.connection.delete(url, headers=headers, authenticated=False))
+        self.call_translating_errors(lambda: self.connection.delete(url, headers=headers, authenticated=False))
 
     def find_endpoint(self, service_type: str, interface: str, region: str | None) -> str | None:
         """Return a service's URL from the catalog, or None. Raises ``ConfigDBError`` if several match (R7)."""
-        endpoints = self.run(lambda: self._list_endpoints(service_type, interface, region))
+        endpoints = self.call_translating_errors(lambda: self._list_endpoints(service_type, interface, region))
         if len(endpoints) > 1:
             raise ConfigDBError(
                 f"the catalog of Keystone {self.display_url} has several {interface} endpoints of type {service_type}"
@@ -116,19 +116,19 @@ class Login:
                     descriptions[url.rstrip("/")] = f"{urls.redact_url(url)} ({details})"
         return descriptions
 
-    def run(self, request: Callable[[], T]) -> T:
+    def call_translating_errors(self, request: Callable[[], T]) -> T:
         """Call ``request`` and translate keystoneauth's exceptions to ours."""
         try:
             return request()
         except (exceptions.Unauthorized, exceptions.Forbidden) as error:
-            raise self._diagnose_rejection(error) from None
+            raise self._build_rejected_login_error(error) from None
         except exceptions.ClientException as error:
             raise _translate_error(self.display_url, error) from None
         except (TypeError, ValueError, KeyError, AttributeError, IndexError):
             # keystoneauth raises these when it gets JSON that did not come from Keystone.
             raise _build_not_keystone_error(self.display_url, "the response has an unexpected format") from None
 
-    def _diagnose_rejection(self, error: exceptions.HttpError) -> AccessError:
+    def _build_rejected_login_error(self, error: exceptions.HttpError) -> AccessError:
         """Return an error that explains a rejected login as precisely as possible.
 
         Keystone does not reveal whether the user, password or project is wrong. If a login without the project
@@ -148,7 +148,7 @@ class Login:
         if not self._can_log_in_unscoped():
             return AccessError(
                 f"{message}: the user or the password is wrong, or the user is in another domain{detail}",
-                hint=f"check user, password and domain; {_DOMAIN_HINT}",
+                hint=f"check the user name, password and domain; {_DOMAIN_HINT}",
             )
         return AccessError(
             f"{message} to project {project}: the password is correct, but there is no such project, or the user has"
@@ -202,14 +202,14 @@ def read_login(
         timeout=limits.read,
         redirect=False,
     )
-    unscoped = {name: value for name, value in cloud.auth.items() if name not in _SCOPE_OPTIONS}
+    unscoped_auth = {name: value for name, value in cloud.auth.items() if name not in _SCOPE_OPTIONS}
     return Login(
         cloud,
         _load_plugin(cloud),
         connection,
         insecure,
         urls.redact_url(cloud.auth["auth_url"]),
-        _load_plugin(dataclasses.replace(cloud, auth=unscoped)) if len(unscoped) < len(cloud.auth) else None,
+        _load_plugin(dataclasses.replace(cloud, auth=unscoped_auth)) if len(unscoped_auth) < len(cloud.auth) else None,
     )
 
 
@@ -221,17 +221,17 @@ def _log_response(response: requests.Response, **_: object) -> None:
 
 def _load_plugin(cloud: clouds.Cloud) -> BaseIdentityPlugin:
     try:
-        loader: Any = _pin_loader(loading.get_plugin_loader(cloud.auth_type))
+        loader: Any = _pin_loader_to_auth_url(loading.get_plugin_loader(cloud.auth_type))
         supported_options = {option.dest for option in loader.get_options()}
         options = {name: value for name, value in cloud.build_auth_options().items() if name in supported_options}
         if "auth_url" in options:
             options["auth_url"] = build_discovery_url(options["auth_url"])
         if cloud.auth_type.endswith("password"):
             # keystoneauth treats these as optional, and fails without them later.
-            missing = [] if options.get("username") or options.get("user_id") else ["username"]
-            missing += [] if options.get("password") else ["password"]
-            if missing:
-                raise SettingsError(f"the Keystone login is missing {' and '.join(missing)}", hint=_LOGIN_HINT)
+            missing_options = [] if options.get("username") or options.get("user_id") else ["username"]
+            missing_options += [] if options.get("password") else ["password"]
+            if missing_options:
+                raise SettingsError(f"the Keystone login is missing {' and '.join(missing_options)}", hint=_LOGIN_HINT)
         plugin = loader.load_from_options(**options)
     except exceptions.NoMatchingPlugin:
         raise SettingsError(f"unknown auth type {cloud.auth_type!r}", hint="set OS_AUTH_TYPE=password") from None
@@ -253,16 +253,16 @@ def build_discovery_url(url: str) -> str:
     return url if _VERSION_SUFFIX.search(url.rstrip("/")) else f"{url.rstrip('/')}/"
 
 
-def choose_version_url(configured: str, reported: str, version: tuple[int, ...]) -> str:
+def choose_version_url(configured_url: str, reported_url: str, version: tuple[int, ...]) -> str:
     """Return the URL of an API version, given the configured URL and the one that Keystone reports.
 
     The reported URL is only trusted if it stays on the same server and path, or upgrades to HTTPS on the same host.
     Behind a proxy, Keystone reports its internal address: on a Fuel master, ``https://<master>:8443/keystone`` reports
     ``http://<master>:5000``. Following that would bypass TLS and send the password in clear text.
     """
-    configured_parts = urlsplit(configured)
+    configured_parts = urlsplit(configured_url)
     try:
-        reported_parts = urlsplit(reported)
+        reported_parts = urlsplit(reported_url)
         is_same_server = (
             configured_parts.scheme == reported_parts.scheme
             and configured_parts.netloc.lower() == reported_parts.netloc.lower()
@@ -277,7 +277,7 @@ def choose_version_url(configured: str, reported: str, version: tuple[int, ...])
         is_same_server = is_tls_upgrade = False
     base_path = _VERSION_SUFFIX.sub("", configured_parts.path.rstrip("/"))
     if is_tls_upgrade or (is_same_server and reported_parts.path.startswith(f"{base_path}/")):
-        return reported
+        return reported_url
     version_segment = "v2.0" if version[0] == 2 else f"v{version[0]}"
     return urlunsplit((configured_parts.scheme, configured_parts.netloc, f"{base_path}/{version_segment}", "", ""))
 
@@ -305,7 +305,7 @@ class _Token(_PinnedUrlMixin, generic.Token):
 _PINNED_PLUGINS: dict[type[Any], type[BaseIdentityPlugin]] = {generic.Password: _Password, generic.Token: _Token}
 
 
-def _pin_loader(loader: Any) -> Any:
+def _pin_loader_to_auth_url(loader: Any) -> Any:
     """Return a plugin loader whose plugin stays on the configured URL, instead of the one that Keystone reports."""
     pinned_class = _PINNED_PLUGINS.get(loader.plugin_class)
     return loader if pinned_class is None else type("Loader", (type(loader),), {"plugin_class": pinned_class})()
@@ -325,11 +325,11 @@ def _translate_error(url: str, error: exceptions.ClientException) -> Unavailable
     """Translate a keystoneauth exception other than an authentication failure."""
     if isinstance(error, exceptions.DiscoveryFailure) and isinstance(error.__context__, exceptions.ClientException):
         # keystoneauth discovers the versions first. The cause of that failure is the real error.
-        inner = error.__context__
+        cause = error.__context__
         return (
             _build_not_keystone_error(url, "the response does not list any API versions")
-            if _is_foreign_response(inner)
-            else _translate_error(url, inner)
+            if _is_non_keystone_response(cause)
+            else _translate_error(url, cause)
         )
     if isinstance(error, exceptions.SSLError):
         message, hint = tls_errors.explain(error, "OS_CACERT")
@@ -342,9 +342,9 @@ def _translate_error(url: str, error: exceptions.ClientException) -> Unavailable
     if isinstance(error, exceptions.DiscoveryFailure):
         message = f"Keystone {url} offers no version of the API that supports this login"
         hint = "check OS_AUTH_URL; with v2.0, the only domain variables allowed are OS_DEFAULT_DOMAIN_*"
-    elif isinstance(original := getattr(error, "original", None), UnsafeRedirectError):
-        message, hint = f"Keystone {url}: {original}", "use Keystone's direct https URL"
-    elif _is_foreign_response(error):
+    elif isinstance(original_error := getattr(error, "original", None), UnsafeRedirectError):
+        message, hint = f"Keystone {url}: {original_error}", "use Keystone's direct https URL"
+    elif _is_non_keystone_response(error):
         status = getattr(error, "http_status", None)
         return _build_not_keystone_error(
             url, f"the request returned HTTP {status}" if status else "the response has an unexpected format"
@@ -352,7 +352,7 @@ def _translate_error(url: str, error: exceptions.ClientException) -> Unavailable
     return UnexpectedResponseError(message, hint=hint)
 
 
-def _is_foreign_response(error: exceptions.ClientException) -> bool:
+def _is_non_keystone_response(error: exceptions.ClientException) -> bool:
     """Return whether the response came from a server that is not Keystone.
 
     keystoneauth raises ``MissingAuthPlugin`` if a server requires a login to list its versions.

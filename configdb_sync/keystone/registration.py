@@ -90,33 +90,33 @@ def register(login: Login, registration: Registration) -> Iterator[RegistrationS
 
 
 def _register_user(
-    api: KeystoneApi, registration: Registration, name: str, domain_id: str
+    api: KeystoneApi, registration: Registration, username: str, domain_id: str
 ) -> Iterator[RegistrationStep]:
     project = _get_by_name(api, "project", registration.project, domain_id=domain_id)
     role = next(iter(api.search("roles", name=registration.role)), None)
-    user = next(iter(api.search("users", name=name, domain_id=domain_id)), None)
+    user = next(iter(api.search("users", name=username, domain_id=domain_id)), None)
     action = None
     if user is None:
         if registration.password is None:
-            raise SettingsError(f"a password is required to create user {name!r}", hint="pass `password_file`")
-        user = api.create("users", name=name, domain_id=domain_id, enabled=True, password=registration.password)
+            raise SettingsError(f"a password is required to create user {username!r}", hint="pass `password_file`")
+        user = api.create("users", name=username, domain_id=domain_id, enabled=True, password=registration.password)
         action = "created"
     elif _needs_new_password(api, user, registration):
         api.update("users", user, password=registration.password)
         action = "password changed"
-    yield RegistrationStep(f"user {name}", action)
+    yield RegistrationStep(f"user {username}", action)
     if role is None:
         role = api.create("roles", name=registration.role)
         yield RegistrationStep(f"role {registration.role}", "created")
     action = "granted" if api.grant_role(project, user, role) else None
-    yield RegistrationStep(f"role {registration.role} of {name} on project {registration.project}", action)
+    yield RegistrationStep(f"role {registration.role} of {username} on project {registration.project}", action)
 
 
 def _needs_new_password(api: KeystoneApi, user: KeystoneObject, registration: Registration) -> bool:
     """Return whether an existing user's password must be changed. Raises ``AccessError`` if that is not allowed."""
     if _is_disabled(user):
         raise AccessError(f"user {registration.user!r} is disabled", hint="run `openstack user set --enable`")
-    if registration.password is None or api.has_password(user, registration.password):
+    if registration.password is None or api.is_correct_password(user, registration.password):
         return False
     if not registration.new_password:
         raise AccessError(
@@ -132,13 +132,13 @@ def _is_disabled(resource: KeystoneObject) -> bool:
 
 def _choose_region(api: KeystoneApi, requested_id: str | None) -> str:
     region_ids = sorted(str(region["id"]) for region in api.search("regions"))
-    choices = f"available regions: {', '.join(region_ids) or 'none'}"
+    regions_hint = f"available regions: {', '.join(region_ids) or 'none'}"
     if requested_id is None and len(region_ids) != 1:
-        raise SettingsError("no region was specified", hint=f"pass `region`; {choices}")
+        raise SettingsError("no region was specified", hint=f"pass `region`; {regions_hint}")
     if requested_id is not None and requested_id not in region_ids:
         raise SettingsError(
             f"Keystone {api.display_url} has no region {requested_id!r}",
-            hint=f"{choices}; create one with `openstack region create`",
+            hint=f"{regions_hint}; create one with `openstack region create`",
         )
     return requested_id or region_ids[0]
 
@@ -210,11 +210,11 @@ class KeystoneApi:
 
     def create(self, collection: str, **attributes: Any) -> KeystoneObject:
         """Create a resource in a collection and return it."""
-        kind = collection.removesuffix("s")
-        body = self._request("POST", f"/{collection}", {kind: attributes})
-        resource: Any = body.get(kind) if isinstance(body, dict) else None
+        resource_type = collection.removesuffix("s")
+        body = self._request("POST", f"/{collection}", {resource_type: attributes})
+        resource: Any = body.get(resource_type) if isinstance(body, dict) else None
         if not _is_resource(resource):
-            raise UnexpectedResponseError(f"Keystone {self.display_url} did not return the new {kind}")
+            raise UnexpectedResponseError(f"Keystone {self.display_url} did not return the new {resource_type}")
         return dict(resource)
 
     def update(self, collection: str, resource: KeystoneObject, **attributes: Any) -> None:
@@ -223,14 +223,14 @@ class KeystoneApi:
 
     def grant_role(self, project: KeystoneObject, user: KeystoneObject, role: KeystoneObject) -> bool:
         """Grant a user a role on a project. Return False if the user already has it."""
-        member = f"/projects/{project['id']}/users/{user['id']}"
+        user_path = f"/projects/{project['id']}/users/{user['id']}"
         # Keystone's own check is a HEAD request, which the master's nginx refuses.
-        if any(granted["id"] == role["id"] for granted in self.search("roles", parent=member)):
+        if any(granted_role["id"] == role["id"] for granted_role in self.search("roles", parent=user_path)):
             return False
-        self._request("PUT", f"{member}/roles/{role['id']}")
+        self._request("PUT", f"{user_path}/roles/{role['id']}")
         return True
 
-    def has_password(self, user: KeystoneObject, password: str) -> bool:
+    def is_correct_password(self, user: KeystoneObject, password: str) -> bool:
         """Return whether the user can log in with this password."""
         plugin = v3.Password(self._base_url, user_id=str(user["id"]), password=password, unscoped=True)
 
@@ -241,13 +241,13 @@ class KeystoneApi:
                 return False
             return True
 
-        return self._login.run(try_login)
+        return self._login.call_translating_errors(try_login)
 
     def _discover_v3_url(self) -> str:
         login = self._login
         login.get_token()
         try:
-            url = login.run(
+            url = login.call_translating_errors(
                 lambda: login.plugin.get_endpoint(
                     login.connection,
                     interface=AUTH_INTERFACE,  # type: ignore[arg-type]  # a sentinel that selects the auth URL
@@ -264,7 +264,7 @@ class KeystoneApi:
     def _request(self, method: str, path: str, body: Any = None, *, params: Mapping[str, str] | None = None) -> Any:
         """Send a request and return the decoded JSON response, or None if it has no body."""
         login = self._login
-        response = login.run(
+        response = login.call_translating_errors(
             lambda: login.connection.request(
                 self._base_url + path,
                 method,

@@ -148,7 +148,9 @@ class Settings:
 
 def _validate_file(origin: str, name: str, path: Path) -> None:
     if not path.is_file():
-        raise SettingsError(f"{origin}: {name} is {path}, which is not a file", hint="use the path of an existing file")
+        raise SettingsError(
+            f"{origin}: {name!r} points to {path}, which is not a file", hint="use the path of an existing file"
+        )
 
 
 def _validate_ca_file(origin: str, name: str, path: Path | None) -> Path | None:
@@ -157,7 +159,7 @@ def _validate_ca_file(origin: str, name: str, path: Path | None) -> Path | None:
             ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(path)
         except OSError as error:
             raise SettingsError(
-                f"{origin}: {name} is {path}, which cannot be loaded: {error.strerror or type(error).__name__}",
+                f"{origin}: cannot load the {name!r} file {path}: {error.strerror or type(error).__name__}",
                 hint="use a file of certificates in PEM format",
             ) from None
     return path
@@ -193,7 +195,7 @@ def read_settings(
         SettingsError: A value is invalid, or a ``CONFIGDB_SYNC_*`` variable is unknown.
     """
     file_layers, services = _load_file(file)
-    all_layers = (_load_flags(flags), _load_environment(environ), *file_layers, *layers)
+    all_layers = (_build_flags_layer(flags), _build_environment_layer(environ), *file_layers, *layers)
     fields: dict[str, Any] = {}
     origins: dict[str, str] = {}
     for name, parser in PARSERS.items():
@@ -202,7 +204,7 @@ def read_settings(
             value = layer.values.get(name)
             if parsers.is_empty(value) or value == ():
                 continue
-            origins[name] = _describe_origin(layer, name)
+            origins[name] = _get_origin_name(layer, name)
             fields[name] = parsers.parse_setting(origins[name], name, value, parser)
             break
     login, login_origins = _merge_login(all_layers)
@@ -216,16 +218,16 @@ def check_setting_names(names: Collection[str]) -> None:
             raise SettingsError(f"unknown setting {name[:60]!r}", hint=_format_name_hint(name, PARSERS))
 
 
-def _load_flags(flags: Mapping[str, Any]) -> SettingsLayer:
+def _build_flags_layer(flags: Mapping[str, Any]) -> SettingsLayer:
     for name, value in flags.items():
         # An empty flag usually comes from an unset shell variable.
         if isinstance(value, str) and parsers.is_empty(value):
             flag = f"--{name.replace('_', '-')}"
-            raise SettingsError(f"{flag}: {name} is empty", hint="pass a value, or omit the flag")
+            raise SettingsError(f"{flag}: the value of {name!r} is empty", hint="pass a value, or omit the flag")
     return SettingsLayer("flags", flags)
 
 
-def _load_environment(environ: Mapping[str, str]) -> SettingsLayer:
+def _build_environment_layer(environ: Mapping[str, str]) -> SettingsLayer:
     for name in environ:
         suffix = name.removeprefix(ENVIRON_PREFIX)
         if suffix != name and suffix not in _KNOWN_VARIABLES:
@@ -251,7 +253,7 @@ def _format_name_hint(name: str, valid_names: Collection[str], prefix: str = "")
     return f"did you mean {suggestions}? {hint}" if suggestions else hint
 
 
-def _describe_origin(layer: SettingsLayer, name: str) -> str:
+def _get_origin_name(layer: SettingsLayer, name: str) -> str:
     """Return the flag, variable or file from which a layer got a setting."""
     origins = {"flags": f"--{name.replace('_', '-')}", "environment": f"{ENVIRON_PREFIX}{name.upper()}"}
     return origins.get(layer.origin, layer.origin)
@@ -281,31 +283,31 @@ def _load_file(configured_path: Path | None) -> tuple[tuple[SettingsLayer, ...],
     login = {} if login is None else login
     if not isinstance(login, dict) or not all(name in LOGIN_OPTIONS for name in login):
         raise SettingsError(
-            f"the settings file {path}: login is not valid",
+            f"the settings file {path} has an invalid 'login' section",
             hint=f"use a mapping with any of the keys {', '.join(sorted(LOGIN_OPTIONS))}",
         )
-    variables = {
+    login_variables = {
         f"OS_{name.upper()}": parsers.parse_setting(
             f"the settings file {path}", f"login.{name}", value, parsers.get_login_parser(name)
         )
         for name, value in login.items()
         if not parsers.is_empty(value)
     }
-    return (SettingsLayer(str(path), file_settings, variables),), services
+    return (SettingsLayer(str(path), file_settings, login_variables),), services
 
 
 def _parse_services(path: Path, section: Any) -> Mapping[str, Mapping[str, Any]]:
     section = {} if section is None else section
     if not isinstance(section, dict) or not all(name in SERVICES for name in section):
         raise SettingsError(
-            f"the settings file {path}: services is not valid",
+            f"the settings file {path} has an invalid 'services' section",
             hint=f"use a mapping with any of the keys {', '.join(SERVICES)}",
         )
     options_by_service = {name: {} if options is None else options for name, options in section.items()}
     for name, options in options_by_service.items():
         if not isinstance(options, dict) or not all(map(_is_scalar, options.values())):
             raise SettingsError(
-                f"the settings file {path}: services.{name} is not valid",
+                f"the settings file {path} has an invalid 'services.{name}' section",
                 hint="write one `option: value` pair per line",
             )
     return options_by_service
@@ -315,19 +317,19 @@ def _is_scalar(value: Any) -> bool:
     return value is None or isinstance(value, (str, int, float, bool))
 
 
-def _check_unique_keys(path: Path, node: yaml.Node | None) -> None:
+def _check_unique_keys(path: Path, yaml_node: yaml.Node | None) -> None:
     """Raise ``SettingsError`` for a duplicate key, because YAML would silently ignore one of the values (R7)."""
-    if not isinstance(node, yaml.MappingNode):
+    if not isinstance(yaml_node, yaml.MappingNode):
         return
     seen_keys = set()
-    for key, value in node.value:
-        if isinstance(key.value, str) and key.value in seen_keys:
+    for key_node, value_node in yaml_node.value:
+        if isinstance(key_node.value, str) and key_node.value in seen_keys:
             raise SettingsError(
-                f"the settings file {path} has {str(key.value)[:60]} twice, at line {key.start_mark.line + 1}",
+                f"the settings file {path} sets {key_node.value[:60]!r} twice, at line {key_node.start_mark.line + 1}",
                 hint="remove one of the two lines",
             )
-        seen_keys.add(key.value if isinstance(key.value, str) else id(key))
-        _check_unique_keys(path, value)
+        seen_keys.add(key_node.value if isinstance(key_node.value, str) else id(key_node))
+        _check_unique_keys(path, value_node)
 
 
 def _read_settings_file(path: Path) -> dict[str, Any]:
@@ -339,8 +341,8 @@ def _read_settings_file(path: Path) -> dict[str, Any]:
         _check_unique_keys(path, yaml.compose(content, Loader=yaml.SafeLoader))
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
-        line = f" at line {mark.line + 1}" if mark else ""
-        raise SettingsError(f"the settings file {path} has invalid YAML{line}", hint=_SYNTAX_HINT) from None
+        line_suffix = f" at line {mark.line + 1}" if mark else ""
+        raise SettingsError(f"the settings file {path} has invalid YAML{line_suffix}", hint=_SYNTAX_HINT) from None
     except (ValueError, RecursionError):
         # An impossible date, or extremely deep nesting.
         raise SettingsError(f"the settings file {path} has invalid YAML", hint=_SYNTAX_HINT) from None

@@ -110,7 +110,7 @@ def parse_configdb(value: Any) -> str:
     """Parse ``embedded``, ``catalog`` or the URL of a ConfigDB."""
     endpoint = parse_string(value)
     if "://" not in endpoint and endpoint not in {"embedded", "catalog"}:
-        raise ValueError("use embedded, catalog, or a URL like https://10.20.0.2:8082")
+        raise ValueError("use 'embedded', 'catalog', or a URL like https://10.20.0.2:8082")
     return endpoint if "://" not in endpoint else parse_url(endpoint)
 
 
@@ -130,35 +130,35 @@ def parse_bool(value: Any) -> bool:
     """Parse a boolean. Strings may be true, false, yes, no, 1 or 0."""
     if isinstance(value, bool):
         return value
-    words = {"1": True, "true": True, "yes": True, "0": False, "false": False, "no": False}
-    if isinstance(value, str) and value.strip().lower() in words:
-        return words[value.strip().lower()]
+    booleans_by_word = {"1": True, "true": True, "yes": True, "0": False, "false": False, "no": False}
+    if isinstance(value, str) and value.strip().lower() in booleans_by_word:
+        return booleans_by_word[value.strip().lower()]
     raise ValueError("use true or false")
 
 
-def create_int_parser(low: int, high: int) -> Callable[[Any], int]:
-    """Return a parser for integers from ``low`` to ``high``."""
+def create_int_parser(minimum: int, maximum: int) -> Callable[[Any], int]:
+    """Return a parser for integers from ``minimum`` to ``maximum``."""
 
     def parse(value: Any) -> int:
         number = value.strip() if isinstance(value, str) else value
         if isinstance(number, str) and number.isascii() and number.isdigit() and len(number) < 19:
             number = int(number)
-        if type(number) is not int or not low <= number <= high:
-            raise ValueError(f"use an integer from {low} to {high}")
+        if type(number) is not int or not minimum <= number <= maximum:
+            raise ValueError(f"use an integer from {minimum} to {maximum}")
         return number
 
     return parse
 
 
-def create_float_parser(low: float, high: float) -> Callable[[Any], float]:
-    """Return a parser for numbers from ``low`` to ``high``."""
+def create_float_parser(minimum: float, maximum: float) -> Callable[[Any], float]:
+    """Return a parser for numbers from ``minimum`` to ``maximum``."""
 
     def parse(value: Any) -> float:
         number: Any = value.strip() if isinstance(value, str) else value
         if isinstance(number, str) and _NUMBER.fullmatch(number):
             number = float(number)
-        if type(number) not in {int, float} or not low <= number <= high:
-            raise ValueError(f"use a number from {low:g} to {high:g}")
+        if type(number) not in {int, float} or not minimum <= number <= maximum:
+            raise ValueError(f"use a number from {minimum:g} to {maximum:g}")
         return float(number)
 
     return parse
@@ -176,8 +176,8 @@ def parse_level_templates(value: Any) -> Levels:
     """Parse hierarchy levels from ``name=template,...`` or from a mapping of names to templates."""
     pairs: list[tuple[Any, Any]] = []
     if isinstance(value, str):
-        parts = [part.partition("=") for part in value.split(",")]
-        pairs = [(name, template) for name, _, template in parts]
+        split_assignments = [assignment.partition("=") for assignment in value.split(",")]
+        pairs = [(name, template) for name, _, template in split_assignments]
     elif isinstance(value, Mapping):
         pairs = list(value.items())
     try:
@@ -205,7 +205,7 @@ def create_choices_parser(choices: tuple[str, ...]) -> Callable[[Any], tuple[str
     """Return a parser for lists of ``choices``. ``none`` means the empty list."""
 
     def parse(value: Any) -> tuple[str, ...]:
-        hint = f"use a list of {', '.join(choices)}, or none"
+        hint = f"use one or more of {', '.join(map(repr, choices))}, or 'none' by itself"
         try:
             names = parse_name_list(value)
         except ValueError:
@@ -236,10 +236,10 @@ def _check_writable_path(path: str) -> None:
     segments = path.split("/")[1:]
     if not path.startswith("/") or set(segments) & {"", ".", ".."}:
         raise ValueError(f"{path[:60]!r} is not a normalized absolute path")
-    *directories, name = segments
+    *directories, file_name = segments
     if directories:
-        name = name.replace(ROLE_PLACEHOLDER, "", 1)
-    if any(segment != ENV_PLACEHOLDER and set(segment) & set("<>") for segment in (*directories, name)):
+        file_name = file_name.replace(ROLE_PLACEHOLDER, "", 1)
+    if any(segment != ENV_PLACEHOLDER and set(segment) & set("<>") for segment in (*directories, file_name)):
         raise ValueError(
             f"{path[:60]!r} has an invalid placeholder; use {ENV_PLACEHOLDER}, or {ROLE_PLACEHOLDER} in a file name"
         )

@@ -147,11 +147,11 @@ def _read_or_create_secret(path: Path) -> bytes:
 
 def _create_atomically(path: Path, content: bytes) -> None:
     # Write a temporary file and link it into place. If two processes do this at once, the first link wins.
-    temporary = path.with_name(f".{path.name}.{os.getpid()}.{secrets.token_hex(4)}")
+    temporary_path = path.with_name(f".{path.name}.{os.getpid()}.{secrets.token_hex(4)}")
     try:
-        temporary.touch(mode=0o600, exist_ok=False)
-        temporary.write_bytes(content)
+        temporary_path.touch(mode=0o600, exist_ok=False)
+        temporary_path.write_bytes(content)
         with contextlib.suppress(FileExistsError):
-            os.link(temporary, path)
+            os.link(temporary_path, path)
     finally:
-        temporary.unlink(missing_ok=True)
+        temporary_path.unlink(missing_ok=True)

@@ -86,15 +86,15 @@ class Approvals:
         self._database = database
         self._clock = clock
 
-    def withhold(self, environment: int, run: str, changes: Sequence[UnsafeChange]) -> None:
+    def record_withheld(self, environment_id: int, run_id: str, changes: Sequence[UnsafeChange]) -> None:
         """Record the changes that a finished run withheld, and delete expired entries."""
         now = self._clock.now().timestamp()
-        in_environment = sa.or_(WITHHELD.c.environment == environment, WITHHELD.c.environment.is_(None))
+        in_environment = sa.or_(WITHHELD.c.environment == environment_id, WITHHELD.c.environment.is_(None))
         digest = hash_unsafe_changes(changes) if changes else None
         if digest is None and not self._has_rows(in_environment):
             return
 
-        def work(connection: Connection) -> None:
+        def record_and_expire(connection: Connection) -> None:
             connection.execute(sa.update(WITHHELD).where(in_environment).values(runs=WITHHELD.c.runs + 1))
             connection.execute(sa.delete(WITHHELD).where(in_environment, WITHHELD.c.runs >= APPROVAL_LIFETIME_RUNS))
             if digest is not None:
@@ -104,10 +104,16 @@ class Approvals:
                 )
                 connection.execute(sa.delete(WITHHELD).where(is_replaceable))
                 if not connection.execute(sa.select(WITHHELD.c.digest).where(WITHHELD.c.digest == digest)).first():
-                    row = {"digest": digest, "environment": environment, "run": run, "recorded_at": now, "runs": 0}
+                    row = {
+                        "digest": digest,
+                        "environment": environment_id,
+                        "run": run_id,
+                        "recorded_at": now,
+                        "runs": 0,
+                    }
                     connection.execute(sa.insert(WITHHELD).values(**row, changes=encode_changes(changes)))
 
-        self._database.write(work)
+        self._database.write(record_and_expire)
 
     def _has_rows(self, condition: sa.ColumnElement[bool]) -> bool:
         """Return whether any row matches. This check lets most runs skip the write."""
@@ -128,19 +134,19 @@ class Approvals:
         approval = {"author": author, "approved_at": now, "recorded_at": now, "consumed_by": None, "runs": 0}
         has_digest = WITHHELD.c.digest == digest
 
-        def work(connection: Connection) -> bytes | None:
+        def store_approval(connection: Connection) -> bytes | None:
             connection.execute(sa.delete(WITHHELD).where(has_digest, WITHHELD.c.consumed_by.is_not(None)))
             if not connection.execute(sa.update(WITHHELD).where(has_digest).values(approval)).rowcount:
                 connection.execute(sa.insert(WITHHELD).values(digest=digest, **approval))
             return connection.execute(sa.select(WITHHELD.c.changes).where(has_digest)).scalar()
 
-        changes = self._database.write(work)
-        return None if changes is None else len(decode_changes(changes))
+        encoded_changes = self._database.write(store_approval)
+        return None if encoded_changes is None else len(decode_changes(encoded_changes))
 
-    def list_approved(self, environment: int) -> ApprovedChanges:
+    def list_approved(self, environment_id: int) -> ApprovedChanges:
         """Return the approvals that apply to an environment and have not been consumed."""
         is_approved = WITHHELD.c.approved_at.is_not(None)
-        in_environment = sa.or_(WITHHELD.c.environment == environment, WITHHELD.c.environment.is_(None))
+        in_environment = sa.or_(WITHHELD.c.environment == environment_id, WITHHELD.c.environment.is_(None))
         query = sa.select(WITHHELD.c.digest, WITHHELD.c.changes).where(
             is_approved, in_environment, WITHHELD.c.consumed_by.is_(None)
         )
@@ -148,30 +154,37 @@ class Approvals:
         changes = frozenset(change for row in rows if row.changes is not None for change in decode_changes(row.changes))
         return ApprovedChanges(changes, frozenset(row.digest for row in rows if row.changes is None))
 
-    def attach_changes(self, environment: int, changes: Sequence[UnsafeChange]) -> None:
+    def attach_changes(self, environment_id: int, changes: Sequence[UnsafeChange]) -> None:
         """Record the changes for a digest that was approved before any run reported it."""
         has_digest = WITHHELD.c.digest == hash_unsafe_changes(changes)
-        values = {"environment": environment, "changes": encode_changes(changes)}
+        values = {"environment": environment_id, "changes": encode_changes(changes)}
         self._database.write(
             lambda connection: connection.execute(sa.update(WITHHELD).where(has_digest).values(values))
         )
 
-    def consume(self, environment: int, run: str, applied: frozenset[tuple[str, str]]) -> None:
+    def consume(self, environment_id: int, run_id: str, applied_documents: frozenset[tuple[str, str]]) -> None:
         """Remove the applied ``(node, data source)`` pairs from approvals, and mark empty ones as consumed."""
         is_active = sa.and_(
-            WITHHELD.c.environment == environment, WITHHELD.c.approved_at.is_not(None), WITHHELD.c.consumed_by.is_(None)
+            WITHHELD.c.environment == environment_id,
+            WITHHELD.c.approved_at.is_not(None),
+            WITHHELD.c.consumed_by.is_(None),
         )
         query = sa.select(WITHHELD.c.digest, WITHHELD.c.changes).where(is_active)
 
-        if not applied or not self._has_rows(is_active):
+        if not applied_documents or not self._has_rows(is_active):
             return
 
-        def work(connection: Connection) -> None:
+        def remove_applied_changes(connection: Connection) -> None:
             for row in connection.execute(query).all():
                 changes = decode_changes(row.changes)
-                remaining = [change for change in changes if (change.node, change.data_source) not in applied]
-                if len(remaining) < len(changes):
-                    values = {"changes": encode_changes(remaining), "consumed_by": None if remaining else run}
+                remaining_changes = [
+                    change for change in changes if (change.node, change.data_source) not in applied_documents
+                ]
+                if len(remaining_changes) < len(changes):
+                    values = {
+                        "changes": encode_changes(remaining_changes),
+                        "consumed_by": None if remaining_changes else run_id,
+                    }
                     connection.execute(sa.update(WITHHELD).where(WITHHELD.c.digest == row.digest).values(values))
 
-        self._database.write(work)
+        self._database.write(remove_applied_changes)

@@ -134,20 +134,22 @@ def _encrypt_if_empty(database: Database, tables: TableSet) -> None:
         try_enable_encryption, retry_on_conflict=True
     ):
         _LOG.warning(
-            "key_file is set, but %s is not encrypted; run `configdb-sync admin encryption convert`",
+            "a key file is set, but %s is not encrypted; run `configdb-sync admin encryption convert`",
             database.description,
         )
 
 
 def _migrate(database: Database, tables: TableSet) -> None:
+    """Upgrade the tables to the newest revision if needed, and recreate their encryption triggers."""
+
     def upgrade_if_needed() -> None:
         if _read_schema_version(database, tables) == tables.head:
             return
-        with _lock_sqlite_file(database), database.transaction() as connection:
+        with _lock_sqlite_and_enable_wal(database), database.transaction() as connection:
             if database.is_postgresql:
                 lock_schema(connection)
                 COMMITS.create(connection, checkfirst=True)
-            _upgrade(connection, tables, database.description)
+            _run_alembic_upgrade(connection, tables, database.description)
             if (state := encryption.read_encryption_state(connection, tables.version_table)) is not None:
                 for table in tables.encrypted_tables:
                     encryption.create_triggers(connection, table, encrypted=state.encrypted)
@@ -172,22 +174,23 @@ def _read_schema_version(database: Database, tables: TableSet) -> str | None:
 
 
 @contextlib.contextmanager
-def _lock_sqlite_file(database: Database) -> Iterator[None]:
+def _lock_sqlite_and_enable_wal(database: Database) -> Iterator[None]:
+    """Lock an SQLite database against other migrations, and switch it to WAL mode. Does nothing for PostgreSQL."""
     if database.is_postgresql:
         yield
         return
     # Switching to WAL needs exclusive access, so processes take turns. The kernel releases the lock if one dies.
-    lock = os.open(f"{database.url.database}.lock", os.O_CREAT | os.O_RDWR, 0o600)
+    lock_descriptor = os.open(f"{database.url.database}.lock", os.O_CREAT | os.O_RDWR, 0o600)
     try:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+        fcntl.flock(lock_descriptor, fcntl.LOCK_EX)
         with database.connect() as connection:
             engine.enable_wal(connection.exec_driver_sql)
         yield
     finally:
-        os.close(lock)
+        os.close(lock_descriptor)
 
 
-def _upgrade(connection: Connection, tables: TableSet, description: str) -> None:
+def _run_alembic_upgrade(connection: Connection, tables: TableSet, description: str) -> None:
     # Imported here because Alembic is slow to load, and the database is usually up to date.
     from alembic import command, config, util
 

@@ -32,7 +32,7 @@ from configdb_sync.store.keyring import EncryptionKey, EncryptionKeyError
 _BATCH_ROWS = 100
 
 
-def convert(database: Database, tables: TableSet, *, decrypt: bool = False) -> int:
+def convert_database(database: Database, tables: TableSet, *, decrypt: bool = False) -> int:
     """Encrypt all rows with the primary key of the keyring, or decrypt them. Return the number of changed rows.
 
     Raises ``EncryptionKeyError`` if no key file is set, or a row's key is missing from it.
@@ -41,7 +41,7 @@ def convert(database: Database, tables: TableSet, *, decrypt: bool = False) -> i
     if keyring is None:
         raise EncryptionKeyError(
             "no key file is set",
-            hint="run `configdb-sync admin encryption create-key FILE`, then set key_file to FILE",
+            hint="run `configdb-sync admin encryption create-key FILE`, then set 'key_file' to FILE",
         )
     key = keyring.primary
     state = EncryptionState(encrypted=not decrypt, key_id=key.id)
@@ -55,26 +55,30 @@ def convert(database: Database, tables: TableSet, *, decrypt: bool = False) -> i
     assert database.refresh_encryption is not None
     database.refresh_encryption()
     failpoints.hit("database-marked")
-    total = 0
+    total_rows = 0
     # Repeat until nothing changes: a transaction that started earlier may still have written the old format.
-    while count := sum(_convert_table(database, table, None if decrypt else key) for table in tables.encrypted_tables):
-        total += count
+    while row_count := sum(
+        _convert_table(database, table, None if decrypt else key) for table in tables.encrypted_tables
+    ):
+        total_rows += row_count
     _vacuum(database)
     failpoints.hit("database-converted")
-    return total
+    return total_rows
 
 
 def count_values_by_key(database: Database, tables: TableSet) -> Mapping[str | None, int]:
     """Return the number of stored values for each key ID. Plaintext values are counted under None."""
 
-    def work(connection: Connection) -> Counter[str | None]:
+    def count_values(connection: Connection) -> Counter[str | None]:
         counts: Counter[str | None] = Counter()
         table_names = set(sa.inspect(connection).get_table_names())
         for table in tables.encrypted_tables:
             for column in table.encrypted_columns if table.name in table_names else ():
-                expression = select_prefix(column)
+                prefix_expression = select_prefix(column)
                 query = (
-                    sa.select(expression.label("prefix"), sa.func.count()).where(column.is_not(None)).group_by("prefix")
+                    sa.select(prefix_expression.label("prefix"), sa.func.count())
+                    .where(column.is_not(None))
+                    .group_by("prefix")
                 )
                 for prefix, count in connection.execute(query):
                     counts[parse_key_id(prefix)] += count
@@ -83,14 +87,14 @@ def count_values_by_key(database: Database, tables: TableSet) -> Mapping[str | N
             counts[state.key_id] += 0  # list the active key even if it has encrypted nothing yet
         return counts
 
-    return database.read(work, snapshot=True)
+    return database.read(count_values, snapshot=True)
 
 
 def is_key_unused(connection: Connection, tables: TableSet, key: EncryptionKey) -> bool:
     """Return whether no value is encrypted with a key. Writers are blocked until the transaction ends."""
     if connection.dialect.name == "postgresql":
-        names = ", ".join(table.name for table in tables.encrypted_tables)
-        connection.exec_driver_sql(f"LOCK TABLE {names} IN SHARE ROW EXCLUSIVE MODE")
+        table_names = ", ".join(table.name for table in tables.encrypted_tables)
+        connection.exec_driver_sql(f"LOCK TABLE {table_names} IN SHARE ROW EXCLUSIVE MODE")
     state = encryption.read_encryption_state(connection, tables.version_table)
     if state is not None and state.encrypted and state.key_id == key.id:
         return False
@@ -107,13 +111,14 @@ def is_key_unused(connection: Connection, tables: TableSet, key: EncryptionKey) 
 
 
 def _convert_table(database: Database, table: EncryptedTable, key: EncryptionKey | None) -> int:
+    """Encrypt a table's rows with ``key``, or decrypt them if it is None. Return the number of changed rows."""
     last_row_key: tuple[Any, ...] | None = None
-    count = 0
+    row_count = 0
     while True:
         row_keys = database.write(lambda connection: _convert_batch(connection, table, key, last_row_key))  # noqa: B023  # called immediately
         if not row_keys:
-            return count
-        count += len(row_keys)
+            return row_count
+        row_count += len(row_keys)
         last_row_key = row_keys[-1]
         failpoints.hit("rows-converted")
 
@@ -127,7 +132,7 @@ def _convert_batch(
     key_columns = [table.table.c[name] for name in table.primary_key]
     query = (
         sa.select(*key_columns, *table.encrypted_columns)
-        .where(sa.or_(*_build_pending_filters(table, key)))
+        .where(sa.or_(*_build_unconverted_row_filters(table, key)))
         .order_by(*key_columns)
         .limit(_BATCH_ROWS)
     )
@@ -139,14 +144,14 @@ def _convert_batch(
         address = row[0]  # only meaningful if the table is addressed by content
         should_be_keyed = key is not None
         if table.update_references is not None and is_keyed(address) != should_be_keyed:
-            _move_blob(connection, table, address, values)
+            _move_blob_to_new_address(connection, table, address, values)
         else:
             conditions = (column == value for column, value in zip(key_columns, row, strict=False))
             connection.execute(sa.update(table.table).where(*conditions).values(values))
     return [tuple(row[: len(key_columns)]) for row in rows]
 
 
-def _build_pending_filters(table: EncryptedTable, key: EncryptionKey | None) -> list[sa.ColumnElement[bool]]:
+def _build_unconverted_row_filters(table: EncryptedTable, key: EncryptionKey | None) -> list[sa.ColumnElement[bool]]:
     """Return conditions, any of which selects a row that still has to be converted."""
     filters = [*table.build_address_filters(keyed=key is None)]
     for column in table.encrypted_columns:
@@ -160,14 +165,16 @@ def _build_pending_filters(table: EncryptedTable, key: EncryptionKey | None) -> 
     return filters
 
 
-def _move_blob(connection: Connection, table: EncryptedTable, old_address: str, values: Mapping[str, Any]) -> None:
+def _move_blob_to_new_address(
+    connection: Connection, table: EncryptedTable, old_address: str, values: Mapping[str, Any]
+) -> None:
     """Move a blob from its plain address, the digest of its content, to its keyed address, or back."""
     digest = hashlib.sha256(zlib.decompress(values["body"])).hexdigest()
     new_address = encryption.get_cipher(connection.dialect).derive_address(digest)
-    name = table.primary_key[0]
-    column = table.table.c[name]
+    column_name = table.primary_key[0]
+    column = table.table.c[column_name]
     if connection.execute(sa.select(column).where(column == new_address)).first() is None:
-        connection.execute(sa.insert(table.table).values({name: new_address, **values}))
+        connection.execute(sa.insert(table.table).values({column_name: new_address, **values}))
     assert table.update_references is not None
     table.update_references(connection, old_address, new_address)
     connection.execute(sa.delete(table.table).where(column == old_address))

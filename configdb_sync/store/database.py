@@ -57,9 +57,9 @@ Locks = tuple[sa.Select[Any], Mapping[str, Any]]
 
 
 @functools.cache
-def _build_token_statement(locks: sa.Select[Any] | None) -> sa.Executable:
+def _build_token_statement(lock_statement: sa.Select[Any] | None) -> sa.Executable:
     """Return one statement that stores a write's token and takes its locks, to save a round trip."""
-    return _INSERT_TOKEN if locks is None else locks.add_cte(_INSERT_TOKEN.cte("commit_token"))
+    return _INSERT_TOKEN if lock_statement is None else lock_statement.add_cte(_INSERT_TOKEN.cte("commit_token"))
 
 
 def get_dialect_insert(dialect: str) -> Callable[[sa.Table], Any]:
@@ -85,17 +85,20 @@ class _TrackedWrite(Generic[Result]):
     one token, so if the first is still running on the server, the second waits for it and then fails.
     """
 
-    work: Callable[[Connection], Result]
+    callback: Callable[[Connection], Result]
     token: str
     locks: Locks | None
     results: list[Result] = field(default_factory=list)
     outcome_unknown: bool = False
 
     def attempt(self, connection: Connection) -> None:
-        """Store the token and do the work, inside an open transaction."""
-        locks, values = self.locks or (None, {})
-        connection.execute(_build_token_statement(locks), {**values, "token": self.token, "attempt": len(self.results)})
-        self.results.append(self.work(connection))
+        """Store the token and call ``callback``, inside an open transaction."""
+        lock_statement, lock_parameters = self.locks or (None, {})
+        connection.execute(
+            _build_token_statement(lock_statement),
+            {**lock_parameters, "token": self.token, "attempt": len(self.results)},
+        )
+        self.results.append(self.callback(connection))
 
     def is_committed(self, connection: Connection) -> bool:
         """Return whether an attempt was committed. If so, its result becomes the last one in ``results``."""
@@ -162,74 +165,76 @@ class Database:
         """Return a dialect-specific INSERT, which supports ``on_conflict_do_nothing``."""
         return get_dialect_insert(self.dialect)(table)
 
-    def read(self, work: Callable[[Connection], Result], *, snapshot: bool = False) -> Result:
-        """Call ``work`` with a connection and return its result. With ``snapshot``, all its queries see the same state.
+    def read(self, callback: Callable[[Connection], Result], *, snapshot: bool = False) -> Result:
+        """Return the result of ``callback(connection)``. With ``snapshot``, all its queries see the same state.
 
         Raises the error from ``error_factory`` if the database is unavailable.
         """
         engine = self._snapshot_engine if snapshot else self._read_engine
 
-        def attempt() -> Result:
+        def try_read() -> Result:
             with engine.connect() as connection:
                 if snapshot and not self.is_postgresql:
                     connection.exec_driver_sql("BEGIN")
-                result = work(connection)
+                result = callback(connection)
                 # On ROLLBACK, psycopg drops its prepared statements, and PostgreSQL has to plan them again.
                 connection.commit()
                 return result
 
-        return self._run_with_retries(attempt, retry_on_conflict=False)
+        return self._run_with_retries(try_read, retry_on_conflict=False)
 
     def write(
-        self, work: Callable[[Connection], Result], *, retry_on_conflict: bool = False, locks: Locks | None = None
+        self, callback: Callable[[Connection], Result], *, retry_on_conflict: bool = False, locks: Locks | None = None
     ) -> Result:
-        """Call ``work`` in a transaction, commit and return its result. ``work`` may be called more than once.
+        """Call ``callback`` in a transaction, commit and return its result. ``callback`` may be called more than once.
 
-        If the error from ``error_factory`` is raised, the write failed or its outcome is unknown. ``work`` must not
+        If the error from ``error_factory`` is raised, the write failed or its outcome is unknown. ``callback`` must not
         catch a statement's error, because PostgreSQL would then roll back silently at COMMIT.
 
         Args:
             retry_on_conflict: Treat a constraint violation as a race with another writer and retry, instead of raising
                 ``IntegrityError``.
-            locks: Taken before ``work`` runs. SQLite allows only one writer, so it ignores them.
+            locks: Taken before ``callback`` runs. SQLite allows only one writer, so it ignores them.
         """
         if self.track_commits:
             return self._write_tracked(
-                _TrackedWrite(work, generate_request_id(), locks), retry_on_conflict=retry_on_conflict
+                _TrackedWrite(callback, generate_request_id(), locks), retry_on_conflict=retry_on_conflict
             )
         assert locks is None or not self.is_postgresql  # after migration, PostgreSQL writes are always tracked
 
-        def attempt() -> Result:
+        def try_write() -> Result:
             try:
                 with self.transaction() as connection:
-                    return work(connection)
+                    return callback(connection)
             except OutcomeUnknownError as error:
                 raise self.error_factory() from error.__cause__
 
-        return self._run_with_retries(attempt, retry_on_conflict=retry_on_conflict)
+        return self._run_with_retries(try_write, retry_on_conflict=retry_on_conflict)
 
-    def _write_tracked(self, write: _TrackedWrite[Result], *, retry_on_conflict: bool) -> Result:
+    def _write_tracked(self, tracked_write: _TrackedWrite[Result], *, retry_on_conflict: bool) -> Result:
+        """Run a write exactly once, even if a COMMIT gets no reply. Occasionally also delete old commit tokens."""
+
         def was_committed() -> bool:
-            if not write.outcome_unknown:
+            if not tracked_write.outcome_unknown:
                 return False
             with self.connect() as connection:
-                return write.is_committed(connection)
+                return tracked_write.is_committed(connection)
 
-        def attempt() -> Result:
+        def try_write() -> Result:
             if not was_committed():
                 try:
                     with self.transaction() as connection:
-                        write.attempt(connection)
+                        tracked_write.attempt(connection)
                 except OutcomeUnknownError:
-                    write.outcome_unknown = True
+                    tracked_write.outcome_unknown = True
                     raise
                 except IntegrityError:
                     # An earlier attempt may have been running on the server until now.
                     if not was_committed():
                         raise
-            return write.results[-1]
+            return tracked_write.results[-1]
 
-        result = self._run_with_retries(attempt, retry_on_conflict=retry_on_conflict)
+        result = self._run_with_retries(try_write, retry_on_conflict=retry_on_conflict)
         if not next(self._write_counter) % _PRUNE_INTERVAL_WRITES:
             # If this fails, the next pruning catches up.
             transient_errors = (DBAPIError, OutcomeUnknownError, PoolTimeoutError)
@@ -260,14 +265,14 @@ class Database:
 
     def retry_during_outage(self, operation: Callable[[], Result]) -> Result:
         """Call ``operation``, retrying while PostgreSQL is temporarily unavailable. Other errors propagate."""
-        for attempt in itertools.count():
+        for attempt_number in itertools.count():
             try:
                 result = operation()
             except OutcomeUnknownError:
-                if not self._outage.wait(attempt):
+                if not self._outage.wait(attempt_number):
                     raise
             except DBAPIError as error:
-                if not (self.is_postgresql and is_connection_error(error) and self._outage.wait(attempt)):
+                if not (self.is_postgresql and is_connection_error(error) and self._outage.wait(attempt_number)):
                     raise
             else:
                 self._outage.reset()
@@ -275,6 +280,7 @@ class Database:
         raise AssertionError  # unreachable
 
     def _run_with_retries(self, operation: Callable[[], Result], *, retry_on_conflict: bool) -> Result:
+        """Call ``operation``, retrying after outages, write conflicts and changes of the encryption state."""
         for retries_left in range(_MAX_ATTEMPTS - 1, -1, -1):
             try:
                 return self.retry_during_outage(operation)

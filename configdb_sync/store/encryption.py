@@ -223,21 +223,21 @@ class EncryptionState:
     key_id: str
 
 
-def read_encryption_state(connection: Connection, tables: str) -> EncryptionState | None:
+def read_encryption_state(connection: Connection, version_table: str) -> EncryptionState | None:
     """Return the state of a table set, or None if it has never been encrypted."""
     if not sa.inspect(connection).has_table(ENCRYPTION_STATES.name):
         return None
-    row = connection.execute(sa.select(ENCRYPTION_STATES).where(ENCRYPTION_STATES.c.tables == tables)).first()
+    row = connection.execute(sa.select(ENCRYPTION_STATES).where(ENCRYPTION_STATES.c.tables == version_table)).first()
     return None if row is None else EncryptionState(row.encrypted, row.key)
 
 
 def write_encryption_state(
-    connection: Connection, tables: str, state: EncryptionState, encrypted_tables: Sequence[EncryptedTable]
+    connection: Connection, version_table: str, state: EncryptionState, encrypted_tables: Sequence[EncryptedTable]
 ) -> None:
     """Store the state of a table set, and create the triggers that enforce it."""
     ENCRYPTION_STATES.create(connection, checkfirst=True)
-    connection.execute(sa.delete(ENCRYPTION_STATES).where(ENCRYPTION_STATES.c.tables == tables))
-    row = {"tables": tables, "encrypted": state.encrypted, "key": state.key_id}
+    connection.execute(sa.delete(ENCRYPTION_STATES).where(ENCRYPTION_STATES.c.tables == version_table))
+    row = {"tables": version_table, "encrypted": state.encrypted, "key": state.key_id}
     connection.execute(sa.insert(ENCRYPTION_STATES), row)
     for table in encrypted_tables:
         create_triggers(connection, table, encrypted=state.encrypted)
@@ -251,35 +251,35 @@ def create_triggers(connection: Connection, table: EncryptedTable, *, encrypted:
             "CREATE OR REPLACE FUNCTION configdb_sync_refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
             f" RAISE EXCEPTION '{TRIGGER_MESSAGE}' USING ERRCODE = 'check_violation'; END $$"
         )
-    conditions = []
+    trigger_specs = []
     comparison = "<>" if encrypted else "="
     for column in table.encrypted_columns:
         prefix = get_ciphertext_prefix(column, key=None)
         literal = _format_sql_literal(prefix, is_postgresql=is_postgresql)
         has_wrong_format = f"substr(NEW.{column.name}, 1, {len(prefix)}) {comparison} {literal}"
-        conditions += [(column.name, event, has_wrong_format) for event in ("INSERT", f"UPDATE OF {column.name}")]
+        trigger_specs += [(column.name, event, has_wrong_format) for event in ("INSERT", f"UPDATE OF {column.name}")]
     if table.update_references is not None and encrypted:
-        conditions.append(
+        trigger_specs.append(
             (table.primary_key[0], "INSERT", f"substr(NEW.{table.primary_key[0]}, 1, 1) <> '{_KEYED_PREFIX}'")
         )
-    for column_name, event, condition in conditions:
+    for column_name, event, condition in trigger_specs:
         verb, _, _ = event.partition(" ")
-        name = f"{_TRIGGER_NAME_PREFIX}{table.name}_{column_name}_{verb.lower()}"
+        trigger_name = f"{_TRIGGER_NAME_PREFIX}{table.name}_{column_name}_{verb.lower()}"
         action = f"BEGIN SELECT RAISE(ABORT, '{TRIGGER_MESSAGE}'); END"
         if is_postgresql:
             action = "EXECUTE FUNCTION configdb_sync_refuse()"
-        _drop_trigger(connection, table, name)
+        _drop_trigger(connection, table, trigger_name)
         connection.exec_driver_sql(
-            f"CREATE TRIGGER {name} BEFORE {event} ON {table.name} FOR EACH ROW WHEN ({condition}) {action}"
+            f"CREATE TRIGGER {trigger_name} BEFORE {event} ON {table.name} FOR EACH ROW WHEN ({condition}) {action}"
         )
     if table.update_references is not None and not encrypted:
         # During decryption, a blob that is reused still has its keyed address.
         _drop_trigger(connection, table, f"{_TRIGGER_NAME_PREFIX}{table.name}_{table.primary_key[0]}_insert")
 
 
-def _drop_trigger(connection: Connection, table: EncryptedTable, trigger: str) -> None:
+def _drop_trigger(connection: Connection, table: EncryptedTable, trigger_name: str) -> None:
     table_clause = f" ON {table.name}" if connection.dialect.name == "postgresql" else ""
-    connection.exec_driver_sql(f"DROP TRIGGER IF EXISTS {trigger}{table_clause}")
+    connection.exec_driver_sql(f"DROP TRIGGER IF EXISTS {trigger_name}{table_clause}")
 
 
 def _format_sql_literal(prefix: str | bytes, *, is_postgresql: bool) -> str:

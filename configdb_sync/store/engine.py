@@ -55,12 +55,12 @@ _CONNECTION_SQLSTATE_CLASS = "08"
 _INITIAL_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.05, 1.0
 
 
-def parse_database_url(text: str, description: str) -> sqlalchemy.URL:
+def parse_database_url(url_text: str, description: str) -> sqlalchemy.URL:
     """Parse a database URL. The ``StateError`` does not show the URL, which may contain a password."""
-    multi_host_match = _MULTI_HOST_URL.fullmatch(text)
+    multi_host_match = _MULTI_HOST_URL.fullmatch(url_text)
     try:
         url = sqlalchemy.make_url(
-            text if multi_host_match is None else multi_host_match["head"] + multi_host_match["rest"]
+            url_text if multi_host_match is None else multi_host_match["head"] + multi_host_match["rest"]
         )
         backend = url.get_backend_name()
         if backend == "postgresql":
@@ -85,11 +85,11 @@ def parse_database_url(text: str, description: str) -> sqlalchemy.URL:
     return url
 
 
-def with_key_file(text: str, path: Path | None) -> str:
+def with_key_file(url_text: str, path: Path | None) -> str:
     """Add the path of the encryption key file to a database URL (U30)."""
     if path is None:
-        return text
-    return f"{text}{'&' if '?' in text else '?'}{_KEY_FILE_PARAMETER}={quote(str(path.absolute()), safe='/')}"
+        return url_text
+    return f"{url_text}{'&' if '?' in url_text else '?'}{_KEY_FILE_PARAMETER}={quote(str(path.absolute()), safe='/')}"
 
 
 def split_key_file(url: sqlalchemy.URL) -> tuple[sqlalchemy.URL, Path | None]:
@@ -117,8 +117,8 @@ def build_connect_args(url: sqlalchemy.URL) -> dict[str, Any]:
     return {name: value for name, value in defaults.items() if name not in url.query}
 
 
-def create_engine(url: sqlalchemy.URL, description: str, connections: int) -> Engine:
-    """Create an engine with a pool of ``connections``, which can grow to twice that size.
+def create_engine(url: sqlalchemy.URL, description: str, pool_size: int) -> Engine:
+    """Create an engine with a pool of ``pool_size``, which can grow to twice that size.
 
     Raises ``StateError`` if the driver is not installed, or the SQLite file cannot be created.
     """
@@ -132,8 +132,8 @@ def create_engine(url: sqlalchemy.URL, description: str, connections: int) -> En
     try:
         engine = sqlalchemy.create_engine(
             url,
-            pool_size=connections,
-            max_overflow=connections,
+            pool_size=pool_size,
+            max_overflow=pool_size,
             hide_parameters=True,
             connect_args=connect_args,
             **pool_options,
@@ -237,15 +237,17 @@ class OutageTracker:
             with self._lock:
                 self._started_at, self._timed_out, self._should_wait = None, False, True
 
-    def wait(self, attempt: int) -> bool:
-        """Sleep with exponential backoff and return True, or False after the deadline. ``attempt`` starts at 0."""
-        pause = min(_MAX_PAUSE_SECONDS, _INITIAL_PAUSE_SECONDS * 2.0**attempt)
+    def wait(self, attempt_number: int) -> bool:
+        """Sleep with exponential backoff and return True, or False after the deadline. Attempts count from 0."""
+        pause_seconds = min(_MAX_PAUSE_SECONDS, _INITIAL_PAUSE_SECONDS * 2.0**attempt_number)
         with self._lock:
             now = self._clock.monotonic()
             if self._started_at is None:
                 self._started_at = now
-            self._timed_out = self._timed_out or not self._should_wait or now + pause > self._started_at + self._timeout
+            self._timed_out = (
+                self._timed_out or not self._should_wait or now + pause_seconds > self._started_at + self._timeout
+            )
             if self._timed_out:
                 return False
-        self._clock.sleep(pause)
+        self._clock.sleep(pause_seconds)
         return True

@@ -130,26 +130,26 @@ class FindingStore:
     database: Database
     clock: Clock
 
-    def save(self, environment: int, findings: Iterable[Finding], should_resolve: Callable[[Finding], bool]) -> None:
+    def save(self, environment_id: int, findings: Iterable[Finding], should_resolve: Callable[[Finding], bool]) -> None:
         """Store a round's findings, and resolve each missing finding for which ``should_resolve`` returns true."""
         now = self.clock.now().timestamp()
         findings_by_id = {finding.id: finding for finding in findings}
 
-        def work(connection: Connection) -> None:
-            in_environment = FINDINGS.c.environment == environment
-            rows = {row.id: row for row in connection.execute(sa.select(FINDINGS).where(in_environment))}
+        def save_and_resolve(connection: Connection) -> None:
+            in_environment = FINDINGS.c.environment == environment_id
+            rows_by_id = {row.id: row for row in connection.execute(sa.select(FINDINGS).where(in_environment))}
             for finding_id, finding in findings_by_id.items():
                 values: dict[str, Any] = {name: getattr(finding, name) for name in _FINDING_COLUMNS}
                 values["last_seen"] = now
-                if finding_id not in rows:
+                if finding_id not in rows_by_id:
                     connection.execute(sa.insert(FINDINGS).values(id=finding_id, first_seen=now, **values))
                     continue
-                if rows[finding_id].resolved_at is not None:
+                if rows_by_id[finding_id].resolved_at is not None:
                     values |= {"first_seen": now, "resolved_at": None}
                 connection.execute(sa.update(FINDINGS).where(FINDINGS.c.id == finding_id).values(values))
             resolved_ids = [
                 row.id
-                for row in rows.values()
+                for row in rows_by_id.values()
                 if row.id not in findings_by_id and row.resolved_at is None and should_resolve(_row_to_finding(row))
             ]
             _update_findings(connection, resolved_ids, resolved_at=now)
@@ -157,42 +157,44 @@ class FindingStore:
             connection.execute(sa.delete(FINDINGS).where(in_environment, is_expired, FINDINGS.c.notification.is_(None)))
             _save_changes(connection, findings_by_id)
 
-        self.database.write(work)
+        self.database.write(save_and_resolve)
 
-    def resolve(self, environment: int, kinds: Collection[FindingKind], nodes: Collection[str] | None = None) -> None:
-        """Resolve the open findings of these kinds, optionally only for ``nodes``.
+    def resolve(
+        self, environment_id: int, kinds: Collection[FindingKind], node_ids: Collection[str] | None = None
+    ) -> None:
+        """Resolve the open findings of these kinds, optionally only for ``node_ids``.
 
-        Include ``""`` in ``nodes`` to resolve the findings that concern no particular node.
+        Include ``""`` in ``node_ids`` to resolve the findings that concern no particular node.
         """
         now = self.clock.now().timestamp()
-        open_findings = [stored_finding.finding for stored_finding in self.list_open(environment)]
+        open_findings = [stored_finding.finding for stored_finding in self.list_open(environment_id)]
         finding_ids = [
             finding.id
             for finding in open_findings
-            if finding.kind in kinds and (nodes is None or finding.node in nodes)
+            if finding.kind in kinds and (node_ids is None or finding.node in node_ids)
         ]
         if finding_ids:
             self.database.write(lambda connection: _update_findings(connection, finding_ids, resolved_at=now))
 
-    def list_open(self, environment: int | None = None) -> list[StoredFinding]:
+    def list_open(self, environment_id: int | None = None) -> list[StoredFinding]:
         """Return the open findings of one or all environments, sorted by environment, node and kind."""
         query = sa.select(FINDINGS).where(FINDINGS.c.resolved_at.is_(None))
         return self._fetch_findings(
-            query if environment is None else query.where(FINDINGS.c.environment == environment)
+            query if environment_id is None else query.where(FINDINGS.c.environment == environment_id)
         )
 
-    def read_changes(self, environment: int) -> dict[str, tuple[str, ...]]:
+    def read_changes(self, environment_id: int) -> dict[str, tuple[str, ...]]:
         """Return the ``changes`` of an environment's findings, by finding ID."""
         join = FINDING_CHANGES.join(FINDINGS, FINDINGS.c.id == FINDING_CHANGES.c.finding)
-        query = sa.select(FINDING_CHANGES).select_from(join).where(FINDINGS.c.environment == environment)
+        query = sa.select(FINDING_CHANGES).select_from(join).where(FINDINGS.c.environment == environment_id)
         rows = self.database.read(lambda connection: connection.execute(query).all())
         return {row.finding: msgspec.convert(decompress_json(row.body), _StoredChanges).changes for row in rows}
 
-    def list_resolved_since(self, moment: datetime, environment: int | None = None) -> list[StoredFinding]:
-        """Return the findings that were resolved at or after ``moment``. They are kept for 30 days."""
-        query = sa.select(FINDINGS).where(FINDINGS.c.resolved_at >= moment.timestamp())
+    def list_resolved_since(self, since: datetime, environment_id: int | None = None) -> list[StoredFinding]:
+        """Return the findings that were resolved at or after ``since``. They are kept for 30 days."""
+        query = sa.select(FINDINGS).where(FINDINGS.c.resolved_at >= since.timestamp())
         return self._fetch_findings(
-            query if environment is None else query.where(FINDINGS.c.environment == environment)
+            query if environment_id is None else query.where(FINDINGS.c.environment == environment_id)
         )
 
     def count_open(self) -> dict[int, dict[FindingKind, FindingCounts]]:
@@ -203,16 +205,18 @@ class FindingStore:
             .group_by(FINDINGS.c.environment, FINDINGS.c.kind)
         )
         counts: dict[int, dict[FindingKind, FindingCounts]] = {}
-        for environment, kind, count, total in self.database.read(lambda connection: connection.execute(query).all()):
-            counts.setdefault(environment, {})[FindingKind(kind)] = FindingCounts(count, int(total))
+        for environment_id, kind, count, total in self.database.read(
+            lambda connection: connection.execute(query).all()
+        ):
+            counts.setdefault(environment_id, {})[FindingKind(kind)] = FindingCounts(count, int(total))
         return counts
 
-    def set_notification(self, findings: Iterable[Finding], notification: int) -> None:
+    def set_notification(self, findings: Iterable[Finding], notification_id: int) -> None:
         """Record the notification that reports these findings."""
         finding_ids = [finding.id for finding in findings]
-        self.database.write(lambda connection: _update_findings(connection, finding_ids, notification=notification))
+        self.database.write(lambda connection: _update_findings(connection, finding_ids, notification=notification_id))
 
-    def list_resolved_notifications(self, environment: int) -> list[int]:
+    def list_resolved_notifications(self, environment_id: int) -> list[int]:
         """Return the notifications whose findings are all resolved."""
         sibling = FINDINGS.alias("sibling")
         has_open_finding = sa.exists().where(
@@ -220,14 +224,14 @@ class FindingStore:
         )
         query = (
             sa.select(FINDINGS.c.notification)
-            .where(FINDINGS.c.environment == environment, FINDINGS.c.notification.is_not(None), ~has_open_finding)
+            .where(FINDINGS.c.environment == environment_id, FINDINGS.c.notification.is_not(None), ~has_open_finding)
             .distinct()
         )
         return sorted(self.database.read(lambda connection: connection.execute(query).scalars().all()))
 
-    def clear_notification(self, notification: int) -> None:
+    def clear_notification(self, notification_id: int) -> None:
         """Forget a notification after it was marked as read."""
-        condition = FINDINGS.c.notification == notification
+        condition = FINDINGS.c.notification == notification_id
         self.database.write(
             lambda connection: connection.execute(sa.update(FINDINGS).where(condition).values(notification=None))
         )
@@ -241,27 +245,27 @@ class FindingStore:
         in_environment = WATCH_ROUNDS.c.environment == watch_round.environment
         updates = row if watch_round.last_completed is not None else {name: row[name] for name in _ROUND_STATUS_COLUMNS}
 
-        def work(connection: Connection) -> None:
+        def update_or_insert(connection: Connection) -> None:
             if not connection.execute(sa.update(WATCH_ROUNDS).where(in_environment).values(**updates)).rowcount:
                 connection.execute(sa.insert(WATCH_ROUNDS).values(**row))
 
-        self.database.write(work, retry_on_conflict=True)
+        self.database.write(update_or_insert, retry_on_conflict=True)
 
     def read_rounds(self) -> dict[int, WatchRound]:
         """Return each environment's last round."""
         rows = self.database.read(lambda connection: connection.execute(sa.select(WATCH_ROUNDS)).mappings().all())
         rounds = [
-            WatchRound(**{name: _convert_round_column(name, value) for name, value in row.items()}) for row in rows
+            WatchRound(**{name: _decode_round_column(name, value) for name, value in row.items()}) for row in rows
         ]
         return {
             watch_round.environment: watch_round
             for watch_round in sorted(rounds, key=lambda watch_round: watch_round.environment)
         }
 
-    def forget_environment(self, environment: int) -> None:
+    def forget_environment(self, environment_id: int) -> None:
         """Resolve all findings of a deleted environment, and delete its round."""
-        self.resolve(environment, tuple(FindingKind))
-        in_environment = WATCH_ROUNDS.c.environment == environment
+        self.resolve(environment_id, tuple(FindingKind))
+        in_environment = WATCH_ROUNDS.c.environment == environment_id
         self.database.write(lambda connection: connection.execute(sa.delete(WATCH_ROUNDS).where(in_environment)))
 
     def _fetch_findings(self, query: sa.Select[Any]) -> list[StoredFinding]:
@@ -276,7 +280,7 @@ class FindingStore:
             )
             for row in rows
         ]
-        return sorted(findings, key=_sort_key)
+        return sorted(findings, key=_finding_sort_key)
 
 
 _FINDING_COLUMNS = ("environment", "kind", "text", "node", "data_source", "level", "key", "count")
@@ -284,7 +288,7 @@ _ROUND_STATUS_COLUMNS = ("started", "finished", "outcome", "text")
 _ROUND_TIME_COLUMNS = frozenset({"started", "finished", "last_completed"})
 
 
-def _sort_key(stored_finding: StoredFinding) -> tuple[Any, ...]:
+def _finding_sort_key(stored_finding: StoredFinding) -> tuple[Any, ...]:
     finding = stored_finding.finding
     return (
         finding.environment,
@@ -296,7 +300,7 @@ def _sort_key(stored_finding: StoredFinding) -> tuple[Any, ...]:
     )
 
 
-def _convert_round_column(name: str, value: Any) -> Any:
+def _decode_round_column(name: str, value: Any) -> Any:
     return datetime.fromtimestamp(value, UTC) if name in _ROUND_TIME_COLUMNS and value is not None else value
 
 
@@ -306,6 +310,7 @@ def _row_to_finding(row: sa.Row[Any]) -> Finding:
 
 
 def _save_changes(connection: Connection, findings_by_id: Mapping[str, Finding]) -> None:
+    """Replace the stored file differences of these findings, and delete those of findings that no longer exist."""
     finding_ids = list(findings_by_id)
     for start in range(0, len(finding_ids), _BATCH_SIZE):
         in_batch = FINDING_CHANGES.c.finding.in_(finding_ids[start : start + _BATCH_SIZE])

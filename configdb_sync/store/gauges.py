@@ -58,27 +58,28 @@ def render_gauges(database: Database, clock: Clock) -> bytes:
 
 
 def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[str], float]]:
-    findings, runs = FindingStore(database, clock), RunStore(database, clock)
+    """Yield ``(gauge name, label values, value)`` for every gauge of every environment."""
+    finding_store, run_store = FindingStore(database, clock), RunStore(database, clock)
     home_tenants = _read_home_tenants(database)
-    rounds, counts = findings.read_rounds(), findings.count_open()
-    for environment in sorted({*runs.list_environments(), *rounds}):
-        labels = [str(environment), home_tenants.get(environment, "")]
-        recent_runs = runs.list_recent(environment, limit=2)  # only the newest one can still be running
+    rounds_by_environment, counts_by_environment = finding_store.read_rounds(), finding_store.count_open()
+    for environment_id in sorted({*run_store.list_environments(), *rounds_by_environment}):
+        labels = [str(environment_id), home_tenants.get(environment_id, "")]
+        recent_runs = run_store.list_recent(environment_id, limit=2)  # only the newest one can still be running
         last_run = next((run for run in recent_runs if run.outcome != RUNNING), None)
         if last_run is not None:
             yield "last_run_timestamp_seconds", labels, last_run.started.timestamp()
             yield "last_run_success", labels, float(last_run.outcome == ExitCode.OK.name)
-            yield "last_run_nodes_failed", labels, runs.count_failed_nodes([last_run.id]).get(last_run.id, 0)
-        if environment in rounds:
-            counts_by_kind = counts.get(environment, {})
-            for name, value in _iter_round_samples(rounds[environment], counts_by_kind):
+            yield "last_run_nodes_failed", labels, run_store.count_failed_nodes([last_run.id]).get(last_run.id, 0)
+        if environment_id in rounds_by_environment:
+            counts_by_kind = counts_by_environment.get(environment_id, {})
+            for name, value in _iter_round_samples(rounds_by_environment[environment_id], counts_by_kind):
                 yield name, labels, value
             for kind in FindingKind:
                 yield "findings", [*labels, kind.value], counts_by_kind.get(kind, FindingCounts()).findings
 
 
 def _iter_round_samples(
-    watch_round: WatchRound, counts: dict[FindingKind, FindingCounts]
+    watch_round: WatchRound, counts_by_kind: dict[FindingKind, FindingCounts]
 ) -> Iterator[tuple[str, float]]:
     yield "watch_timestamp_seconds", watch_round.finished.timestamp()
     yield "watch_success", float(watch_round.outcome == SKIPPED or watch_round.last_completed == watch_round.finished)
@@ -89,10 +90,10 @@ def _iter_round_samples(
     yield "overrides", watch_round.overrides or 0
     yield "overrides_expiring", watch_round.expiring or 0
     no_findings = FindingCounts()
-    yield "keys_drifted", counts.get(FindingKind.DRIFT, no_findings).total
-    yield "nodes_failed", counts.get(FindingKind.NODE_FAILED, no_findings).findings
-    yield "overrides_without_effect", counts.get(FindingKind.OVERRIDE_WITHOUT_EFFECT, no_findings).findings
-    yield "overrides_expired", counts.get(FindingKind.OVERRIDE_EXPIRED, no_findings).findings
+    yield "keys_drifted", counts_by_kind.get(FindingKind.DRIFT, no_findings).total
+    yield "nodes_failed", counts_by_kind.get(FindingKind.NODE_FAILED, no_findings).findings
+    yield "overrides_without_effect", counts_by_kind.get(FindingKind.OVERRIDE_WITHOUT_EFFECT, no_findings).findings
+    yield "overrides_expired", counts_by_kind.get(FindingKind.OVERRIDE_EXPIRED, no_findings).findings
 
 
 def _read_home_tenants(database: Database) -> dict[int, str]:

@@ -58,12 +58,12 @@ def _import_fernet() -> Any:
     return fernet
 
 
-def parse_encryption_key(text: bytes) -> EncryptionKey:
+def parse_encryption_key(encoded_key: bytes) -> EncryptionKey:
     """Parse a line of the key file. Raises ``ValueError`` if it is not a Fernet key."""
-    fernet = _import_fernet().Fernet(text)
-    raw_key = urlsafe_b64decode(text)
+    fernet = _import_fernet().Fernet(encoded_key)
+    raw_key = urlsafe_b64decode(encoded_key)
     key_id = hashlib.sha256(b"configdb-sync key id\0" + raw_key).hexdigest()[:KEY_ID_DIGITS]
-    return EncryptionKey(text, fernet, hmac.digest(raw_key, b"configdb-sync addresses", "sha256"), key_id)
+    return EncryptionKey(encoded_key, fernet, hmac.digest(raw_key, b"configdb-sync addresses", "sha256"), key_id)
 
 
 class Keyring:
@@ -148,7 +148,7 @@ def build_missing_key_error(description: str, key_id: str, path: Path | None) ->
     if path is None:
         return EncryptionKeyError(
             f"{description} is encrypted with key {key_id}, and no key file is set",
-            hint="set key_file to the file that contains this key",
+            hint="set 'key_file' to the file that contains this key",
         )
     return EncryptionKeyError(
         f"{description} is encrypted with key {key_id}, which is not in {path}",
@@ -234,26 +234,26 @@ def _lock_for_update(path: Path) -> Iterator[Callable[[Sequence[EncryptionKey]],
     path = path.resolve()
 
     def write_keys(keys: Sequence[EncryptionKey]) -> None:
-        temporary = path.with_name(f".{path.name}.{os.getpid()}")
-        temporary.unlink(missing_ok=True)
+        temporary_path = path.with_name(f".{path.name}.{os.getpid()}")
+        temporary_path.unlink(missing_ok=True)
         try:
-            with create_private_file(temporary) as file:
+            with create_private_file(temporary_path) as file:
                 file_stat = path.stat()
                 if file_stat.st_uid != os.geteuid():
                     os.fchown(file.fileno(), file_stat.st_uid, file_stat.st_gid)
                 file.writelines(key.text + b"\n" for key in keys)
-            temporary.replace(path)
+            temporary_path.replace(path)
         finally:
-            temporary.unlink(missing_ok=True)
+            temporary_path.unlink(missing_ok=True)
 
     try:
-        directory = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
+        directory_descriptor = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
         try:
-            fcntl.flock(directory, fcntl.LOCK_EX)
+            fcntl.flock(directory_descriptor, fcntl.LOCK_EX)
             yield write_keys
-            os.fsync(directory)
+            os.fsync(directory_descriptor)
         finally:
-            os.close(directory)
+            os.close(directory_descriptor)
     except OSError as error:
         raise SettingsError(
             f"cannot update the key file {path}: {error.strerror}",

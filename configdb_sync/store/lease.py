@@ -96,16 +96,16 @@ class Lease:
                 return
             if holder != last_holder:
                 last_holder, unchanged_since = holder, now
-            remaining = deadline - self.clock.monotonic()
-            if remaining <= 0:
+            remaining_seconds = deadline - self.clock.monotonic()
+            if remaining_seconds <= 0:
                 raise _build_busy_error(self.name, wait, f"run {holder.holder} on {holder.host}")
-            self.clock.sleep(min(_LEASE_POLL_SECONDS, remaining))
+            self.clock.sleep(min(_LEASE_POLL_SECONDS, remaining_seconds))
 
     def try_acquire(self, stale_holder: LeaseHolder | None = None) -> LeaseHolder | None:
         """Acquire the lease if it is free or still equals ``stale_holder``. Otherwise return its holder."""
         started_at = self.clock.monotonic()
 
-        def work(connection: Connection) -> LeaseHolder | None:
+        def claim_if_available(connection: Connection) -> LeaseHolder | None:
             now = read_shared_time(connection, self.clock)
             new_values = {"holder": self.holder, "host": self.host, "until": now + LEASE_SECONDS}
             row = connection.execute(
@@ -114,33 +114,39 @@ class Lease:
             if row is None:
                 connection.execute(sa.insert(LEASES).values(name=self.name, **new_values))
                 return None
-            current = LeaseHolder(*row)
+            current_holder = LeaseHolder(*row)
             # An expiry time that is too far in the future was written under a different clock.
-            is_expired = self.trust_expiry and not now < current.until <= now + LEASE_SECONDS
-            if is_expired or current == stale_holder or (current.host == self.host and self.has_exited(current.holder)):
-                conditions = [LEASES.c[name] == value for name, value in vars(current).items()]
+            is_expired = self.trust_expiry and not now < current_holder.until <= now + LEASE_SECONDS
+            if (
+                is_expired
+                or current_holder == stale_holder
+                or (current_holder.host == self.host and self.has_exited(current_holder.holder))
+            ):
+                conditions = [LEASES.c[name] == value for name, value in vars(current_holder).items()]
                 is_unchanged = sa.and_(LEASES.c.name == self.name, *conditions)
                 if connection.execute(sa.update(LEASES).where(is_unchanged).values(new_values)).rowcount:
                     return None
-            return current
+            return current_holder
 
         try:
-            current = self.database.write(work)
+            current_holder = self.database.write(claim_if_available)
         except IntegrityError:
-            current = LeaseHolder("unknown", "another master", 0.0)
-        if current is None:
+            current_holder = LeaseHolder("unknown", "another master", 0.0)
+        if current_holder is None:
             self._valid_until = started_at + LEASE_SECONDS
-        return current
+        return current_holder
 
     def renew(self) -> None:
         """Extend the lease. If another holder has taken it over, ``check`` raises from now on."""
         started_at = self.clock.monotonic()
 
-        def work(connection: Connection) -> int:
+        def extend_expiry(connection: Connection) -> int:
             until = read_shared_time(connection, self.clock) + LEASE_SECONDS
-            return connection.execute(sa.update(LEASES).where(self._match_own_row()).values(until=until)).rowcount
+            return connection.execute(
+                sa.update(LEASES).where(self._build_own_row_filter()).values(until=until)
+            ).rowcount
 
-        if self.database.write(work):
+        if self.database.write(extend_expiry):
             self._valid_until = started_at + LEASE_SECONDS
         else:
             self._lost = True
@@ -149,7 +155,9 @@ class Lease:
         """Release the lease."""
         self._released.set()
         try:
-            self.database.write(lambda connection: connection.execute(sa.delete(LEASES).where(self._match_own_row())))
+            self.database.write(
+                lambda connection: connection.execute(sa.delete(LEASES).where(self._build_own_row_filter()))
+            )
         except ConfigDBSyncError:
             # The lease expires by itself, and this error must not hide the result of the work.
             return
@@ -173,26 +181,26 @@ class Lease:
                 # If renewals keep failing, check() stops the work before the lease can expire.
                 continue
 
-    def _match_own_row(self) -> sa.ColumnElement[bool]:
+    def _build_own_row_filter(self) -> sa.ColumnElement[bool]:
         return sa.and_(LEASES.c.name == self.name, LEASES.c.holder == self.holder, LEASES.c.host == self.host)
 
 
-def format_lease_name(environment: int) -> str:
+def format_lease_name(environment_id: int) -> str:
     """Return the name of an environment's lease."""
-    return f"environment {environment}"
+    return f"environment {environment_id}"
 
 
 @contextmanager
 def lock_environment(
-    database: Database, directory: Path, environment: int, *, holder: str, host: str, wait: float, clock: Clock
+    database: Database, directory: Path, environment_id: int, *, holder: str, host: str, wait: float, clock: Clock
 ) -> Iterator[Lease]:
     """Hold an environment's file lock and lease. Every operation that changes the environment must do this.
 
     Waits up to ``wait`` seconds for both together, then raises ``BusyError``.
     """
     started_at = clock.monotonic()
-    with acquire_file_lock(directory, environment, wait, clock, holder) as finished_holders:
-        lease = Lease(database, format_lease_name(environment), holder, host, clock, finished_holders.__contains__)
+    with acquire_file_lock(directory, environment_id, wait, clock, holder) as finished_holders:
+        lease = Lease(database, format_lease_name(environment_id), holder, host, clock, finished_holders.__contains__)
         lease.acquire(max(0.0, wait - (clock.monotonic() - started_at)))
         with lease.keep_alive():
             yield lease
@@ -200,14 +208,14 @@ def lock_environment(
 
 @contextmanager
 def acquire_file_lock(
-    directory: Path, environment: int, wait: float, clock: Clock, run: str = ""
+    directory: Path, environment_id: int, wait: float, clock: Clock, run_id: str = ""
 ) -> Iterator[frozenset[str]]:
     """Hold an environment's file lock in the state directory, waiting up to ``wait`` seconds for it.
 
-    Yields the IDs of the most recent previous holders, which must have exited. ``run`` is recorded for later holders.
+    Yields the IDs of the most recent previous holders, which must have exited. ``run_id`` is saved for later ones.
     Raises ``BusyError`` on timeout, and ``StateError`` if the lock file is unusable.
     """
-    path = directory / f"environment-{environment}.lock"
+    path = directory / f"environment-{environment_id}.lock"
     try:
         descriptor = os.open(path, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK, 0o600)
     except OSError as error:
@@ -221,31 +229,31 @@ def acquire_file_lock(
                 fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 break
             except BlockingIOError:
-                remaining = deadline - clock.monotonic()
-                if remaining <= 0:
-                    raise _build_busy_error(format_lease_name(environment), wait) from None
-                clock.sleep(min(_LOCK_POLL_SECONDS, remaining))
+                remaining_seconds = deadline - clock.monotonic()
+                if remaining_seconds <= 0:
+                    raise _build_busy_error(format_lease_name(environment_id), wait) from None
+                clock.sleep(min(_LOCK_POLL_SECONDS, remaining_seconds))
             except OSError as error:
                 raise StateError(f"cannot use the lock {path}: {error.strerror}", hint=_LOCK_HINT) from error
-        yield frozenset(_record_holder(descriptor, run))
+        yield frozenset(_record_holder(descriptor, run_id))
     finally:
         os.close(descriptor)
 
 
-def _build_busy_error(name: str, wait: float, holder: str = "another run") -> BusyError:
+def _build_busy_error(lock_name: str, wait: float, holder: str = "another run") -> BusyError:
     return BusyError(
-        f"{name} is still locked by {holder} after {wait:.0f} s",
+        f"{lock_name} is still locked by {holder} after {wait:.0f} s",
         hint="try again when that run has finished, or wait longer with --wait",
     )
 
 
-def _record_holder(descriptor: int, run: str) -> list[str]:
+def _record_holder(descriptor: int, run_id: str) -> list[str]:
     """Append a run ID to the lock file, and return the IDs of the most recent previous holders."""
     previous_holders = (
         os.pread(descriptor, _MAX_LOCK_FILE_BYTES, 0).decode("ascii", "replace").split()[-_MAX_RECORDED_HOLDERS:]
     )
-    if run:
-        text = "".join(f"{holder}\n" for holder in [*previous_holders, run]).encode("ascii", "replace")
+    if run_id:
+        text = "".join(f"{holder}\n" for holder in [*previous_holders, run_id]).encode("ascii", "replace")
         os.pwrite(descriptor, text, 0)
         os.ftruncate(descriptor, len(text))
     return previous_holders

@@ -83,10 +83,14 @@ def encode_record(record: Record) -> bytes:
         values_digest=record.values_digest,
         file_digests=record.file_digests,
         overridden={
-            key: _StoredKey(_wrap_optional(entry.node_value), [_wrap_optional(value) for value in entry.written_values])
-            for key, entry in record.overridden.items()
+            key: _StoredKey(
+                _wrap_optional(overridden_key.node_value), list(map(_wrap_optional, overridden_key.written_values))
+            )
+            for key, overridden_key in record.overridden.items()
         },
-        original_texts={key: [entry.text, *entry.replacement_digests] for key, entry in record.original_texts.items()},
+        original_texts={
+            key: [original.text, *original.replacement_digests] for key, original in record.original_texts.items()
+        },
         marks=dict(record.marks),
         created=record.created,
         ambiguous_keys=record.ambiguous_keys,
@@ -102,8 +106,10 @@ def decode_record(body: bytes) -> Record:
         values_digest=stored_record.values_digest,
         file_digests=stored_record.file_digests,
         overridden={
-            key: OverriddenKey(_unwrap_optional(entry.node_value), tuple(map(_unwrap_optional, entry.written_values)))
-            for key, entry in stored_record.overridden.items()
+            key: OverriddenKey(
+                _unwrap_optional(stored_key.node_value), tuple(map(_unwrap_optional, stored_key.written_values))
+            )
+            for key, stored_key in stored_record.overridden.items()
         },
         original_texts={
             key: OriginalText(text, tuple(digests)) for key, (text, *digests) in stored_record.original_texts.items()
@@ -126,77 +132,82 @@ def _unwrap_optional(wrapper: list[Json]) -> JsonOrAbsent:
 class RecordStore:
     """Stores the records of one environment's nodes from one source in the state database."""
 
-    def __init__(self, database: Database, source: str, environment: int, run: str) -> None:
+    def __init__(self, database: Database, source: str, environment_id: int, run_id: str) -> None:
         self._database = database
-        self._scope = {"source": source, "environment": environment}
-        self._run_id = run
+        self._scope = {"source": source, "environment": environment_id}
+        self._run_id = run_id
 
-    def load(self, node: str) -> dict[str, Record]:
+    def load(self, node_id: str) -> dict[str, Record]:
         """Return the node's records by data source."""
         query = sa.select(RECORDS.c.data_source, RECORDS.c.body).where(
-            self._match_scope(RECORDS), RECORDS.c.node == node
+            self._build_scope_filter(RECORDS), RECORDS.c.node == node_id
         )
         rows = self._database.read(lambda connection: connection.execute(query).all())
-        return {name: decode_record(body) for name, body in rows}
+        return {data_source: decode_record(body) for data_source, body in rows}
 
-    def load_from_other_environments(self, node: str) -> dict[str, Record]:
+    def load_from_other_environments(self, node_id: str) -> dict[str, Record]:
         """Return the node's records from other environments, by data source, where they are newer than this one's.
 
         When a node moves to another environment, its files still contain the values that we wrote (U18).
         """
-        query = sa.select(RECORDS).where(RECORDS.c.node == node).order_by(RECORDS.c.number)
+        query = sa.select(RECORDS).where(RECORDS.c.node == node_id).order_by(RECORDS.c.number)
         rows = self._database.read(lambda connection: connection.execute(query).all())
         newest_rows = {row.data_source: row for row in rows}
-        environment = self._scope["environment"]
-        return {name: decode_record(row.body) for name, row in newest_rows.items() if row.environment != environment}
+        environment_id = self._scope["environment"]
+        return {
+            data_source: decode_record(row.body)
+            for data_source, row in newest_rows.items()
+            if row.environment != environment_id
+        }
 
-    def save(self, node: str, records: Mapping[str, Record]) -> None:
+    def save(self, node_id: str, records: Mapping[str, Record]) -> None:
         """Atomically replace the node's records for the given data sources."""
         if not records:
             return
-        common_values = {**self._scope, "node": node, "run": self._run_id}
+        common_values = {**self._scope, "node": node_id, "run": self._run_id}
         rows = [
-            {**common_values, "data_source": name, "body": encode_record(record)} for name, record in records.items()
+            {**common_values, "data_source": data_source, "body": encode_record(record)}
+            for data_source, record in records.items()
         ]
 
-        def work(connection: Connection) -> None:
-            number = get_next_number(connection, RECORDS.c.number)
-            self._delete_rows(connection, node, records)
-            connection.execute(sa.insert(RECORDS), [{**row, "number": number} for row in rows])
+        def replace_rows(connection: Connection) -> None:
+            sequence_number = get_next_number(connection, RECORDS.c.number)
+            self._delete_rows(connection, node_id, records)
+            connection.execute(sa.insert(RECORDS), [{**row, "number": sequence_number} for row in rows])
 
-        self._database.write(work)
+        self._database.write(replace_rows)
 
-    def delete(self, node: str, data_sources: Iterable[str]) -> None:
+    def delete(self, node_id: str, data_sources: Iterable[str]) -> None:
         """Delete the records of documents that no longer exist in ConfigDB or on the node."""
         names = list(data_sources)
         if names:
-            self._database.write(lambda connection: self._delete_rows(connection, node, names))
+            self._database.write(lambda connection: self._delete_rows(connection, node_id, names))
 
     def save_fqdns(self, fqdns: Mapping[str, str]) -> None:
         """Store the FQDN of each node, by node ID."""
-        in_scope = self._match_scope(NODES)
+        in_scope = self._build_scope_filter(NODES)
 
         rows = self._database.read(
             lambda connection: connection.execute(sa.select(NODES.c.node, NODES.c.fqdn).where(in_scope)).all()
         )
         stored_fqdns = {row.node: row.fqdn for row in rows}
-        changed_fqdns = {node: fqdn for node, fqdn in fqdns.items() if stored_fqdns.get(node) != fqdn}
+        changed_fqdns = {node_id: fqdn for node_id, fqdn in fqdns.items() if stored_fqdns.get(node_id) != fqdn}
         if not changed_fqdns:
             return
 
-        def work(connection: Connection) -> None:
+        def replace_rows(connection: Connection) -> None:
             connection.execute(sa.delete(NODES).where(in_scope, NODES.c.node.in_(list(changed_fqdns))))
             common_values = {**self._scope, "run": self._run_id}
             connection.execute(
                 sa.insert(NODES),
-                [{**common_values, "node": node, "fqdn": fqdn} for node, fqdn in changed_fqdns.items()],
+                [{**common_values, "node": node_id, "fqdn": fqdn} for node_id, fqdn in changed_fqdns.items()],
             )
 
-        self._database.write(work)
+        self._database.write(replace_rows)
 
     def load_fingerprints(self) -> dict[str, bytes]:
         """Return each node's fingerprint, which lets a run skip the node if nothing has changed, by node ID."""
-        query = sa.select(FINGERPRINTS.c.node, FINGERPRINTS.c.body).where(self._match_scope(FINGERPRINTS))
+        query = sa.select(FINGERPRINTS.c.node, FINGERPRINTS.c.body).where(self._build_scope_filter(FINGERPRINTS))
         rows = self._database.read(lambda connection: connection.execute(query).all())
         return {row.node: row.body for row in rows}
 
@@ -204,27 +215,34 @@ class RecordStore:
         """Store the fingerprints of nodes that are in sync, given by node ID."""
         if not fingerprints:
             return
-        rows = [{**self._scope, "node": node, "body": body} for node, body in fingerprints.items()]
+        rows = [{**self._scope, "node": node_id, "body": body} for node_id, body in fingerprints.items()]
 
-        def work(connection: Connection) -> None:
-            conditions = self._match_scope(FINGERPRINTS), FINGERPRINTS.c.node.in_(list(fingerprints))
+        def replace_rows(connection: Connection) -> None:
+            conditions = self._build_scope_filter(FINGERPRINTS), FINGERPRINTS.c.node.in_(list(fingerprints))
             connection.execute(sa.delete(FINGERPRINTS).where(*conditions))
             connection.execute(sa.insert(FINGERPRINTS), rows)
 
-        self._database.write(work)
+        self._database.write(replace_rows)
 
-    def _delete_rows(self, connection: Connection, node: str, data_sources: Iterable[str]) -> None:
-        conditions = self._match_scope(RECORDS), RECORDS.c.node == node, RECORDS.c.data_source.in_(list(data_sources))
+    def _delete_rows(self, connection: Connection, node_id: str, data_sources: Iterable[str]) -> None:
+        conditions = (
+            self._build_scope_filter(RECORDS),
+            RECORDS.c.node == node_id,
+            RECORDS.c.data_source.in_(list(data_sources)),
+        )
         connection.execute(sa.delete(RECORDS).where(*conditions))
 
-    def _match_scope(self, table: sa.Table) -> sa.ColumnElement[bool]:
+    def _build_scope_filter(self, table: sa.Table) -> sa.ColumnElement[bool]:
         return sa.and_(*(table.c[name] == value for name, value in self._scope.items()))
 
 
 def mark_records_restored(database: Database) -> None:
-    """Mark all records as restored from a backup, so possibly older than the files. No run may be active."""
+    """Mark all records as restored from a backup, so possibly older than the files. No run may be active.
 
-    def work(connection: Connection) -> None:
+    Also deletes all fingerprints and leases, which are out of date too.
+    """
+
+    def mark_all_rows(connection: Connection) -> None:
         for row in connection.execute(sa.select(RECORDS)).mappings().all():
             is_same_row = sa.and_(*(column == row[column.name] for column in RECORDS.primary_key))
             body = encode_record(replace(decode_record(row["body"]), restored=True))
@@ -232,33 +250,33 @@ def mark_records_restored(database: Database) -> None:
         connection.execute(sa.delete(FINGERPRINTS))
         connection.execute(sa.delete(LEASES))
 
-    database.write(work)
+    database.write(mark_all_rows)
 
 
-def load_environment_records(database: Database, environment: int) -> dict[str, dict[str, dict[str, Record]]]:
+def load_environment_records(database: Database, environment_id: int) -> dict[str, dict[str, dict[str, Record]]]:
     """Return all records of an environment, by node ID, source (where the files were read from) and data source.
 
     A node that was seen but has no records appears with an empty mapping for its source.
     """
-    nodes_query = sa.select(NODES.c.node, NODES.c.source).where(NODES.c.environment == environment)
+    nodes_query = sa.select(NODES.c.node, NODES.c.source).where(NODES.c.environment == environment_id)
     records_query = sa.select(RECORDS.c.node, RECORDS.c.source, RECORDS.c.data_source, RECORDS.c.body)
 
-    def work(connection: Connection) -> dict[str, dict[str, dict[str, Record]]]:
+    def read_rows(connection: Connection) -> dict[str, dict[str, dict[str, Record]]]:
         records: dict[str, dict[str, dict[str, Record]]] = {}
-        for node, source in connection.execute(nodes_query):
-            records.setdefault(node, {}).setdefault(source, {})
-        for node, source, data_source, body in connection.execute(
-            records_query.where(RECORDS.c.environment == environment)
+        for node_id, source in connection.execute(nodes_query):
+            records.setdefault(node_id, {}).setdefault(source, {})
+        for node_id, source, data_source, body in connection.execute(
+            records_query.where(RECORDS.c.environment == environment_id)
         ):
-            records.setdefault(node, {}).setdefault(source, {})[data_source] = decode_record(body)
+            records.setdefault(node_id, {}).setdefault(source, {})[data_source] = decode_record(body)
         return records
 
-    return database.read(work)
+    return database.read(read_rows)
 
 
-def load_fqdns(database: Database, environment: int) -> dict[str, tuple[str, ...]]:
+def load_fqdns(database: Database, environment_id: int) -> dict[str, tuple[str, ...]]:
     """Return all FQDNs that runs have recorded for each node of an environment, by node ID."""
-    query = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment)
+    query = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment_id)
     rows = database.read(lambda connection: connection.execute(query.order_by(NODES.c.source)).all())
     fqdns: dict[str, tuple[str, ...]] = {}
     for row in rows:
@@ -267,20 +285,24 @@ def load_fqdns(database: Database, environment: int) -> dict[str, tuple[str, ...
 
 
 def delete_node_records(
-    database: Database, environment: int, node: str, sources: Iterable[str], data_sources: Iterable[str]
+    database: Database, environment_id: int, node_id: str, sources: Iterable[str], data_sources: Iterable[str]
 ) -> None:
     """Delete a node's records for these sources and data sources. Forget the node in each source that has none left."""
     source_names, data_source_names = list(sources), list(data_sources)
 
-    def work(connection: Connection) -> None:
-        in_scope = RECORDS.c.environment == environment, RECORDS.c.node == node, RECORDS.c.source.in_(source_names)
+    def delete_rows(connection: Connection) -> None:
+        in_scope = (
+            RECORDS.c.environment == environment_id,
+            RECORDS.c.node == node_id,
+            RECORDS.c.source.in_(source_names),
+        )
         connection.execute(sa.delete(RECORDS).where(*in_scope, RECORDS.c.data_source.in_(data_source_names)))
         remaining_sources = connection.execute(sa.select(RECORDS.c.source).where(*in_scope)).scalars()
         empty_sources = sorted(set(source_names) - set(remaining_sources))
         connection.execute(
             sa.delete(NODES).where(
-                NODES.c.environment == environment, NODES.c.node == node, NODES.c.source.in_(empty_sources)
+                NODES.c.environment == environment_id, NODES.c.node == node_id, NODES.c.source.in_(empty_sources)
             )
         )
 
-    database.write(work)
+    database.write(delete_rows)

@@ -87,7 +87,7 @@ class RunJournal:
         self._run_info = run_info
         self._clock = clock
         self._all_nodes = all_nodes
-        self._pending: list[tuple[RunNode, Sequence[Problem]]] = []
+        self._unwritten_results: list[tuple[RunNode, Sequence[Problem]]] = []
         self._flushed_at = clock.monotonic()
         self._lock = threading.Lock()
 
@@ -96,15 +96,15 @@ class RunJournal:
         run_info = self._run_info
         open_runs = sa.and_(RUNS.c.environment == run_info.environment, RUNS.c.outcome.is_(None))
 
-        def work(connection: Connection) -> None:
+        def insert_run(connection: Connection) -> None:
             connection.execute(sa.update(RUNS).where(open_runs).values(outcome=DIED))
             number = get_next_number(connection, RUNS.c.number)
             started = self._clock.now().timestamp()
             connection.execute(sa.insert(RUNS).values(**asdict(run_info), number=number, started=started))
 
-        self._database.write(work)
+        self._database.write(insert_run)
 
-    def order_nodes(self, node_ids: Sequence[str]) -> list[str]:
+    def sort_by_last_sync(self, node_ids: Sequence[str]) -> list[str]:
         """Sort nodes by their last successful sync, oldest first (F5). Ties keep their order."""
         run_info = self._run_info
         query = (
@@ -124,70 +124,82 @@ class RunJournal:
     def record_node(self, run_node: RunNode, problems: Sequence[Problem]) -> None:
         """Record a node's result. Results are written in batches."""
         with self._lock:
-            self._pending.append((run_node, problems))
+            self._unwritten_results.append((run_node, problems))
             now = self._clock.monotonic()
             if now - self._flushed_at < _FLUSH_INTERVAL_SECONDS:
                 return
             self._flushed_at = now
-            batch, self._pending = self._pending, []
-            self._database.write(lambda connection: self._write_nodes(connection, batch))
+            batch, self._unwritten_results = self._unwritten_results, []
+            self._database.write(lambda connection: self._write_node_results(connection, batch))
 
     def finish(
-        self, code: ExitCode, totals: Mapping[str, Any], report: Mapping[str, Any], node_ids: Iterable[str], keep: int
+        self,
+        exit_code: ExitCode,
+        totals: Mapping[str, Any],
+        report: Mapping[str, Any],
+        node_ids: Iterable[str],
+        keep_runs: int,
     ) -> None:
-        """Record the outcome and report, and delete all but the ``keep`` newest runs.
+        """Record the outcome and report, and delete all but the ``keep_runs`` newest runs.
 
         ``totals`` has values for columns of ``RUNS``. ``node_ids`` lists all nodes of the source, and the open problems
         of any other nodes are deleted.
         """
         current_node_ids = set(node_ids)
 
-        def work(connection: Connection) -> None:
-            self._write_nodes(connection, self._pending)
+        def write_outcome(connection: Connection) -> None:
+            self._write_node_results(connection, self._unwritten_results)
             if self._all_nodes:
                 self._delete_stale_problems(connection, current_node_ids)
-            self._write_result(connection, {"outcome": code.name, "exit": int(code), **totals}, report)
-            self._prune(connection, keep)
+            self._write_outcome_and_report(
+                connection, {"outcome": exit_code.name, "exit": int(exit_code), **totals}, report
+            )
+            self._delete_old_runs(connection, keep_runs)
 
         with self._lock:
-            self._database.write(work)
-            self._pending = []
+            self._database.write(write_outcome)
+            self._unwritten_results = []
 
-    def abort(self, outcome: str, code: ExitCode, report: Mapping[str, Any]) -> None:
+    def abort(self, outcome: str, exit_code: ExitCode, report: Mapping[str, Any]) -> None:
         """Record the outcome of a run that failed before processing any node, or that the user interrupted."""
 
-        def work(connection: Connection) -> None:
-            self._write_nodes(connection, self._pending)
-            self._write_result(connection, {"outcome": outcome, "exit": int(code)}, report)
+        def write_outcome(connection: Connection) -> None:
+            self._write_node_results(connection, self._unwritten_results)
+            self._write_outcome_and_report(connection, {"outcome": outcome, "exit": int(exit_code)}, report)
 
         with self._lock:
-            self._database.write(work)
-            self._pending = []
+            self._database.write(write_outcome)
+            self._unwritten_results = []
 
     def discard(self) -> None:
         """Delete all traces of a run that changed nothing."""
 
-        def work(connection: Connection) -> None:
+        def delete_rows(connection: Connection) -> None:
             for column in (OPEN_PROBLEMS.c.run, RUN_NODES.c.run, RUNS.c.id):
                 connection.execute(sa.delete(column.table).where(column == self._run_info.id))
 
         with self._lock:
-            self._database.write(work)
-            self._pending = []
+            self._database.write(delete_rows)
+            self._unwritten_results = []
 
-    def _write_result(self, connection: Connection, values: Mapping[str, Any], report: Mapping[str, Any]) -> None:
-        run, finished = self._run_info.id, self._clock.now().timestamp()
-        connection.execute(sa.update(RUNS).where(RUNS.c.id == run).values(finished=finished, **values))
-        connection.execute(sa.delete(RUN_REPORTS).where(RUN_REPORTS.c.run == run))
-        connection.execute(sa.insert(RUN_REPORTS).values(run=run, body=compress_json(report)))
+    def _write_outcome_and_report(
+        self, connection: Connection, run_columns: Mapping[str, Any], report: Mapping[str, Any]
+    ) -> None:
+        run_id, finished_at = self._run_info.id, self._clock.now().timestamp()
+        connection.execute(sa.update(RUNS).where(RUNS.c.id == run_id).values(finished=finished_at, **run_columns))
+        connection.execute(sa.delete(RUN_REPORTS).where(RUN_REPORTS.c.run == run_id))
+        connection.execute(sa.insert(RUN_REPORTS).values(run=run_id, body=compress_json(report)))
 
-    def _write_nodes(self, connection: Connection, results: Sequence[tuple[RunNode, Sequence[Problem]]]) -> None:
+    def _write_node_results(self, connection: Connection, results: Sequence[tuple[RunNode, Sequence[Problem]]]) -> None:
+        """Store the results of nodes, and replace their open problems."""
         if not results:
             return
         run_info, node_ids = self._run_info, [run_node.node for run_node, _ in results]
         connection.execute(sa.delete(RUN_NODES).where(RUN_NODES.c.run == run_info.id, RUN_NODES.c.node.in_(node_ids)))
         connection.execute(sa.insert(RUN_NODES), [{"run": run_info.id, **asdict(run_node)} for run_node, _ in results])
-        connection.execute(sa.delete(OPEN_PROBLEMS).where(self._match_problems(), OPEN_PROBLEMS.c.node.in_(node_ids)))
+        connection.execute(
+            sa.delete(OPEN_PROBLEMS).where(self._build_problems_filter(), OPEN_PROBLEMS.c.node.in_(node_ids))
+        )
         rows = [
             {
                 "environment": run_info.environment,
@@ -205,23 +217,23 @@ class RunJournal:
             connection.execute(sa.insert(OPEN_PROBLEMS), rows)
 
     def _delete_stale_problems(self, connection: Connection, current_node_ids: Collection[str]) -> None:
-        rows = connection.execute(sa.select(OPEN_PROBLEMS.c.node).where(self._match_problems()).distinct())
-        stale_node_ids = sorted({node for (node,) in rows} - set(current_node_ids), key=natural_sort_key)
+        rows = connection.execute(sa.select(OPEN_PROBLEMS.c.node).where(self._build_problems_filter()).distinct())
+        stale_node_ids = sorted({node_id for (node_id,) in rows} - set(current_node_ids), key=natural_sort_key)
         if stale_node_ids:
             connection.execute(
-                sa.delete(OPEN_PROBLEMS).where(self._match_problems(), OPEN_PROBLEMS.c.node.in_(stale_node_ids))
+                sa.delete(OPEN_PROBLEMS).where(self._build_problems_filter(), OPEN_PROBLEMS.c.node.in_(stale_node_ids))
             )
 
-    def _prune(self, connection: Connection, keep: int) -> None:
+    def _delete_old_runs(self, connection: Connection, keep_runs: int) -> None:
         in_environment = RUNS.c.environment == self._run_info.environment
         run_ids = sa.select(RUNS.c.id).where(in_environment).order_by(RUNS.c.number.desc())
         # This run determines the default source, so no number of failures may push it out.
         last_synced_id = connection.scalar(run_ids.where(_HAS_SYNCED_A_NODE).limit(1))
-        old_run_ids = run_ids.offset(max(keep, 1))
+        old_run_ids = run_ids.offset(max(keep_runs, 1))
         for table, run_column in ((RUN_NODES, RUN_NODES.c.run), (RUN_REPORTS, RUN_REPORTS.c.run), (RUNS, RUNS.c.id)):
             connection.execute(sa.delete(table).where(run_column.in_(old_run_ids), run_column != last_synced_id))
 
-    def _match_problems(self) -> sa.ColumnElement[bool]:
+    def _build_problems_filter(self) -> sa.ColumnElement[bool]:
         run_info = self._run_info
         return sa.and_(OPEN_PROBLEMS.c.environment == run_info.environment, OPEN_PROBLEMS.c.source == run_info.source)
 
@@ -274,7 +286,7 @@ class RunStore:
 
     def list_recent(
         self,
-        environment: int | None = None,
+        environment_id: int | None = None,
         limit: int = 20,
         before: int | None = None,
         *,
@@ -289,8 +301,8 @@ class RunStore:
             since: Only runs that started at or after this time.
         """
         query = sa.select(RUNS).order_by(RUNS.c.number.desc(), RUNS.c.id).limit(limit)
-        if environment is not None:
-            query = query.where(RUNS.c.environment == environment)
+        if environment_id is not None:
+            query = query.where(RUNS.c.environment == environment_id)
         if nodes is not None:
             has_matching_node = sa.exists().where(RUN_NODES.c.run == RUNS.c.id, RUN_NODES.c.node.in_(nodes))
             query = query.where(has_matching_node)
@@ -300,22 +312,22 @@ class RunStore:
             query = query.where(RUNS.c.started >= since.timestamp())
         return self._fetch_runs(query)
 
-    def get_latest_by_environment(self, environments: Collection[int]) -> dict[int, StoredRun]:
+    def get_latest_by_environment(self, environment_ids: Collection[int]) -> dict[int, StoredRun]:
         """Return the latest run of each of these environments that has one."""
         other_runs = RUNS.alias("other")
         latest_number = sa.select(sa.func.max(other_runs.c.number)).where(
             other_runs.c.environment == RUNS.c.environment
         )
         query = sa.select(RUNS).where(
-            RUNS.c.environment.in_(sorted(environments)), RUNS.c.number == latest_number.scalar_subquery()
+            RUNS.c.environment.in_(sorted(environment_ids)), RUNS.c.number == latest_number.scalar_subquery()
         )
         return {run.environment: run for run in self._fetch_runs(query)}
 
-    def count_failed_nodes(self, runs: Collection[str]) -> dict[str, int]:
+    def count_failed_nodes(self, run_ids: Collection[str]) -> dict[str, int]:
         """Return the number of failed nodes by run ID. Runs without failures are omitted."""
         query = (
             sa.select(RUN_NODES.c.run, sa.func.count().label("node_count"))
-            .where(RUN_NODES.c.run.in_(sorted(runs)), RUN_NODES.c.outcome == FAILED)
+            .where(RUN_NODES.c.run.in_(sorted(run_ids)), RUN_NODES.c.outcome == FAILED)
             .group_by(RUN_NODES.c.run)
         )
         return {row.run: row.node_count for row in self._fetch_rows(query)}
@@ -325,64 +337,64 @@ class RunStore:
         query = sa.select(RUNS.c.environment).distinct().order_by(RUNS.c.environment)
         return [row.environment for row in self._fetch_rows(query)]
 
-    def list_sources(self, environment: int) -> list[str]:
+    def list_sources(self, environment_id: int) -> list[str]:
         """Return the sources from which at least one node was synced, most recently used first."""
         query = (
             sa.select(RUNS.c.source)
-            .where(RUNS.c.environment == environment, RUNS.c.kind == "sync", _HAS_SYNCED_A_NODE)
+            .where(RUNS.c.environment == environment_id, RUNS.c.kind == "sync", _HAS_SYNCED_A_NODE)
             .group_by(RUNS.c.source)
             .order_by(sa.func.max(RUNS.c.number).desc())
         )
         return [row.source for row in self._fetch_rows(query)]
 
-    def get_last_sync_times(self, environment: int) -> dict[str, datetime]:
+    def get_last_sync_times(self, environment_id: int) -> dict[str, datetime]:
         """Return the start time of each node's last successful run, by node ID."""
         query = (
             sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.started).label("started"))
             .join(RUNS, RUNS.c.id == RUN_NODES.c.run)
-            .where(RUNS.c.environment == environment, RUN_NODES.c.outcome == DONE)
+            .where(RUNS.c.environment == environment_id, RUN_NODES.c.outcome == DONE)
             .group_by(RUN_NODES.c.node)
         )
         return {row.node: datetime.fromtimestamp(row.started, UTC) for row in self._fetch_rows(query)}
 
-    def get_node_outcomes(self, run: str) -> dict[str, str]:
+    def get_node_outcomes(self, run_id: str) -> dict[str, str]:
         """Return ``DONE`` or ``FAILED`` for each node that a run has processed, by node ID."""
-        query = sa.select(RUN_NODES.c.node, RUN_NODES.c.outcome).where(RUN_NODES.c.run == run)
+        query = sa.select(RUN_NODES.c.node, RUN_NODES.c.outcome).where(RUN_NODES.c.run == run_id)
         return {row.node: row.outcome for row in self._fetch_rows(query)}
 
-    def find_running(self, environment: int) -> StoredRun | None:
+    def find_running(self, environment_id: int) -> StoredRun | None:
         """Return the environment's active run, or None."""
-        query = sa.select(RUNS).where(RUNS.c.environment == environment, RUNS.c.outcome.is_(None))
+        query = sa.select(RUNS).where(RUNS.c.environment == environment_id, RUNS.c.outcome.is_(None))
         return next((run for run in self._fetch_runs(query) if run.outcome == RUNNING), None)
 
-    def find(self, name: str, environment: int | None = None) -> StoredRun:
+    def find(self, name: str, environment_id: int | None = None) -> StoredRun:
         """Return the run whose ID starts with ``name``, or the latest run for ``last``.
 
         Raises ``SettingsError`` unless exactly one run matches.
         """
         if name == "last":
-            runs = self.list_recent(environment, limit=1)
+            runs = self.list_recent(environment_id, limit=1)
         else:
             prefix = name if name.startswith("req-") else f"req-{name}"
             query = sa.select(RUNS).where(RUNS.c.id.startswith(prefix, autoescape=True)).limit(2)
             runs = self._fetch_runs(query)
         hint = "run `configdb-sync history list` to see the runs"
         if not runs:
-            scope = "" if environment is None else f" in environment {environment}"
+            scope = "" if environment_id is None else f" in environment {environment_id}"
             raise SettingsError(f"there is no run {name[:60]!r}{scope}", hint=hint)
         if len(runs) > 1:
             raise SettingsError(f"several runs start with {name[:60]!r}", hint=hint)
         return runs[0]
 
-    def list_nodes(self, run: str) -> list[RunNode]:
+    def list_nodes(self, run_id: str) -> list[RunNode]:
         """Return a run's result for each node that it has processed."""
-        query = sa.select(*(RUN_NODES.c[column.name] for column in fields(RunNode))).where(RUN_NODES.c.run == run)
+        query = sa.select(*(RUN_NODES.c[column.name] for column in fields(RunNode))).where(RUN_NODES.c.run == run_id)
         run_nodes = [RunNode(*row) for row in self._fetch_rows(query)]
-        return sorted(run_nodes, key=lambda node: natural_sort_key(node.node))
+        return sorted(run_nodes, key=lambda run_node: natural_sort_key(run_node.node))
 
-    def get_report(self, run: str) -> Mapping[str, Any] | None:
+    def get_report(self, run_id: str) -> Mapping[str, Any] | None:
         """Return a run's report in the formats ``json``, ``text`` and ``markdown``, or None if it has none."""
-        query = sa.select(RUN_REPORTS.c.body).where(RUN_REPORTS.c.run == run)
+        query = sa.select(RUN_REPORTS.c.body).where(RUN_REPORTS.c.run == run_id)
         body = self._database.read(lambda connection: connection.execute(query).scalar())
         return None if body is None else decompress_json(body)
 
@@ -390,11 +402,11 @@ class RunStore:
         return self._database.read(lambda connection: connection.execute(query).all())
 
     def _fetch_runs(self, query: sa.Select[Any]) -> list[StoredRun]:
-        def work(connection: Connection) -> list[StoredRun]:
+        def read_runs(connection: Connection) -> list[StoredRun]:
             lease_holders = self._list_lease_holders(connection)
             return [self._row_to_run(row, lease_holders) for row in connection.execute(query)]
 
-        return self._database.read(work)
+        return self._database.read(read_runs)
 
     def _list_lease_holders(self, connection: Connection) -> frozenset[str]:
         # An expiry time too far in the future was written under a different clock. A live run would have renewed it.

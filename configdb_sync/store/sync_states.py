@@ -40,37 +40,43 @@ class SourceState:
     details: str = ""
 
 
-def read_source_states(database: Database, run_store: RunStore, environment: int) -> dict[str, SourceState]:
+def read_source_states(database: Database, run_store: RunStore, environment_id: int) -> dict[str, SourceState]:
     """Return the state of every data source that has a record or an open problem.
 
     The state is BUILD while a run is active. It is ERROR if the last run died, or if the data source or a node that has
     it failed when last processed. Otherwise it is ACTIVE.
     """
-    active_run = run_store.find_running(environment)
-    _, documents, problems = database.read(lambda connection: _read_node_data(connection, environment))
-    nodes_by_source: dict[str, set[str]] = defaultdict(set)
-    for node in sorted({*documents, *problems}, key=natural_sort_key):
-        for name in (*documents.get(node, ()), *(problem.data_source for problem in problems.get(node, ()))):
-            if name is not None:
-                nodes_by_source[name].add(node)
+    active_run = run_store.find_running(environment_id)
+    _, documents, problems = database.read(
+        lambda connection: _read_fqdns_sources_and_problems(connection, environment_id)
+    )
+    node_ids_by_data_source: dict[str, set[str]] = defaultdict(set)
+    for node_id in sorted({*documents, *problems}, key=natural_sort_key):
+        for data_source in (
+            *documents.get(node_id, ()),
+            *(problem.data_source for problem in problems.get(node_id, ())),
+        ):
+            if data_source is not None:
+                node_ids_by_data_source[data_source].add(node_id)
     if active_run is not None:
         return dict.fromkeys(
-            sorted(nodes_by_source), SourceState(SyncState.BUILD, f"run {active_run.id} is in progress")
+            sorted(node_ids_by_data_source), SourceState(SyncState.BUILD, f"run {active_run.id} is in progress")
         )
-    latest_runs = run_store.list_recent(environment, limit=1)
+    latest_runs = run_store.list_recent(environment_id, limit=1)
     crash_message = f"run {latest_runs[0].id} died" if latest_runs and latest_runs[0].outcome == DIED else ""
     states = {}
-    for name in sorted(nodes_by_source):
-        lines = [crash_message] if crash_message else []
-        lines += [
-            f"node {node}: {problem.message}"
-            for node in sorted(problems, key=natural_sort_key)
-            for problem in problems[node]
-            if problem.data_source == name or (problem.data_source is None and node in nodes_by_source[name])
+    for data_source in sorted(node_ids_by_data_source):
+        problem_texts = [crash_message] if crash_message else []
+        problem_texts += [
+            f"node {node_id}: {problem.message}"
+            for node_id in sorted(problems, key=natural_sort_key)
+            for problem in problems[node_id]
+            if problem.data_source == data_source
+            or (problem.data_source is None and node_id in node_ids_by_data_source[data_source])
         ]
-        suffix = f" ... ({len(lines)})" if len(lines) > _MAX_PROBLEMS_LISTED else ""
-        details = sanitize_line("; ".join(lines[:_MAX_PROBLEMS_LISTED]) + suffix, _MAX_DETAILS_LENGTH)
-        states[name] = SourceState(SyncState.ERROR if lines else SyncState.ACTIVE, details)
+        suffix = f" ... ({len(problem_texts)})" if len(problem_texts) > _MAX_PROBLEMS_LISTED else ""
+        details = sanitize_line("; ".join(problem_texts[:_MAX_PROBLEMS_LISTED]) + suffix, _MAX_DETAILS_LENGTH)
+        states[data_source] = SourceState(SyncState.ERROR if problem_texts else SyncState.ACTIVE, details)
     return states
 
 
@@ -112,15 +118,15 @@ class MatrixRecords:
     runs: Sequence[tuple[StoredRun, Mapping[str, str]]]
 
 
-def read_matrix_version(database: Database, run_store: RunStore, environment: int) -> tuple[object, ...]:
+def read_matrix_version(database: Database, run_store: RunStore, environment_id: int) -> tuple[object, ...]:
     """Return a cheap value that changes whenever the environment's matrix may have changed.
 
     The matrix changes only through runs and the removal of nodes. So the value consists of the latest run, its
     progress, and the row counts of the underlying tables.
     """
-    latest_runs = run_store.list_recent(environment, limit=1)
+    latest_runs = run_store.list_recent(environment_id, limit=1)
     count_queries = [
-        sa.select(sa.func.count()).select_from(table).where(table.c.environment == environment)
+        sa.select(sa.func.count()).select_from(table).where(table.c.environment == environment_id)
         for table in (RECORDS, NODES, OPEN_PROBLEMS)
     ]
     latest_run_id = latest_runs[0].id if latest_runs else ""
@@ -130,45 +136,52 @@ def read_matrix_version(database: Database, run_store: RunStore, environment: in
 
 
 def read_matrix(
-    database: Database, run_store: RunStore, environment: int, data_sources: Collection[str], *, include_recorded: bool
+    database: Database,
+    run_store: RunStore,
+    environment_id: int,
+    data_sources: Collection[str],
+    *,
+    include_recorded: bool,
 ) -> SyncMatrix:
     """Return an environment's matrix for ``data_sources``, and with ``include_recorded`` for all that have records."""
-    fqdns, documents, problems = database.read(lambda connection: _read_node_data(connection, environment))
-    records = MatrixRecords(fqdns, documents, problems, _list_relevant_runs(run_store, environment, set(fqdns)))
-    return build_matrix(environment, records, data_sources, include_recorded=include_recorded)
+    fqdns, documents, problems = database.read(
+        lambda connection: _read_fqdns_sources_and_problems(connection, environment_id)
+    )
+    records = MatrixRecords(fqdns, documents, problems, _list_last_runs_of_nodes(run_store, environment_id, set(fqdns)))
+    return build_matrix(environment_id, records, data_sources, include_recorded=include_recorded)
 
 
 def build_matrix(
-    environment: int, records: MatrixRecords, data_sources: Collection[str] = (), *, include_recorded: bool = True
+    environment_id: int, records: MatrixRecords, data_sources: Collection[str] = (), *, include_recorded: bool = True
 ) -> SyncMatrix:
     """Build the matrix from an environment's records.
 
     A document is BUILD if an active run has not processed its node yet. It is ERROR if the document or its node failed
     when last processed, or if the latest run died before reaching the node. Otherwise it is ACTIVE.
     """
-    names = set(data_sources)
+    data_source_names = set(data_sources)
     if include_recorded:
-        names |= {name for documents in set(records.documents.values()) for name in documents}
-        names |= {
+        data_source_names |= {name for documents in set(records.documents.values()) for name in documents}
+        data_source_names |= {
             problem.data_source for problems in records.problems.values() for problem in problems if problem.data_source
         }
-    columns = tuple(sorted(names))
+    columns = tuple(sorted(data_source_names))
 
     @cache  # most nodes have the same states
     def compute_states(
         documents: tuple[str, ...], failed_sources: frozenset[str | None], node_state: SyncState | None
     ) -> _States:
-        node_sources = {*documents, *failed_sources}
+        node_data_sources = {*documents, *failed_sources}
         return tuple(
             node_state or (SyncState.ERROR if name in failed_sources else SyncState.ACTIVE)
-            if name in node_sources
+            if name in node_data_sources
             else None
             for name in columns
         )
 
-    rows = [_build_row(node, records, compute_states) for node in sorted(records.fqdns, key=natural_sort_key)]
+    rows = [_build_row(node_id, records, compute_states) for node_id in sorted(records.fqdns, key=natural_sort_key)]
     latest_run = next((run for run, _ in records.runs), None)
-    return SyncMatrix(environment, columns, tuple(rows), latest_run)
+    return SyncMatrix(environment_id, columns, tuple(rows), latest_run)
 
 
 _States = tuple[SyncState | None, ...]
@@ -176,17 +189,18 @@ _NO_FAILURES: frozenset[str | None] = frozenset()
 
 
 def _build_row(
-    node: str,
+    node_id: str,
     records: MatrixRecords,
     compute_states: Callable[[tuple[str, ...], frozenset[str | None], SyncState | None], _States],
 ) -> NodeRow:
-    documents, problems = records.documents.get(node, ()), tuple(records.problems.get(node, ()))
+    """Return a node's row. ``compute_states`` takes its data sources, the failed ones, and a state for all, or None."""
+    documents, problems = records.documents.get(node_id, ()), tuple(records.problems.get(node_id, ()))
     node_state = None
     if records.runs:
         latest_run, processed_nodes = records.runs[0]
-        if node not in processed_nodes and latest_run.outcome == RUNNING:
+        if node_id not in processed_nodes and latest_run.outcome == RUNNING:
             node_state = SyncState.BUILD
-        elif node not in processed_nodes and latest_run.outcome == DIED:
+        elif node_id not in processed_nodes and latest_run.outcome == DIED:
             node_state = SyncState.ERROR
             problems += (Problem(None, f"run {latest_run.id} died before it finished this node"),)
     failed_sources = frozenset(problem.data_source for problem in problems) if problems else _NO_FAILURES
@@ -194,47 +208,47 @@ def _build_row(
         node_state = SyncState.ERROR
     states = compute_states(documents, failed_sources, node_state)
     for run, outcomes in records.runs:
-        if node in outcomes:
-            has_failed = outcomes[node] == FAILED
-            return NodeRow(node, records.fqdns[node], states, run.id, run.started, has_failed, problems)
-    return NodeRow(node, records.fqdns[node], states, problems=problems)
+        if node_id in outcomes:
+            has_failed = outcomes[node_id] == FAILED
+            return NodeRow(node_id, records.fqdns[node_id], states, run.id, run.started, has_failed, problems)
+    return NodeRow(node_id, records.fqdns[node_id], states, problems=problems)
 
 
-def _read_node_data(
-    connection: Connection, environment: int
+def _read_fqdns_sources_and_problems(
+    connection: Connection, environment_id: int
 ) -> tuple[dict[str, str | None], dict[str, tuple[str, ...]], dict[str, list[Problem]]]:
     """Return three mappings by node ID: the FQDN, the names of the recorded data sources, and the open problems."""
-    documents: dict[str, list[str]] = defaultdict(list)
+    data_sources_by_node: dict[str, list[str]] = defaultdict(list)
     problems: dict[str, list[Problem]] = defaultdict(list)
     nodes_query = (
-        sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment).order_by(NODES.c.source)
+        sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment_id).order_by(NODES.c.source)
     )
     fqdns: dict[str, str | None] = {row.node: row.fqdn for row in connection.execute(nodes_query).all()}
     # Both columns are in the primary key, so no record body is read.
-    records_query = sa.select(RECORDS.c.node, RECORDS.c.data_source).where(RECORDS.c.environment == environment)
-    for node, name in connection.execute(records_query).all():
-        documents[node].append(name)
+    records_query = sa.select(RECORDS.c.node, RECORDS.c.data_source).where(RECORDS.c.environment == environment_id)
+    for node_id, data_source in connection.execute(records_query).all():
+        data_sources_by_node[node_id].append(data_source)
     problems_query = (
-        sa.select(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == environment).order_by(OPEN_PROBLEMS.c.number)
+        sa.select(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == environment_id).order_by(OPEN_PROBLEMS.c.number)
     )
     for row in connection.execute(problems_query).all():
         problems[row.node].append(Problem(row.data_source, row.message))
-    for node in (*documents, *problems):
-        fqdns.setdefault(node, None)
-    return fqdns, {node: tuple(data_sources) for node, data_sources in documents.items()}, problems
+    for node_id in (*data_sources_by_node, *problems):
+        fqdns.setdefault(node_id, None)
+    return fqdns, {node_id: tuple(data_sources) for node_id, data_sources in data_sources_by_node.items()}, problems
 
 
-def _list_relevant_runs(
-    run_store: RunStore, environment: int, nodes: set[str]
+def _list_last_runs_of_nodes(
+    run_store: RunStore, environment_id: int, node_ids: set[str]
 ) -> list[tuple[StoredRun, Mapping[str, str]]]:
-    """Return the latest run, plus the earlier runs that were the last to process one of ``nodes``."""
+    """Return the latest run, plus the earlier runs that were the last to process one of ``node_ids``."""
     runs: list[tuple[StoredRun, Mapping[str, str]]] = []
-    remaining_nodes = set(nodes)
-    for run in run_store.list_recent(environment, _MAX_RUNS_SEARCHED):
-        if runs and not remaining_nodes:
+    remaining_node_ids = set(node_ids)
+    for run in run_store.list_recent(environment_id, _MAX_RUNS_SEARCHED):
+        if runs and not remaining_node_ids:
             break
         outcomes = run_store.get_node_outcomes(run.id)
-        if not runs or not remaining_nodes.isdisjoint(outcomes):
+        if not runs or not remaining_node_ids.isdisjoint(outcomes):
             runs.append((run, outcomes))
-            remaining_nodes -= outcomes.keys()
+            remaining_node_ids -= outcomes.keys()
     return runs

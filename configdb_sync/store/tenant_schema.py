@@ -24,7 +24,7 @@ def build_status_type() -> TypeEngine[str]:
     return sa.Enum("active", "build", "error", name="resource_status", native_enum=True)
 
 
-def _build_state_columns() -> list[sa.Column[object]]:
+def _build_status_and_version_columns() -> list[sa.Column[object]]:
     return [
         sa.Column("status", build_status_type(), nullable=True),
         sa.Column("status_details", sa.String(4096), nullable=True),
@@ -41,7 +41,7 @@ def _build_count_columns() -> list[sa.Column[int]]:
     ]
 
 
-def _build_foreign_key(target: str) -> sa.ForeignKey:
+def _build_cascading_foreign_key(target: str) -> sa.ForeignKey:
     return sa.ForeignKey(target, ondelete="CASCADE")
 
 
@@ -53,7 +53,7 @@ TENANTS = sa.Table(
     sa.Column("metadata", sa.Text, nullable=False, server_default="{}"),
     sa.Column("updatable", sa.Boolean, nullable=False, server_default=sa.true()),
     *_build_count_columns(),
-    *_build_state_columns(),
+    *_build_status_and_version_columns(),
     sa.Column("deleted", sa.BigInteger, nullable=True),
     sa.Column("purge_after", sa.BigInteger, nullable=True),
     sa.CheckConstraint("length(id) BETWEEN 1 AND 255", name="id_length"),
@@ -65,11 +65,11 @@ HOLDINGS = sa.Table(
     "tenant_holdings",
     metadata,
     sa.Column("number", build_id_type(), primary_key=True),
-    sa.Column("tenant", build_id_type(), _build_foreign_key("tenants.number"), nullable=False),
+    sa.Column("tenant", build_id_type(), _build_cascading_foreign_key("tenants.number"), nullable=False),
     sa.Column("environment", sa.BigInteger, nullable=False),
     sa.Column("home", sa.Boolean, nullable=False, server_default=sa.false()),
     *_build_count_columns(),
-    *_build_state_columns(),
+    *_build_status_and_version_columns(),
     sa.UniqueConstraint("tenant", "environment"),
     sa.Index("ix_tenant_holdings_environment", "environment"),
     # The migration limits this index to rows with home set. Declaring that here would import both dialects in every
@@ -82,13 +82,13 @@ RESOURCES = sa.Table(
     "tenant_resources",
     metadata,
     sa.Column("number", build_id_type(), primary_key=True),
-    sa.Column("holding", build_id_type(), _build_foreign_key("tenant_holdings.number"), nullable=False),
+    sa.Column("holding", build_id_type(), _build_cascading_foreign_key("tenant_holdings.number"), nullable=False),
     sa.Column("environment", sa.BigInteger, nullable=False),
     sa.Column("name", build_code_point_text_type(), nullable=False),
     sa.Column("definition", sa.BigInteger, nullable=True),
     sa.Column("entered", sa.BigInteger, nullable=False),
     sa.Column("run", sa.Text, nullable=True),
-    *_build_state_columns(),
+    *_build_status_and_version_columns(),
     sa.UniqueConstraint("environment", "name"),
     sa.Index("ix_tenant_resources_holding_name", "holding", "name"),
     sqlite_autoincrement=True,
@@ -107,8 +107,10 @@ FORMER_HOMES = sa.Table(
 FORMER_HOLDERS = sa.Table(
     "tenant_former_holders",
     metadata,
-    sa.Column("tenant", build_id_type(), _build_foreign_key("tenants.number"), primary_key=True),
-    sa.Column("holding", build_id_type(), _build_foreign_key("tenant_holdings.number"), primary_key=True, index=True),
+    sa.Column("tenant", build_id_type(), _build_cascading_foreign_key("tenants.number"), primary_key=True),
+    sa.Column(
+        "holding", build_id_type(), _build_cascading_foreign_key("tenant_holdings.number"), primary_key=True, index=True
+    ),
     sa.Column("cutoff_version", sa.BigInteger, nullable=False),
     sa.Column("moved_at", sa.BigInteger, nullable=False),
 )

@@ -132,7 +132,12 @@ class VersionStore:
 
     def list_versions(self, key: DocumentKey) -> list[StoredVersion]:
         """Return the stored versions of a document, newest first. Raises ``StateError``."""
-        query = sa.select(VERSIONS).where(*_match_document(key)).order_by(VERSIONS.c.number.desc()).limit(self._keep)
+        query = (
+            sa.select(VERSIONS)
+            .where(*_build_document_filters(key))
+            .order_by(VERSIONS.c.number.desc())
+            .limit(self._keep)
+        )
         rows = self._get_database().read(lambda connection: connection.execute(query).all())
         return [
             StoredVersion(row.number, format_epoch_time(row.time), row.author, row.run, row.comment, row.digest)
@@ -144,7 +149,7 @@ class VersionStore:
         query = (
             sa.select(BLOBS.c.body)
             .join_from(VERSIONS, BLOBS, VERSIONS.c.content == BLOBS.c.address)
-            .where(*_match_document(key), VERSIONS.c.number == number)
+            .where(*_build_document_filters(key), VERSIONS.c.number == number)
         )
         body = self._get_database().read(lambda connection: connection.execute(query).scalar())
         return None if body is None else decompress_json(body)
@@ -170,11 +175,11 @@ class VersionStore:
         if connection.dialect.name == "postgresql":
             # Allow one writer at a time, as SQLite does: versions are numbered, and unreferenced blobs are deleted.
             connection.execute(sa.text("LOCK TABLE document_versions IN SHARE ROW EXCLUSIVE MODE"))
-        latest = connection.execute(_SELECT_LATEST_VERSION, vars(key)).first()
-        first_number = 1 if latest is None else latest.number + 1
+        latest_version = connection.execute(_SELECT_LATEST_VERSION, vars(key)).first()
+        first_number = 1 if latest_version is None else latest_version.number + 1
         now = read_shared_time(connection, self._clock)
         new_versions = [(after, authorship)]
-        if is_external_change(None if latest is None else latest.digest, before.digest):
+        if is_external_change(None if latest_version is None else latest_version.digest, before.digest):
             new_versions.insert(0, (before, {"comment": EXTERNAL_CHANGE_COMMENT}))
         for number, (content, metadata) in enumerate(new_versions, first_number):
             address = get_cipher(connection.dialect).derive_address(content.address)
@@ -183,7 +188,7 @@ class VersionStore:
             row = {"number": number, "time": now, "digest": content.digest, "content": address}
             connection.execute(sa.insert(VERSIONS), {**vars(key), **row, **metadata})
         if (last_expired_number := first_number + len(new_versions) - 1 - self._keep) > 0:
-            _prune(connection, key, last_expired_number)
+            _delete_old_versions(connection, key, last_expired_number)
 
 
 _SELECT_LATEST_VERSION = (
@@ -195,13 +200,13 @@ _SELECT_LATEST_VERSION = (
 _SELECT_BLOB = sa.select(BLOBS.c.address).where(BLOBS.c.address == sa.bindparam("address"))
 
 
-def _match_document(key: DocumentKey) -> list[sa.ColumnElement[bool]]:
+def _build_document_filters(key: DocumentKey) -> list[sa.ColumnElement[bool]]:
     return [VERSIONS.c[name] == value for name, value in asdict(key).items()]
 
 
-def _prune(connection: Connection, key: DocumentKey, last_number: int) -> None:
+def _delete_old_versions(connection: Connection, key: DocumentKey, last_number: int) -> None:
     """Delete the versions up to and including ``last_number``, and the blobs that only they referred to."""
-    is_expired = [*_match_document(key), VERSIONS.c.number <= last_number]
+    is_expired = [*_build_document_filters(key), VERSIONS.c.number <= last_number]
     addresses = set(connection.execute(sa.select(VERSIONS.c.content).where(*is_expired)).scalars())
     if addresses:
         connection.execute(sa.delete(VERSIONS).where(*is_expired))

@@ -119,7 +119,7 @@ class Run:
             expected_plan = pin_plan(plan, options.plan_digest, approved_changes)
         node_ids = list(self.nodes.list_ids())
         if self.journal is not None:
-            node_ids = self.journal.order_nodes(node_ids)
+            node_ids = self.journal.sort_by_last_sync(node_ids)
         context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes)
         planner = NodePlanner(context)
         progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
@@ -312,7 +312,7 @@ class RunSession:
         }
         failed_documents = {(node.plan.node, problem.data_source) for node in report.nodes for problem in node.problems}
         approvals.consume(environment, report.run_id, frozenset(changed_documents - failed_documents))
-        approvals.withhold(environment, report.run_id, report.unsafe_changes)
+        approvals.record_withheld(environment, report.run_id, report.unsafe_changes)
 
     def _resolve_findings(self, report: Report) -> None:
         """Close the findings of ``watch`` that this run has fixed."""

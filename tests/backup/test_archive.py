@@ -39,18 +39,18 @@ def write_archive(path: Path, members: list[tuple[tarfile.TarInfo, bytes]]) -> P
 
 
 def build_manifest(**fields: Any) -> bytes:
-    part = describe_content(MASK_KEY)
+    mask_key_entry = build_manifest_entry(MASK_KEY)
     content = {
         "format": 1,
         "version": "0.1.0",
         "created": "2026-11-30T00:00:00+00:00",
-        "parts": {"mask.key": {"size": part.size, "sha256": part.sha256}},
+        "parts": {"mask.key": {"size": mask_key_entry.size, "sha256": mask_key_entry.sha256}},
         "elsewhere": {},
     }
     return json.dumps(content | fields).encode()
 
 
-def describe_content(content: bytes) -> BackupFile:
+def build_manifest_entry(content: bytes) -> BackupFile:
     return BackupFile(len(content), hashlib.sha256(content).hexdigest())
 
 
@@ -58,9 +58,9 @@ def build_file_member(name: str, content: bytes = MASK_KEY) -> tuple[tarfile.Tar
     return tarfile.TarInfo(name), content
 
 
-def build_special_member(name: str, kind: bytes, target: str = "") -> tuple[tarfile.TarInfo, bytes]:
+def build_special_member(name: str, member_type: bytes, target: str = "") -> tuple[tarfile.TarInfo, bytes]:
     info = tarfile.TarInfo(name)
-    info.type, info.linkname = kind, target
+    info.type, info.linkname = member_type, target
     return info, b""
 
 
@@ -136,7 +136,7 @@ def test_invalid_archive_restores_nothing(case: str, tmp_path: Path, cli: Comman
 
 
 @pytest.mark.parametrize("kind", [tarfile.XHDTYPE, tarfile.XGLTYPE, tarfile.GNUTYPE_LONGNAME, tarfile.GNUTYPE_LONGLINK])
-def test_extended_headers_are_rejected_unread(kind: bytes, tmp_path: Path, cli: CommandLine) -> None:
+def test_extended_headers_are_rejected_without_being_read(kind: bytes, tmp_path: Path, cli: CommandLine) -> None:
     info = tarfile.TarInfo("x")
     info.type = kind
     info.size = 1 << 40  # tarfile would read this into memory
@@ -159,7 +159,7 @@ def test_valid_archive_is_restored(tmp_path: Path, cli: CommandLine) -> None:
 
 
 @pytest.mark.parametrize(
-    ("create", "expected"),
+    ("create_path", "expected_message"),
     [
         (lambda path: path.write_bytes(b"no archive"), "damaged"),
         (lambda path: path.write_bytes(gzip.compress(b"no tar at all" * 100)), "damaged"),
@@ -172,29 +172,31 @@ def test_valid_archive_is_restored(tmp_path: Path, cli: CommandLine) -> None:
     ],
 )
 def test_file_that_is_not_an_archive_is_rejected(
-    create: Callable[[Path], Any], expected: str, tmp_path: Path, cli: CommandLine
+    create_path: Callable[[Path], Any], expected_message: str, tmp_path: Path, cli: CommandLine
 ) -> None:
-    create(tmp_path / "a.tgz")
+    create_path(tmp_path / "a.tgz")
     if (tmp_path / "a.tgz").is_file():
         (tmp_path / "a.tgz").chmod(0o600)
     result = cli("admin", "restore", tmp_path / "a.tgz")
     assert result.code == ExitCode.USAGE
-    assert expected in result.err
+    assert expected_message in result.err
 
 
 @settings(max_examples=80, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(offset=st.integers(0, 10**6), byte=st.integers(0, 255), truncate=st.booleans())
 @example(offset=220, byte=12, truncate=False)  # near the checksum in gzip's trailer
-def test_corrupted_archive_is_rejected_or_intact(
+def test_corrupted_archive_is_rejected_or_unpacks_correctly(
     tmp_path_factory: Any, offset: int, byte: int, *, truncate: bool
 ) -> None:
     directory = tmp_path_factory.mktemp("broken")
-    raw = bytearray(
+    archive_bytes = bytearray(
         write_archive(directory / "a.tgz", [build_file_member(*MANIFEST), build_file_member("mask.key")]).read_bytes()
     )
-    offset %= len(raw)
-    raw = raw[:offset] if truncate else raw[:offset] + bytes([byte]) + raw[offset + 1 :]
-    (directory / "a.tgz").write_bytes(raw)
+    offset %= len(archive_bytes)
+    archive_bytes = (
+        archive_bytes[:offset] if truncate else archive_bytes[:offset] + bytes([byte]) + archive_bytes[offset + 1 :]
+    )
+    (directory / "a.tgz").write_bytes(archive_bytes)
     (directory / "out").mkdir()
     try:
         archive.unpack(directory / "a.tgz", directory / "out")
@@ -232,7 +234,7 @@ def test_snapshot_is_consistent_across_databases(tmp_path: Path) -> None:
             connection.commit()
     stop = threading.Event()
 
-    def write() -> None:
+    def increment_until_stopped() -> None:
         with closing(sqlite3.connect(paths[0])) as first, closing(sqlite3.connect(paths[1])) as second:
             number = 0
             while not stop.is_set():
@@ -241,7 +243,7 @@ def test_snapshot_is_consistent_across_databases(tmp_path: Path) -> None:
                     connection.execute("UPDATE t SET n = ?", (number,))
                     connection.commit()
 
-    writer = threading.Thread(target=write)
+    writer = threading.Thread(target=increment_until_stopped)
     writer.start()
     try:
         snapshots = []

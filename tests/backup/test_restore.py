@@ -45,12 +45,12 @@ def test_move_to_new_master_keeps_overrides_and_writes_nothing(
 ) -> None:
     """U18: a raw override of one node, and a rule for all nodes, including those that are added later."""
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2", "3")
-    sync = ("sync", "--env", 5, "--from", nodes_dir)
+    sync_arguments = ("sync", "--env", 5, "--from", nodes_dir)
     original = snapshot_contents(nodes_dir)
-    run_ok(cli, *sync)
+    run_ok(cli, *sync_arguments)
     override_nova_debug(cli)
     run_ok(cli, "override", "set", "use_syslog=false", "--env", 5, "--all", "--reason", "ticket 4711")
-    run_ok(cli, *sync)
+    run_ok(cli, *sync_arguments)
     run_ok(cli, "tenant", "create", "blue")
     archive = tmp_path / "a.tgz"
     run_ok(cli, "admin", "backup", archive)
@@ -64,47 +64,49 @@ def test_move_to_new_master_keeps_overrides_and_writes_nothing(
         assert run_ok(new_master, *command, "--env", 5) == run_ok(cli, *command, "--env", 5)
     assert "ticket 4711" in run_ok(new_master, "override", "list", "--env", 5)
     assert "blue" in run_ok(new_master, "tenant", "list")
-    assert "0 documents uploaded, 0 files written" in run_ok(new_master, *sync, "--stage", "main")
+    assert "0 documents uploaded, 0 files written" in run_ok(new_master, *sync_arguments, "--stage", "main")
     assert new_master.pop_writes() == []
     assert snapshot_contents(nodes_dir) == with_overrides
     # A node added later gets the rule too. Removing the overrides restores every file byte for byte.
     create_node_trees(tmp_path / "late", "4")
     (tmp_path / "late/node-4").rename(nodes_dir / "node-4")
-    run_ok(new_master, *sync)
+    run_ok(new_master, *sync_arguments)
     assert b"use_syslog: false" in (nodes_dir / "node-4/etc/hiera/globals.yaml").read_bytes()
     run_ok(new_master, "override", "unset", "use_syslog", "--env", 5, "--all")
     run_ok(new_master, "config", "rm-override", *NODE_2_KEY, "nova.debug")
-    run_ok(new_master, *sync)
+    run_ok(new_master, *sync_arguments)
     assert {path: content for path, content in snapshot_contents(nodes_dir).items() if "node-4" not in path} == original
 
 
-@pytest.mark.parametrize("point", ["run-started", "after-upload", "after-record", "after-write", "node-done"])
-def test_backup_of_interrupted_run_can_be_resumed(
-    cli: CommandLine, new_master: CommandLine, tmp_path: Path, point: str
+@pytest.mark.parametrize("failpoint", ["run-started", "after-upload", "after-record", "after-write", "node-done"])
+def test_run_killed_before_backup_can_be_finished_after_restore(
+    cli: CommandLine, new_master: CommandLine, tmp_path: Path, failpoint: str
 ) -> None:
     """The run is killed before the backup. The old master then finishes it, so the nodes are ahead of the backup."""
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
-    sync = ("sync", "--env", 5, "--from", nodes_dir)
-    if point not in {"run-started", "after-upload"}:
-        run_ok(cli, *sync)
+    sync_arguments = ("sync", "--env", 5, "--from", nodes_dir)
+    if failpoint not in {"run-started", "after-upload"}:
+        run_ok(cli, *sync_arguments)
         override_nova_debug(cli)
         run_ok(cli, "override", "set", "use_syslog=false", "--env", 5, "--all")
-    assert processes.wait_for_child(processes.fork(lambda: cli(*sync), point)), "the run was not killed"
+    assert processes.wait_for_child(processes.fork(lambda: cli(*sync_arguments), failpoint)), "the run was not killed"
     run_ok(cli, "admin", "backup", tmp_path / "a.tgz")
-    run_ok(cli, *sync)
+    run_ok(cli, *sync_arguments)
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
-    run_ok(new_master, *sync)
+    run_ok(new_master, *sync_arguments)
     assert run_ok(new_master, "override", "list", "--env", 5) == run_ok(cli, "override", "list", "--env", 5)
     new_master.pop_writes()
-    run_ok(new_master, *sync)
+    run_ok(new_master, *sync_arguments)
     assert new_master.pop_writes() == []
 
 
-def test_backups_during_a_run_are_usable(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_backups_taken_during_a_run_can_be_restored(
+    cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     nodes_dir = create_node_trees(tmp_path / "trees", *map(str, range(1, 13)))
     before = snapshot_contents(nodes_dir)
-    sync = ("sync", "--env", 5, "--from", nodes_dir)
-    process = processes.start(cli.state, *sync)
+    sync_arguments = ("sync", "--env", 5, "--from", nodes_dir)
+    process = processes.start(cli.state, *sync_arguments)
     archives: list[Path] = []
     while process.poll() is None or not archives:
         archive = tmp_path / f"{len(archives)}.tgz"
@@ -115,7 +117,7 @@ def test_backups_during_a_run_are_usable(cli: CommandLine, tmp_path: Path, monke
     for archive in {archives[0], archives[len(archives) // 2], archives[-1]}:
         new_master = create_command_line(tmp_path / f"{archive.stem}-state", monkeypatch)
         run_ok(new_master, "admin", "restore", archive)
-        run_ok(new_master, *sync)
+        run_ok(new_master, *sync_arguments)
         assert snapshot_contents(nodes_dir) == before
 
 
@@ -124,24 +126,24 @@ def test_override_set_after_backup_does_not_become_the_nodes_value(
 ) -> None:
     """U18: the restored records do not know these overrides, so they look like the node's changes."""
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
-    sync = ("sync", "--env", 5, "--from", nodes_dir)
-    run_ok(cli, *sync)
+    sync_arguments = ("sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, *sync_arguments)
     file = nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml"
     original = yaml.safe_load(file.read_text())
     run_ok(cli, "admin", "backup", tmp_path / "a.tgz")
     override_nova_debug(cli)
     node_1_key = ("--env", 5, "-r", "override/common", "--level", "nodes=1", "--key", "x")
     run_ok(cli, "config", "override", *SKIP_TYPO_CHECKS, *node_1_key, "--value", "1", "--type", "int")
-    run_ok(cli, *sync)
+    run_ok(cli, *sync_arguments)
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
     for _ in range(2):
-        result = new_master(*sync)
+        result = new_master(*sync_arguments)
         assert result.code == ExitCode.PARTIAL
         assert "'nova'" in result.out
         assert "'x'" in result.out
         assert run_ok(new_master, "config", "get", *NODE_2_KEY, "nova.debug") == "false\n"
     # The operator resolves the conflict in favor of ConfigDB.
-    result = new_master(*sync, "--accept-configdb", "--node", 2)
+    result = new_master(*sync_arguments, "--accept-configdb", "--node", 2)
     assert result.code == ExitCode.OK, result.out
     assert yaml.safe_load(file.read_text()) == original
 
@@ -151,32 +153,34 @@ def test_a_rule_set_after_the_backup_does_not_become_the_nodes_value(
 ) -> None:
     """U18: the restored state has the older rule, while the node's file has both."""
     nodes_dir = create_node_trees(tmp_path / "trees", "2")
-    sync = ("sync", "--env", 5, "--from", nodes_dir)
-    run_ok(cli, *sync)
+    sync_arguments = ("sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, *sync_arguments)
     run_ok(cli, "override", "set", "use_syslog=false", "--env", 5, "--all")
-    run_ok(cli, *sync)
+    run_ok(cli, *sync_arguments)
     run_ok(cli, "admin", "backup", tmp_path / "a.tgz")
     run_ok(cli, "override", "set", "nova.debug=true", "--env", 5, "--all")
-    run_ok(cli, *sync)
+    run_ok(cli, *sync_arguments)
 
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
-    assert new_master(*sync).code == ExitCode.PARTIAL
+    assert new_master(*sync_arguments).code == ExitCode.PARTIAL
     assert run_ok(new_master, "config", "get", *NODE_2_KEY, "nova.debug") == "false\n"
-    run_ok(new_master, *sync, "--accept-configdb")
+    run_ok(new_master, *sync_arguments, "--accept-configdb")
     assert yaml.safe_load((nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml").read_text())["nova"]["debug"] is False
     assert yaml.safe_load((nodes_dir / "node-2/etc/hiera/globals.yaml").read_text())["use_syslog"] is False
 
 
-def test_unchanged_node_is_trusted_after_one_sync(cli: CommandLine, new_master: CommandLine, tmp_path: Path) -> None:
+def test_node_edits_are_uploaded_again_after_the_first_sync_on_a_restored_master(
+    cli: CommandLine, new_master: CommandLine, tmp_path: Path
+) -> None:
     nodes_dir = create_node_trees(tmp_path / "trees", "1")
-    sync = ("sync", "--env", 5, "--from", nodes_dir)
-    run_ok(cli, *sync)
+    sync_arguments = ("sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, *sync_arguments)
     run_ok(cli, "admin", "backup", tmp_path / "a.tgz")
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
-    run_ok(new_master, *sync)
+    run_ok(new_master, *sync_arguments)
     file = nodes_dir / "node-1/etc/fuel/cluster/5/astute.yaml"
     file.write_text(file.read_text().replace("workers: 4", "workers: 5"))
-    assert "1 document uploaded" in run_ok(new_master, *sync, "--stage", "main")
+    assert "1 document uploaded" in run_ok(new_master, *sync_arguments, "--stage", "main")
 
 
 def test_restore_over_existing_state_requires_replace(cli: CommandLine, tmp_path: Path) -> None:
@@ -203,20 +207,20 @@ def test_running_server_survives_backup_and_restore(cli: CommandLine, tmp_path: 
         headers = {"X-Auth-Token": (cli.state / "configdb.token").read_text()}
         create_sample_environment(url, headers)
 
-        def put(value: int) -> None:
+        def put_value(value: int) -> None:
             response = requests.put(f"{url}{NODE}/values", json={"a": value}, headers=headers, timeout=20)
             assert response.status_code == 204
 
-        def read() -> int:
+        def read_value() -> int:
             return int(requests.get(f"{url}{NODE}/values", headers=headers, timeout=20).json()["a"])
 
-        put(1)
+        put_value(1)
         run_ok(cli, "admin", "backup", tmp_path / "a.tgz")
-        put(2)
+        put_value(2)
         run_ok(cli, "admin", "restore", "--replace", tmp_path / "a.tgz")
-        assert read() == 1
-        put(3)
-        assert read() == 3
+        assert read_value() == 1
+        put_value(3)
+        assert read_value() == 3
 
 
 def test_backup_of_empty_state_fails(cli: CommandLine, tmp_path: Path) -> None:

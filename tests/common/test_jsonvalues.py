@@ -43,7 +43,7 @@ def test_dumps_and_loads_round_trip(value: Any) -> None:
 
 
 @given(VALUES, VALUES)
-def test_digests_agree_with_equality(first: Any, second: Any) -> None:
+def test_digests_are_equal_exactly_when_values_are_equal(first: Any, second: Any) -> None:
     assert (hash_value(first) == hash_value(second)) == is_json_equal(first, second)
 
 
@@ -72,13 +72,13 @@ def test_bytes_are_utf8_with_or_without_bom() -> None:
         loads(b'{"a": "\xe4"}')
 
 
-def test_depth_is_bounded() -> None:
-    def nest(depth: int) -> str:
+def test_nesting_beyond_max_depth_is_rejected() -> None:
+    def build_nested_arrays(depth: int) -> str:
         return "[" * depth + "]" * depth
 
-    loads(nest(MAX_DEPTH))
+    loads(build_nested_arrays(MAX_DEPTH))
     with pytest.raises(ValueError, match="deep"):
-        loads(nest(MAX_DEPTH + 2))
+        loads(build_nested_arrays(MAX_DEPTH + 2))
 
 
 def test_big_integers_are_exact() -> None:
@@ -117,7 +117,7 @@ def test_iter_members_agrees_with_loads(
     assert str(try_iter_members(corrupt_text)) == str(try_loads(corrupt_text))
 
 
-def read_series(texts: list[str]) -> list[str]:
+def parse_with_one_reader(texts: list[str]) -> list[str]:
     """Parse the texts with one ``ObjectReader``, and return each result as a string."""
     reader = ObjectReader()
     return [str(try_reader_loads(reader, text)) for text in texts]
@@ -134,7 +134,7 @@ def try_reader_loads(reader: ObjectReader, text: str) -> Any:
 @given(st.lists(st.dictionaries(st.sampled_from("abc"), VALUES, max_size=3), max_size=5), st.sampled_from([None, 1]))
 def test_object_reader_agrees_with_loads(documents: list[dict[str, Any]], indent: int | None) -> None:
     texts = [json.dumps(document, indent=indent) for document in documents]
-    assert read_series(texts) == [str(loads(text)) for text in texts]
+    assert parse_with_one_reader(texts) == [str(loads(text)) for text in texts]
 
 
 @pytest.mark.parametrize(
@@ -142,7 +142,7 @@ def test_object_reader_agrees_with_loads(documents: list[dict[str, Any]], indent
     ['{"a":12}', '{"a":1.0}', '{"a":1', '{"a":1]', '{"a":1,}', '{"a":1 , "b":1}', '{"a":1}x', '{"a":1,"a":2}', "1"],
 )
 def test_object_reader_does_not_mistake_a_prefix_for_a_cached_value(text: str) -> None:
-    _, result_after_caching = read_series(['{"a":1}', text])
+    _, result_after_caching = parse_with_one_reader(['{"a":1}', text])
     assert result_after_caching == str(try_loads(text))
 
 

@@ -61,7 +61,7 @@ def test_texts_that_look_like_secrets_are_masked_under_any_name(text: str) -> No
     assert str(MASKER.mask(("url",), text)).startswith("<masked ")
 
 
-def test_placeholder_depends_on_the_value_and_the_key() -> None:
+def test_placeholder_depends_on_the_value_and_the_masking_key() -> None:
     placeholder = MASKER.mask(("password",), "same")
     assert placeholder == MASKER.mask(("other_password",), "same")
     assert placeholder != MASKER.mask(("password",), "other")

@@ -77,7 +77,7 @@ def test_excerpt_does_not_reveal_secrets(path: tuple[str, ...], before: Any, aft
     assert before_text != after_text
 
 
-def test_hidden_items_are_not_serialized() -> None:
+def test_items_outside_the_excerpt_are_not_serialized() -> None:
     not_json = object()
     items = [*HOSTS, not_json, *HOSTS]
     assert all(format_difference(PATH, [*items, 1, *items], [*items, 2, *items], MASKER))

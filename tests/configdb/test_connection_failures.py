@@ -244,7 +244,7 @@ FAILURE_CASES = {
     "missing CA file": FailureCase(
         environ_for_region("private", OS_CACERT="/nowhere/ca.pem"),
         ExitCode.USAGE,
-        r"OS_CACERT is /nowhere/ca\.pem, which is not a file",
+        r"'OS_CACERT' points to /nowhere/ca\.pem, which is not a file",
     ),
 }
 

@@ -48,13 +48,13 @@ def test_nodes_are_found_without_a_usable_index(cloud: Cloud, index: Document) -
     assert env.nodes.list() == nodes
 
 
-def test_partial_sync_updates_one_entry_and_keeps_the_others(cloud: Cloud) -> None:
+def test_syncing_one_node_updates_it_in_the_index_and_keeps_the_others(cloud: Cloud) -> None:
     cloud.rewrite(2, user_node_name="Renamed")
     cloud.sync(node=2)
     assert [node.name for node in cloud.env.nodes.list()] == ["Renamed", "Server 10"]
 
 
-def test_node_that_inherits_a_level_replaces_its_previous_owner(cloud: Cloud) -> None:
+def test_new_node_with_the_same_fqdn_replaces_the_old_one_in_the_index(cloud: Cloud) -> None:
     cloud.remove_node(2)
     cloud.add_node(7, fqdn="node-2.example.com")
     cloud.sync()

@@ -18,7 +18,7 @@ PATHS = st.lists(SEGMENTS, min_size=1, max_size=4).map(tuple)
 
 
 @given(PATHS, st.text())
-def test_formatted_key_parses_back(path: KeyPath, value: str) -> None:
+def test_formatted_key_parses_to_the_same_path(path: KeyPath, value: str) -> None:
     assert keys.parse_key(format_key(path)) == keys.parse_key(path) == path
     assert keys.parse_assignment(f"{format_key(path)}={value}") == (path, value)
 

@@ -15,7 +15,7 @@ INVENTORY = Inventory(Addresses(5, (("rack", "%{rack}"), ("nodes", "n-%{uid}")))
 
 
 @pytest.mark.parametrize("name", ["2", "node-2", "KVM.example.com", "kvm", "big box", "n-2"])
-def test_every_name_resolves_and_an_id_wins(name: str) -> None:
+def test_every_alias_resolves_and_ids_take_precedence_over_names(name: str) -> None:
     """The controller is named "2" in the Fuel UI, but "2" is also the compute node's ID."""
     assert INVENTORY.resolve(name) == COMPUTE
     assert INVENTORY.resolve_levels((("nodes", name),)) == COMPUTE.levels
@@ -46,7 +46,7 @@ def test_selection_is_the_union_of_names_and_roles() -> None:
     assert INVENTORY.select(roles=["controller"]) == INVENTORY.select(roles=["primary-controller"]) == [CONTROLLER]
 
 
-def test_outer_levels_are_checked_and_never_guessed() -> None:
+def test_wrong_outer_level_is_rejected_and_new_node_requires_all_levels() -> None:
     with pytest.raises(SettingsError, match="rack=b"):
         INVENTORY.resolve_levels((("rack", "a"), ("nodes", "2")))
     with pytest.raises(SettingsError, match="each level"):

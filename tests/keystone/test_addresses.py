@@ -51,5 +51,5 @@ def test_reported_url_is_trusted_only_on_same_server_or_tls_upgrade(
 
 
 @given(st.text())
-def test_reported_url_never_leaves_tls_or_the_host(reported: str) -> None:
+def test_reported_url_cannot_change_the_scheme_or_host_of_an_https_url(reported: str) -> None:
     assert choose_version_url(PROXY_URL, reported, (3, 6)).startswith("https://master:8443/keystone/")

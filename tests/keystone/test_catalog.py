@@ -42,15 +42,15 @@ class FakeKeystone:
     """Issues the tokens CANARY-1, CANARY-2 and so on."""
 
     def __init__(self, mock_http: responses.RequestsMock, endpoint: str | None = CONFIGDB) -> None:
-        self.issued = 0
+        self.token_count = 0
         self.endpoint = endpoint
         self.lock = threading.Lock()
         mock_http.get(KEYSTONE, json=DISCOVERY)
-        mock_http.add_callback(responses.POST, f"{KEYSTONE}/auth/tokens", self.issue)
+        mock_http.add_callback(responses.POST, f"{KEYSTONE}/auth/tokens", self.issue_token)
 
-    def issue(self, _: object) -> tuple[int, dict[str, str], str]:
+    def issue_token(self, _: object) -> tuple[int, dict[str, str], str]:
         with self.lock:
-            self.issued += 1
+            self.token_count += 1
             locations = [("public", "RegionOne", ""), ("internal", "RegionTwo", "/internal")]
             endpoints = [
                 {
@@ -71,7 +71,7 @@ class FakeKeystone:
                 "expires_at": "2099-01-01T00:00:00.000000Z",
                 "catalog": [{"id": "s", "type": "config", "name": "tuning-box", "endpoints": endpoints}],
             }
-            return 201, {"X-Subject-Token": f"CANARY-{self.issued}"}, json.dumps({"token": token})
+            return 201, {"X-Subject-Token": f"CANARY-{self.token_count}"}, json.dumps({"token": token})
 
 
 @pytest.fixture
@@ -110,13 +110,13 @@ def serve_catalog(mock_http: responses.RequestsMock, *services: list[Endpoint]) 
     ]
     keystone = FakeKeystone(mock_http)
 
-    def issue(request: object) -> tuple[int, dict[str, str], str]:
-        status, headers, body = keystone.issue(request)
+    def issue_token(request: object) -> tuple[int, dict[str, str], str]:
+        status, headers, body = keystone.issue_token(request)
         payload = json.loads(body)
         payload["token"]["catalog"] = catalog
         return status, headers, json.dumps(payload)
 
-    mock_http.replace(responses.CallbackResponse(responses.POST, f"{KEYSTONE}/auth/tokens", callback=issue))
+    mock_http.replace(responses.CallbackResponse(responses.POST, f"{KEYSTONE}/auth/tokens", callback=issue_token))
 
 
 FIRST_URL, SECOND_URL = "http://one.example/config", "http://other.example/config"
@@ -186,11 +186,11 @@ def test_rejected_token_is_renewed_once(mock_http: responses.RequestsMock) -> No
     with connect("catalog", environ=ENVIRON, timing=fake_timing()) as client:
         assert client.list_components() == []
         assert client.list_components() == []
-        assert keystone.issued == 2
+        assert keystone.token_count == 2
         mock_http.add_callback(responses.GET, f"{CONFIGDB}/environments/5", lambda _: (401, {}, "{}"))
         with pytest.raises(AccessError) as caught:
             client.get_environment(5)
-        assert keystone.issued == 3
+        assert keystone.token_count == 3
         assert "CANARY" not in str(caught.value)
 
 
@@ -210,7 +210,7 @@ def test_login_status_codes_map_to_error_types(mock_http: responses.RequestsMock
 
 
 @pytest.mark.parametrize("url", ["http://127.0.0.1:1/v3", "http://127.0.0.1:1"])
-def test_unreachable_keystone(url: str) -> None:
+def test_unreachable_keystone_raises_unavailable_error(url: str) -> None:
     """Without a version in the URL, the failure happens during version discovery."""
     with pytest.raises(UnavailableError, match=f"{url} cannot be reached"):
         connect("catalog", environ={**ENVIRON, "OS_AUTH_URL": url})
@@ -228,12 +228,12 @@ def slow_server_url() -> Iterator[str]:
     """The URL of a server that sends its response one byte at a time, forever."""
     stop = threading.Event()
 
-    def drip(environ: object, start_response: object) -> Iterator[bytes]:
+    def send_spaces_forever(environ: object, start_response: object) -> Iterator[bytes]:
         start_response("200 OK", [("Content-Type", "application/json")])  # type: ignore[operator]
         while not stop.wait(0.05):
             yield b" "
 
-    server = make_server("127.0.0.1", 0, drip, threaded=True)
+    server = make_server("127.0.0.1", 0, send_spaces_forever, threaded=True)
     server.log = lambda *_: None  # type: ignore[method-assign]
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
     thread.start()

@@ -28,7 +28,7 @@ def environ(tmp_path: Path) -> dict[str, str]:
     return {"OS_CLIENT_CONFIG_FILE": str(tmp_path / "clouds.yaml")}
 
 
-def test_login_from_variables() -> None:
+def test_login_is_read_from_os_variables() -> None:
     cloud = clouds.read(
         {
             "OS_AUTH_URL": "http://k/v3",
@@ -72,7 +72,7 @@ def test_invalid_configuration_is_reported(environ: dict[str, str], tmp_path: Pa
         clouds.read({})
     with pytest.raises(SettingsError, match=r"no cloud 'other' .*fuel, bare, open"):
         clouds.read({**environ, "OS_CLOUD": "other"})
-    with pytest.raises(SettingsError, match="auth of cloud bare is not a mapping"):
+    with pytest.raises(SettingsError, match="'auth' section of cloud 'bare' is not a mapping"):
         clouds.read({**environ, "OS_CLOUD": "bare"})
     (tmp_path / "clouds.yaml").write_text("clouds: [CANARY")
     with pytest.raises(SettingsError, match=r"clouds\.yaml cannot be read") as caught:

@@ -31,7 +31,7 @@ def resolve_login(root: Path, environ: dict[str, str], nailgun: str | None = Non
     ("host", "domain"),
     [("10.20.0.2", FUEL), ("Fuel.domain.tld", FUEL), ("fuel", FUEL), ("localhost", FUEL), ("172.16.0.3", DEFAULT)],
 )
-def test_only_the_masters_keystone_defaults_to_fuel(tmp_path: Path, host: str, domain: Domain) -> None:
+def test_domain_defaults_to_fuel_only_for_the_masters_keystone(tmp_path: Path, host: str, domain: Domain) -> None:
     environ = {"OS_AUTH_URL": f"http://{host}:5000"}
     assert clouds.read(resolve_login(tmp_path, environ)).user_domain == DEFAULT
     write_master_config(tmp_path)
@@ -39,13 +39,13 @@ def test_only_the_masters_keystone_defaults_to_fuel(tmp_path: Path, host: str, d
     assert (cloud.user_domain, cloud.project_domain) == (domain, domain)
 
 
-def test_nailguns_host_counts_as_the_master(tmp_path: Path) -> None:
+def test_keystone_on_the_nailgun_host_defaults_to_the_fuel_domain(tmp_path: Path) -> None:
     login = resolve_login(tmp_path, {"OS_AUTH_URL": "http://master:5000"}, "https://master:8443")
     assert clouds.read(login).user_domain == FUEL
 
 
 @pytest.mark.parametrize("option", [None, "user_domain_name", "project_domain_name", "default_domain_name"])
-def test_a_domain_in_clouds_yaml_wins(tmp_path: Path, option: str | None) -> None:
+def test_domain_in_clouds_yaml_overrides_the_fuel_default(tmp_path: Path, option: str | None) -> None:
     write_master_config(tmp_path)
     auth = {"auth_url": "http://10.20.0.2:5000"} | ({option: "ldap"} if option else {})
     write_yaml(tmp_path / "clouds.yaml", {"clouds": {"master": {"auth": auth}}})
@@ -55,12 +55,14 @@ def test_a_domain_in_clouds_yaml_wins(tmp_path: Path, option: str | None) -> Non
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")  # keystonemiddleware's dependencies warn on import
-@pytest.mark.parametrize("extra", [{}, {"OS_AUTH_TYPE": "v3password"}, {"OS_USER_DOMAIN_NAME": "fuel"}], ids=str)
+@pytest.mark.parametrize(
+    "extra_variables", [{}, {"OS_AUTH_TYPE": "v3password"}, {"OS_USER_DOMAIN_NAME": "fuel"}], ids=str
+)
 def test_commands_services_and_status_page_can_log_in_on_a_master(
-    keystone: Keystone, tmp_path: Path, extra: dict[str, str]
+    keystone: Keystone, tmp_path: Path, extra_variables: dict[str, str]
 ) -> None:
     write_master_config(tmp_path)
-    login = resolve_login(tmp_path, keystone.create_master_login() | extra)
+    login = resolve_login(tmp_path, keystone.create_master_login() | extra_variables)
     cloud = clouds.read(login)
     access = KeystoneAccess(cloud, "admin", SystemClock(), name="test-domains")
     assert access.authenticate({"HTTP_X_AUTH_TOKEN": log_in(login)}).admin
@@ -69,13 +71,15 @@ def test_commands_services_and_status_page_can_log_in_on_a_master(
 
 
 @pytest.mark.parametrize(
-    ("extra", "expected"),
+    ("extra_variables", "expected"),
     [
         ({}, "user admin in the domain with ID 'default'"),
         ({"OS_DEFAULT_DOMAIN_NAME": "ldap"}, "user admin in domain 'ldap'"),
         ({"OS_USER_DOMAIN_NAME": "fuel", "OS_PROJECT_DOMAIN_NAME": "ldap"}, "project admin in domain 'ldap'"),
     ],
 )
-def test_a_refused_login_names_the_domain(keystone: Keystone, extra: dict[str, str], expected: str) -> None:
+def test_error_for_a_refused_login_names_the_domain(
+    keystone: Keystone, extra_variables: dict[str, str], expected: str
+) -> None:
     with pytest.raises(AccessError, match=expected):
-        read_login(keystone.create_master_login() | extra, limits=TransferLimits()).get_token()
+        read_login(keystone.create_master_login() | extra_variables, limits=TransferLimits()).get_token()

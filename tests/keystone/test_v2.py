@@ -26,7 +26,7 @@ V2 = {**LOGIN, "OS_AUTH_URL": f"{ROOT}/v2.0"}
 UNVERSIONED = {**LOGIN, "OS_AUTH_URL": ROOT}
 
 
-def describe_version(number: str) -> dict[str, Any]:
+def build_version_document(number: str) -> dict[str, Any]:
     return {"id": f"v{number}", "status": "stable", "links": [{"rel": "self", "href": f"{ROOT}/v{number}/"}]}
 
 
@@ -37,32 +37,32 @@ class FakeKeystoneV2:
         self, mock_http: responses.RequestsMock, *, token_lifetime: float = 3600, versions: tuple[str, ...] = ("2.0",)
     ) -> None:
         self.token_lifetime = token_lifetime
-        self.bodies: list[dict[str, Any]] = []
+        self.login_bodies: list[dict[str, Any]] = []
         self.services = [("config", "RegionOne", CONFIGDB), ("config", "RegionTwo", f"{CONFIGDB}/two")]
-        version_list = {"versions": {"values": [describe_version(number) for number in versions]}}
+        version_list = {"versions": {"values": [build_version_document(number) for number in versions]}}
         for root in (ROOT, f"{ROOT}/"):
             mock_http.get(root, json=version_list, status=300)
         for number in versions:
             for url in (f"{ROOT}/v{number}", f"{ROOT}/v{number}/"):
-                mock_http.get(url, json={"version": describe_version(number)})
-        mock_http.add_callback(responses.POST, f"{ROOT}/v2.0/tokens", self.issue)
+                mock_http.get(url, json={"version": build_version_document(number)})
+        mock_http.add_callback(responses.POST, f"{ROOT}/v2.0/tokens", self.issue_token)
 
-    def issue(self, request: Any) -> tuple[int, dict[str, str], str]:
-        self.bodies.append(json.loads(request.body))
+    def issue_token(self, request: Any) -> tuple[int, dict[str, str], str]:
+        self.login_bodies.append(json.loads(request.body))
         expires_at = datetime.now(UTC) + timedelta(seconds=self.token_lifetime)
         token = {
-            "id": f"CANARY-{len(self.bodies)}",
+            "id": f"CANARY-{len(self.login_bodies)}",
             "issued_at": "2026-01-01T00:00:00.000000",
             "expires": expires_at.strftime("%Y-%m-%dT%H:%M:%SZ"),
             "tenant": {"id": "t", "name": "services", "enabled": True},
         }
         catalog: dict[str, Any] = {}
         for service_type, region, url in self.services:
-            entry = catalog.setdefault(
+            service = catalog.setdefault(
                 service_type, {"type": service_type, "name": "tuning-box", "endpoints": [], "endpoints_links": []}
             )
             urls = {"publicURL": url, "internalURL": f"{url}/internal", "adminURL": f"{url}/admin"}
-            entry["endpoints"].append({"region": region, "id": region, **urls})
+            service["endpoints"].append({"region": region, "id": region, **urls})
         user = {"id": "u", "name": "lcm", "username": "lcm", "roles": [{"name": "admin"}], "roles_links": []}
         access = {"token": token, "serviceCatalog": list(catalog.values()), "user": user, "metadata": {}}
         return 200, {"Content-Type": "application/json"}, json.dumps({"access": access})
@@ -100,14 +100,14 @@ def test_password_login_returns_token_and_endpoint(
         assert client.list_components() == []
         assert client.base_url == CONFIGDB
     credentials = {"username": "lcm", "password": "CANARY-pw"}
-    assert keystone.bodies == [{"auth": {"passwordCredentials": credentials, "tenantName": "services"}}]
+    assert keystone.login_bodies == [{"auth": {"passwordCredentials": credentials, "tenantName": "services"}}]
     assert received_tokens == ["CANARY-1"]
     assert f"POST {ROOT}/v2.0/tokens: 200, " in caplog.text
     assert "CANARY" not in caplog.text
 
 
 @pytest.mark.parametrize(
-    ("variables", "base"),
+    ("variables", "expected_url"),
     [
         ({}, CONFIGDB),
         ({"OS_REGION_NAME": "RegionTwo"}, f"{CONFIGDB}/two"),
@@ -116,11 +116,11 @@ def test_password_login_returns_token_and_endpoint(
     ],
 )
 def test_region_and_interface_select_the_endpoint(
-    mock_http: responses.RequestsMock, variables: dict[str, str], base: str
+    mock_http: responses.RequestsMock, variables: dict[str, str], expected_url: str
 ) -> None:
     FakeKeystoneV2(mock_http)
     with connect("catalog", environ=V2 | variables) as client:
-        assert client.base_url == base
+        assert client.base_url == expected_url
 
 
 def test_missing_endpoint_falls_back_to_nailgun(mock_http: responses.RequestsMock) -> None:
@@ -140,7 +140,7 @@ def test_a_token_about_to_expire_is_renewed_before_it_is_sent(mock_http: respons
     with connect("catalog", environ=V2) as client:
         for _ in range(2):
             assert client.list_components() == []
-    login_count = len(keystone.bodies)
+    login_count = len(keystone.login_bodies)
     assert received_tokens == [f"CANARY-{login_count - 1}", f"CANARY-{login_count}"]
 
 
@@ -151,24 +151,24 @@ def test_rejected_token_is_renewed(mock_http: responses.RequestsMock) -> None:
         assert client.list_components() == []
         assert client.list_components() == []
     assert received_tokens == ["CANARY-1", "CANARY-2", "CANARY-2"]
-    assert len(keystone.bodies) == 2
+    assert len(keystone.login_bodies) == 2
 
 
 def test_v3_is_preferred_over_v2(mock_http: responses.RequestsMock) -> None:
     keystone = FakeKeystoneV2(mock_http, versions=("3", "2.0"))
-    bodies: list[Any] = []
+    login_bodies: list[Any] = []
 
-    def issue(request: Any) -> tuple[int, dict[str, str], str]:
-        bodies.append(json.loads(request.body))
+    def issue_token(request: Any) -> tuple[int, dict[str, str], str]:
+        login_bodies.append(json.loads(request.body))
         return 401, {}, "{}"
 
-    mock_http.add_callback(responses.POST, f"{ROOT}/v3/auth/tokens", issue)
+    mock_http.add_callback(responses.POST, f"{ROOT}/v3/auth/tokens", issue_token)
     with pytest.raises(AccessError):
         connect("catalog", environ=UNVERSIONED)
-    assert keystone.bodies == []
+    assert keystone.login_bodies == []
     # A login that names no domain means the default one.
-    assert bodies[0]["auth"]["identity"]["password"]["user"]["domain"] == {"id": "default"}
-    assert bodies[0]["auth"]["scope"]["project"] == {"name": "services", "domain": {"id": "default"}}
+    assert login_bodies[0]["auth"]["identity"]["password"]["user"]["domain"] == {"id": "default"}
+    assert login_bodies[0]["auth"]["scope"]["project"] == {"name": "services", "domain": {"id": "default"}}
 
 
 def test_versioned_url_works_without_discovery(mock_http: responses.RequestsMock) -> None:
@@ -182,7 +182,7 @@ def test_user_domain_is_rejected_on_v2(mock_http: responses.RequestsMock) -> Non
     keystone = FakeKeystoneV2(mock_http)
     with pytest.raises(UnexpectedResponseError, match=r"offers no version .*OS_DEFAULT_DOMAIN") as caught:
         connect("catalog", environ={**UNVERSIONED, "OS_USER_DOMAIN_NAME": "Default"})
-    assert keystone.bodies == []
+    assert keystone.login_bodies == []
     assert "CANARY" not in str(caught.value)
 
 

@@ -76,23 +76,23 @@ def run_server(
         nailgun=urlsplit(nailgun_url).netloc,
         directory=directory,
     )
-    log = directory / "log"
-    with log.open("wb") as output:
+    log_path = directory / "log"
+    with log_path.open("wb") as output:
         process = subprocess.Popen(configure_nginx(directory, config), stdout=output, stderr=output, cwd=directory)
     try:
         for port in (http_port, https_port):
-            _wait_until_ready(process, port, log)
+            _wait_until_ready(process, port, log_path)
         yield FuelMaster(f"http://127.0.0.1:{http_port}", f"https://127.0.0.1:{https_port}")
     finally:
         process.terminate()
         process.wait(timeout=START_TIMEOUT_SECONDS)
 
 
-def _wait_until_ready(process: subprocess.Popen[bytes], port: int, log: Path) -> None:
+def _wait_until_ready(process: subprocess.Popen[bytes], port: int, log_path: Path) -> None:
     deadline = time.monotonic() + START_TIMEOUT_SECONDS
     while True:
-        assert process.poll() is None, log.read_text()
-        assert time.monotonic() < deadline, log.read_text()
+        assert process.poll() is None, log_path.read_text()
+        assert time.monotonic() < deadline, log_path.read_text()
         with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=5):
             return
         time.sleep(0.05)

@@ -201,20 +201,28 @@ def _prepare_template() -> Path:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if directory.exists():
             return directory
-        staging = directory.with_name("prepared.new")
-        shutil.rmtree(staging, ignore_errors=True)
+        staging_directory = directory.with_name("prepared.new")
+        shutil.rmtree(staging_directory, ignore_errors=True)
         for name in ("fernet", "credential"):
-            (staging / name).mkdir(mode=0o700, parents=True)
-        config = _write_config(staging, "first", expiration=3600, cache=False)
-        manage = [str(interpreter.with_name("keystone-manage")), "--config-file", str(config)]
+            (staging_directory / name).mkdir(mode=0o700, parents=True)
+        config = _write_config(staging_directory, "first", expiration=3600, cache=False)
+        manage_command = [str(interpreter.with_name("keystone-manage")), "--config-file", str(config)]
         # keystone-manage requires an owner for the keys only when it runs as root.
-        owner = ["--keystone-user", "root", "--keystone-group", "root"] if os.geteuid() == 0 else []
-        bootstrap = ["bootstrap", "--bootstrap-password", PASSWORD, "--bootstrap-region-id", "RegionOne"]
-        for kind in ("public", "internal", "admin"):
-            bootstrap += [f"--bootstrap-{kind}-url", "http://127.0.0.1:1/v3"]  # each copy sets its own URL
-        for command in (["db_sync"], ["fernet_setup", *owner], ["credential_setup", *owner], bootstrap):
-            virtualenvs.run([*manage, *command])
-        staging.rename(directory)
+        owner_options = ["--keystone-user", "root", "--keystone-group", "root"] if os.geteuid() == 0 else []
+        bootstrap_arguments = ["bootstrap", "--bootstrap-password", PASSWORD, "--bootstrap-region-id", "RegionOne"]
+        for interface in ("public", "internal", "admin"):
+            bootstrap_arguments += [
+                f"--bootstrap-{interface}-url",
+                "http://127.0.0.1:1/v3",
+            ]  # each copy sets its own URL
+        for command in (
+            ["db_sync"],
+            ["fernet_setup", *owner_options],
+            ["credential_setup", *owner_options],
+            bootstrap_arguments,
+        ):
+            virtualenvs.run([*manage_command, *command])
+        staging_directory.rename(directory)
     return directory
 
 
@@ -243,19 +251,19 @@ def _run_process(
     url = f"{'http' if tls is None else 'https'}://127.0.0.1:{port}/v3"
     environ = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "OS_"))}
     environ |= {"OS_KEYSTONE_CONFIG_DIR": str(directory), "OS_KEYSTONE_CONFIG_FILES": str(config)}
-    log = directory / f"{name}.log"
-    with log.open("wb") as file:
+    log_path = directory / f"{name}.log"
+    with log_path.open("wb") as file:
         command = [str(install()), "-P", "-W", "ignore", script, str(port), *map(str, tls or ())]
         process = subprocess.Popen(command, env=environ, stdout=file, stderr=file)
         try:
-            _wait_until_ready(process, url, log)
+            _wait_until_ready(process, url, log_path)
             yield Keystone(url, directory)
         finally:
             process.terminate()
             process.wait(timeout=10)
 
 
-def _wait_until_ready(server: subprocess.Popen[bytes], url: str, log: Path) -> None:
+def _wait_until_ready(server: subprocess.Popen[bytes], url: str, log_path: Path) -> None:
     deadline = time.monotonic() + START_TIMEOUT_SECONDS
     while time.monotonic() < deadline and server.poll() is None:
         try:
@@ -263,7 +271,7 @@ def _wait_until_ready(server: subprocess.Popen[bytes], url: str, log: Path) -> N
                 return
         except (urllib.error.URLError, OSError):
             time.sleep(0.1)
-    raise RuntimeError(f"Keystone did not start: {log.read_text()[-2000:]}")
+    raise RuntimeError(f"Keystone did not start: {log_path.read_text()[-2000:]}")
 
 
 def _create_unverified_context() -> ssl.SSLContext:
@@ -273,7 +281,7 @@ def _create_unverified_context() -> ssl.SSLContext:
     return context
 
 
-def _serve(port: int, *tls: str) -> None:
+def _serve(port: int, *certificate_and_key: str) -> None:
     sys.argv = ["keystone"]  # Keystone parses the command line on import
     from socketserver import ThreadingMixIn
     from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
@@ -288,9 +296,9 @@ def _serve(port: int, *tls: str) -> None:
             pass
 
     server = make_server("127.0.0.1", port, application, Server, Handler)
-    if tls:
+    if certificate_and_key:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(*tls)
+        context.load_cert_chain(*certificate_and_key)
         server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
         os.environ["HTTPS"] = "on"  # where wsgiref looks for the scheme
     server.serve_forever()

@@ -73,16 +73,28 @@ def run_cluster(
     listens on loopback, where it rejects every login.
     """
     check_declared("postgresql")
-    binaries = find_bin_directory()
-    assert binaries is not None
+    bin_directory = find_bin_directory()
+    assert bin_directory is not None
     # A socket path is limited to 107 characters, and pytest's directories are too deep.
     directory = Path(tempfile.mkdtemp(prefix="pg-", dir=parent_directory))
     try:
-        data = directory / "data"
+        data_directory = directory / "data"
         if os.geteuid() == 0:
             shutil.chown(directory, USER)
         run(
-            [binaries / "initdb", "-D", data, "-U", USER, "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync"],
+            [
+                bin_directory / "initdb",
+                "-D",
+                data_directory,
+                "-U",
+                USER,
+                "-A",
+                "trust",
+                "-E",
+                "UTF8",
+                "--locale=C",
+                "--no-sync",
+            ],
             as_postgres=True,
         )
         options = f"-c listen_addresses= -c unix_socket_directories={directory} -c max_connections=200"
@@ -91,15 +103,22 @@ def run_cluster(
         if tls is not None:
             port, certificate, key = tls
             options += f" -c listen_addresses=127.0.0.1 -c port={port} -c ssl=on"
-            (data / "pg_hba.conf").write_text("local all all trust\n")
+            (data_directory / "pg_hba.conf").write_text("local all all trust\n")
             for source, name in ((certificate, "server.crt"), (key, "server.key")):
-                shutil.chown(shutil.copy(source, data / name), data.stat().st_uid)
-        control: list[str | Path] = [binaries / "pg_ctl", "-D", data, "-w", "-t", str(START_TIMEOUT_SECONDS)]
-        run([*control, "-l", directory / "log", "-o", options, "start"], as_postgres=True)
+                shutil.chown(shutil.copy(source, data_directory / name), data_directory.stat().st_uid)
+        pg_ctl_command: list[str | Path] = [
+            bin_directory / "pg_ctl",
+            "-D",
+            data_directory,
+            "-w",
+            "-t",
+            str(START_TIMEOUT_SECONDS),
+        ]
+        run([*pg_ctl_command, "-l", directory / "log", "-o", options, "start"], as_postgres=True)
         try:
-            yield Cluster(directory, binaries)
+            yield Cluster(directory, bin_directory)
         finally:
-            run([*control, "-m", "immediate", "stop"], as_postgres=True)
+            run([*pg_ctl_command, "-m", "immediate", "stop"], as_postgres=True)
     finally:
         shutil.rmtree(directory, ignore_errors=True)
 

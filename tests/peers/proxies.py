@@ -52,59 +52,60 @@ def run_proxy(
     """Yield a proxy in front of two loopback ports. ``replacements`` are applied to the documented configuration."""
     directory.mkdir(parents=True, exist_ok=True)
     ports = {"8083": admin_port, "8084": public_port, "8443": find_free_port(), "8444": find_free_port()}
-    text = read_documented_config(kind)
+    config_text = read_documented_config(kind)
     for old, new in (replacements or {}).items():
-        assert old in text, old
-        text = text.replace(old, new)
+        assert old in config_text, old
+        config_text = config_text.replace(old, new)
     for old, port in ports.items():
-        assert len(re.findall(rf"\b{old}\b", text)) == 1, f"{old} in {kind}'s settings"
-        text = re.sub(rf"\b{old}\b", str(port), text)
+        assert len(re.findall(rf"\b{old}\b", config_text)) == 1, f"{old} in {kind}'s settings"
+        config_text = re.sub(rf"\b{old}\b", str(port), config_text)
     certificate, key = create_authority(directory, "ca").sign("proxy", "IP:127.0.0.1")
     bundle = directory / "both.pem"
     bundle.write_text(certificate.read_text() + key.read_text())
     for old, path in (("/etc/ssl/tenants.key", key), ("/etc/ssl/tenants.pem", bundle)):
-        text = text.replace(old, str(path))
-    command = configure_nginx(directory, text) if kind == "nginx" else _configure_haproxy(directory, text)
-    log = directory / "log"
-    with log.open("wb") as output:
+        config_text = config_text.replace(old, str(path))
+    command = configure_nginx(directory, config_text) if kind == "nginx" else _configure_haproxy(directory, config_text)
+    log_path = directory / "log"
+    with log_path.open("wb") as output:
         process = subprocess.Popen(command, stdout=output, stderr=output, cwd=directory)
     try:
-        _wait_until_ready(process, (ports["8443"], ports["8444"]), log)
+        _wait_until_ready(process, (ports["8443"], ports["8444"]), log_path)
         yield Proxy(ports["8443"], ports["8444"])
     finally:
         process.terminate()
         process.wait(timeout=START_TIMEOUT_SECONDS)
 
 
-def configure_nginx(directory: Path, text: str) -> list[str]:
-    """Return the command for an nginx with its files in ``directory``. ``text`` takes the place of ``conf.d``."""
-    paths = "".join(
+def configure_nginx(directory: Path, config_text: str) -> list[str]:
+    """Write an nginx configuration with ``config_text`` in place of ``conf.d``, and return the command to run it."""
+    temp_path_directives = "".join(
         f"{name}_temp_path {directory}/{name};\n" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
     )
-    file = directory / "nginx.conf"
-    user = "user root;\n" if os.geteuid() == 0 else ""  # the default user could not write to this directory
+    config_path = directory / "nginx.conf"
+    user_directive = "user root;\n" if os.geteuid() == 0 else ""  # the default user could not write to this directory
     # Like Debian's nginx.conf, but in the foreground.
-    file.write_text(
-        f"{user}daemon off;\nworker_processes 1;\npid {directory}/pid;\nerror_log stderr;\nevents {{}}\n"
-        f"http {{\naccess_log off;\nsendfile on;\ntcp_nopush on;\ngzip on;\n{paths}{text}}}\n"
+    config_path.write_text(
+        f"{user_directive}daemon off;\nworker_processes 1;\npid {directory}/pid;\nerror_log stderr;\nevents {{}}\n"
+        f"http {{\naccess_log off;\nsendfile on;\ntcp_nopush on;\ngzip on;\n{temp_path_directives}{config_text}}}\n"
     )
-    return ["nginx", "-p", str(directory), "-c", str(file), "-e", "stderr"]
+    return ["nginx", "-p", str(directory), "-c", str(config_path), "-e", "stderr"]
 
 
-def _configure_haproxy(directory: Path, text: str) -> list[str]:
-    file = directory / "haproxy.cfg"
-    file.write_text(text)
-    return ["haproxy", "-db", "-f", str(file)]
+def _configure_haproxy(directory: Path, config_text: str) -> list[str]:
+    """Write the configuration file, and return the command that runs HAProxy with it."""
+    config_path = directory / "haproxy.cfg"
+    config_path.write_text(config_text)
+    return ["haproxy", "-db", "-f", str(config_path)]
 
 
-def _wait_until_ready(process: subprocess.Popen[bytes], ports: tuple[int, int], log: Path) -> None:
+def _wait_until_ready(process: subprocess.Popen[bytes], ports: tuple[int, int], log_path: Path) -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     deadline = time.monotonic() + START_TIMEOUT_SECONDS
     for port in ports:
         while True:
-            assert process.poll() is None, log.read_text()
-            assert time.monotonic() < deadline, log.read_text()
+            assert process.poll() is None, log_path.read_text()
+            assert time.monotonic() < deadline, log_path.read_text()
             with (
                 contextlib.suppress(OSError),
                 socket.create_connection(("127.0.0.1", port), timeout=5) as plain_socket,

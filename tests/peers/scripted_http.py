@@ -33,7 +33,7 @@ class ScriptedServer:
         first_lines = [request.partition(b"\r\n")[0].decode() for request in self.requests]
         return [line.rsplit(" ", maxsplit=1)[0] for line in first_lines]
 
-    def take_script(self, request: bytes) -> Script:
+    def record_request_and_get_script(self, request: bytes) -> Script:
         """Record a request, and return the script that responds to it."""
         with self.lock:
             self.requests.append(request)
@@ -78,17 +78,17 @@ def run_server(*scripts: Script) -> Iterator[ScriptedServer]:
         server = ScriptedServer(listener.getsockname()[1], list(scripts))
         threads: list[threading.Thread] = []
 
-        def accept() -> None:
+        def accept_connections() -> None:
             while not server.stopped.is_set():
                 try:
                     connection, _ = listener.accept()
                 except TimeoutError:
                     continue
-                thread = threading.Thread(target=_serve, args=(server, connection))
+                thread = threading.Thread(target=_serve_connection, args=(server, connection))
                 thread.start()
                 threads.append(thread)
 
-        accept_thread = threading.Thread(target=accept)
+        accept_thread = threading.Thread(target=accept_connections)
         accept_thread.start()
         try:
             yield server
@@ -99,14 +99,14 @@ def run_server(*scripts: Script) -> Iterator[ScriptedServer]:
                 thread.join(5)
 
 
-def _serve(server: ScriptedServer, connection: socket.socket) -> None:
+def _serve_connection(server: ScriptedServer, connection: socket.socket) -> None:
     connection.settimeout(0.05)
     with connection, contextlib.suppress(OSError):
         while not server.stopped.is_set():
             request = _read_request(server, connection)
             if not request:
                 return
-            script = server.take_script(request)
+            script = server.record_request_and_get_script(request)
             if isinstance(script, bytes):
                 connection.sendall(script)
             else:
@@ -117,9 +117,9 @@ def _read_request(server: ScriptedServer, connection: socket.socket) -> bytes:
     """Return the next complete request, or empty bytes if the client has disconnected or the server has stopped."""
     content = b""
     while not server.stopped.is_set():
-        head, separator, body = content.partition(b"\r\n\r\n")
+        header_block, separator, body = content.partition(b"\r\n\r\n")
         if separator:
-            length_match = re.search(rb"\r\ncontent-length:\s*(\d+)", head, re.IGNORECASE)
+            length_match = re.search(rb"\r\ncontent-length:\s*(\d+)", header_block, re.IGNORECASE)
             content_length = int(length_match[1]) if length_match else 0
             if len(body) >= content_length:
                 return content

@@ -38,8 +38,8 @@ for _fixture_name in _PEER_BY_FIXTURE:
 def get_declared_peers(item: pytest.Item) -> set[str]:
     """Return the names of the peers that a test declares."""
     peers = {peer for marker in item.iter_markers("needs") for peer in marker.args}
-    if unknown := peers - PEERS.keys():
-        raise pytest.UsageError(f"{item.nodeid} needs unknown peers: {', '.join(sorted(unknown))}")
+    if unknown_peers := peers - PEERS.keys():
+        raise pytest.UsageError(f"{item.nodeid} needs unknown peers: {', '.join(sorted(unknown_peers))}")
     parameters = item.callspec.params.values() if hasattr(item, "callspec") else ()
     peers |= PARAMETER_PEERS & {value for value in parameters if isinstance(value, str)}
     return peers | _get_fixture_peers(getattr(item, "fixturenames", ()))

@@ -39,15 +39,15 @@ class ReplicatedPair:
 
     def promote(self) -> None:
         """Promote the standby to a primary without a standby of its own."""
-        control: list[str | Path] = [self.bin_directory / "pg_ctl", "-D", self.directory / "standby/data"]
-        run([*control, "-w", "-t", str(START_TIMEOUT_SECONDS), "promote"], as_postgres=True)
+        pg_ctl_command: list[str | Path] = [self.bin_directory / "pg_ctl", "-D", self.directory / "standby/data"]
+        run([*pg_ctl_command, "-w", "-t", str(START_TIMEOUT_SECONDS), "promote"], as_postgres=True)
 
 
 @contextlib.contextmanager
 def run_pair() -> Iterator[ReplicatedPair]:
     """Run a temporary pair of servers."""
-    binaries = find_bin_directory()
-    assert binaries is not None
+    bin_directory = find_bin_directory()
+    assert bin_directory is not None
     directory = Path(tempfile.mkdtemp(prefix="pg-", dir="/tmp"))
     try:
         primary, standby = directory / "primary", directory / "standby"
@@ -56,28 +56,35 @@ def run_pair() -> Iterator[ReplicatedPair]:
             if os.geteuid() == 0:
                 shutil.chown(path, USER)
         initdb_options = ("-U", USER, "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync")
-        run((binaries / "initdb", "-D", primary / "data", *initdb_options), as_postgres=True)
+        run((bin_directory / "initdb", "-D", primary / "data", *initdb_options), as_postgres=True)
         with contextlib.ExitStack() as stack:
-            stack.enter_context(_run_server(binaries, primary))
+            stack.enter_context(_run_server(bin_directory, primary))
             backup_options = ("-h", primary, "-U", USER, "-R", "--no-sync", "-c", "fast", "-X", "stream")
-            run((binaries / "pg_basebackup", "-D", standby / "data", *backup_options), as_postgres=True)
-            stack.enter_context(_run_server(binaries, standby))
-            psql = (binaries / "psql", "-h", primary, "-U", USER, "-d", "postgres", "-qc")
+            run((bin_directory / "pg_basebackup", "-D", standby / "data", *backup_options), as_postgres=True)
+            stack.enter_context(_run_server(bin_directory, standby))
+            psql = (bin_directory / "psql", "-h", primary, "-U", USER, "-d", "postgres", "-qc")
             # Enable this last, because commits would block until the standby exists.
             run((*psql, "ALTER SYSTEM SET synchronous_standby_names = '*'"))
             run((*psql, "SELECT pg_reload_conf()"))
-            yield ReplicatedPair(directory, binaries)
+            yield ReplicatedPair(directory, bin_directory)
     finally:
         shutil.rmtree(directory, ignore_errors=True)
 
 
 @contextlib.contextmanager
-def _run_server(binaries: Path, directory: Path) -> Iterator[None]:
-    control: list[str | Path] = [binaries / "pg_ctl", "-D", directory / "data", "-w", "-t", str(START_TIMEOUT_SECONDS)]
+def _run_server(bin_directory: Path, directory: Path) -> Iterator[None]:
+    pg_ctl_command: list[str | Path] = [
+        bin_directory / "pg_ctl",
+        "-D",
+        directory / "data",
+        "-w",
+        "-t",
+        str(START_TIMEOUT_SECONDS),
+    ]
     options = f"{SERVER_OPTIONS} -c fsync=off -c unix_socket_directories={directory}"
-    run([*control, "-l", directory / "log", "-o", options, "start"], as_postgres=True)
+    run([*pg_ctl_command, "-l", directory / "log", "-o", options, "start"], as_postgres=True)
     try:
         yield
     finally:
         with contextlib.suppress(RuntimeError):  # it may have been killed
-            run([*control, "-m", "immediate", "stop"], as_postgres=True)
+            run([*pg_ctl_command, "-m", "immediate", "stop"], as_postgres=True)

@@ -99,13 +99,15 @@ def _serve(database_url: str, port: int, prefix: str) -> None:
             db.fix_sqlite()
         db.db.create_all()
     application = (
-        DispatcherMiddleware(lambda _environ, start: _respond_not_found(start), {prefix: app}) if prefix else app
+        DispatcherMiddleware(lambda _environ, start_response: _respond_not_found(start_response), {prefix: app})
+        if prefix
+        else app
     )
     run_simple("127.0.0.1", port, application, threaded=True)
 
 
-def _respond_not_found(start: object) -> list[bytes]:
-    start("404 Not Found", [("Content-Type", "text/html")])  # type: ignore[operator]
+def _respond_not_found(start_response: object) -> list[bytes]:
+    start_response("404 Not Found", [("Content-Type", "text/html")])  # type: ignore[operator]
     return [b"<html>outside of the mount</html>"]
 
 

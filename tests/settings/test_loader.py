@@ -54,8 +54,8 @@ def test_levels_and_lists_are_parsed() -> None:
         ("tenant", "x" * 256, "255"),
         ("configdb_insecure", "maybe", "true or false"),
         ("time_limit", "0", "1 to 86400"),
-        ("failure_policy", "deploying,everything", "deploying, ready, configdb, post, or none"),
-        ("failure_policy", "none,post", "or none"),
+        ("failure_policy", "deploying,everything", "'deploying', 'ready', 'configdb', 'post', or 'none'"),
+        ("failure_policy", "none,post", "'none' by itself"),
         ("keep_runs", "0", "1 to 100000"),
     ],
 )
@@ -90,7 +90,7 @@ def test_invalid_settings_files_are_rejected(settings_file: Path) -> None:
     assert read_settings({}, {}, settings_file).tenant == "admin"
 
 
-def test_layers_come_after_the_file_and_before_defaults(settings_file: Path) -> None:
+def test_extra_layers_override_defaults_but_not_the_file(settings_file: Path) -> None:
     settings_file.write_text("tenant: from-file\n")
     layers = [
         SettingsLayer("first", {"tenant": "a", "parallel": 2}),
@@ -114,7 +114,7 @@ def test_settings_file_can_supply_only_the_password(settings_file: Path) -> None
     assert "CANARY" not in repr(settings)
 
 
-def test_layer_that_sets_the_keystone_url_hides_lower_logins(settings_file: Path) -> None:
+def test_source_that_sets_the_keystone_url_disables_logins_of_lower_precedence(settings_file: Path) -> None:
     settings_file.write_text("login:\n  auth_url: http://file:5000\n  username: me\n")
     assert read_settings({}, {}, settings_file, [PLUGIN_LAYER]).login == {
         "OS_AUTH_URL": "http://file:5000",
@@ -132,7 +132,7 @@ def test_layer_that_sets_the_keystone_url_hides_lower_logins(settings_file: Path
 @pytest.mark.parametrize("text", ["login: CANARY", "login: {passwort: CANARY}", "login: [CANARY]"])
 def test_invalid_login_is_rejected_and_not_shown(settings_file: Path, text: str) -> None:
     settings_file.write_text(text)
-    with pytest.raises(SettingsError, match=r"login is not valid.*password") as exc_info:
+    with pytest.raises(SettingsError, match=r"invalid 'login' section.*password") as exc_info:
         read_settings({}, {}, settings_file)
     assert "CANARY" not in str(exc_info.value)
 
@@ -156,7 +156,7 @@ def test_unrelated_variables_are_ignored() -> None:
     assert read_settings({}, {"CONFIGDB_SYNCER": "x", "OS_IMAGE_API_VERSION": "2", "configdb_sync_x": "y"}).origins
 
 
-def test_every_variable_of_the_project_is_known() -> None:
+def test_every_variable_mentioned_in_the_repository_is_accepted() -> None:
     root = Path(__file__).resolve().parents[2]
     directories = ("configdb_sync", "deployment_scripts", "docs", "script", "services", "tests", "benchmarks", ".ci")
     files = [path for directory in directories for path in (root / directory).rglob("*") if path.is_file()]
@@ -181,7 +181,7 @@ def test_misspelled_setting_gets_a_suggestion(settings_file: Path) -> None:
 def test_duplicate_setting_is_rejected(settings_file: Path, text: str) -> None:
     """YAML would silently use the last one (R7)."""
     settings_file.write_text(text)
-    with pytest.raises(SettingsError, match=r"has (tenant|username) twice, at line [234]"):
+    with pytest.raises(SettingsError, match=r"sets '(tenant|username)' twice, at line [234]"):
         read_settings({}, {}, settings_file)
 
 
@@ -189,10 +189,12 @@ def test_duplicate_setting_is_rejected(settings_file: Path, text: str) -> None:
 def test_ca_file_must_exist_and_contain_certificates(tmp_path: Path, name: str) -> None:
     path = tmp_path / "ca.pem"
     settings = read_settings({name: str(path)}, {})
-    with pytest.raises(SettingsError, match=rf"--{name.replace('_', '-')}: {name} is {path}, which is not a file"):
+    with pytest.raises(
+        SettingsError, match=rf"--{name.replace('_', '-')}: '{name}' points to {path}, which is not a file"
+    ):
         settings.get_ca_file(name)
     path.write_text("CANARY")
-    with pytest.raises(SettingsError, match=rf"{name} is {path}.*PEM") as exc_info:
+    with pytest.raises(SettingsError, match=rf"'{name}' file {path}.*PEM") as exc_info:
         settings.get_ca_file(name)
     assert "CANARY" not in str(exc_info.value)
     assert read_settings({}, {}).get_ca_file(name) is None
@@ -208,5 +210,5 @@ def test_files_in_the_login_must_exist(tmp_path: Path, settings_file: Path, name
         (read_settings({}, {}, settings_file), str(settings_file)),
         (read_settings({}, {}, None, [SettingsLayer("ui", {}, {name: f"{tmp_path}/none"})]), "ui"),
     ):
-        with pytest.raises(SettingsError, match=rf"{origin}: {name} is {tmp_path}/none, which is not a file"):
+        with pytest.raises(SettingsError, match=rf"{origin}: '{name}' points to {tmp_path}/none, which is not a file"):
             settings.validate_login()

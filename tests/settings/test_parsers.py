@@ -53,7 +53,7 @@ LIST_SETTINGS = {"levels", "data_sources", "writable", "failure_policy"}
 FLOAT_SETTINGS = {"wait", "mco_timeout", "mco_connect_limit", "time_limit"}
 
 
-def get_valid_value(name: str) -> str:
+def build_default_sample(name: str) -> str:
     is_integer = name in FLOAT_SETTINGS | {"env", "mco_attempts", "keep_runs", "keep_versions"}
     return VALID_VALUES.get(name, "20" if is_integer else f"/a b/{name}.x")
 
@@ -160,14 +160,14 @@ def read_plugin_setting(name: str, value: Any) -> ReadResult:
 
 @functools.cache
 def get_origin(read: SettingReader, name: str) -> str:
-    return read(name, get_sample(name)).origin
+    return read(name, get_valid_value(name)).origin
 
 
-def get_sample(name: str) -> str:
+def get_valid_value(name: str) -> str:
     """Return a valid value for a setting, login option or field of the plugin."""
     if name.endswith("_port"):
         return "8443"
-    return VALID_VALUES.get("configdb" if name == "configdb_url" else name) or get_valid_value(name)
+    return VALID_VALUES.get("configdb" if name == "configdb_url" else name) or build_default_sample(name)
 
 
 SETTINGS_BY_READER: Mapping[SettingReader, tuple[str, ...]] = {
@@ -188,6 +188,7 @@ SECRET_SETTINGS = {"password", "passcode", "token", "application_credential_secr
 
 
 def assert_rejected(read: SettingReader, name: str, value: Any) -> None:
+    """Assert that the value raises a one-line error that names the setting and its source, and shows no secret."""
     origin = get_origin(read, name)
     with pytest.raises(SettingsError) as exc_info:
         read(name, value)
@@ -200,54 +201,55 @@ def assert_rejected(read: SettingReader, name: str, value: Any) -> None:
     assert "\n" not in message
 
 
-def check_whitespace(read: SettingReader, name: str, before: str, after: str) -> None:
-    value = f"{before}{get_sample(name)}{after}"
-    if name in SECRET_SETTINGS and before + after:
+def assert_whitespace_stripped_or_rejected(read: SettingReader, name: str, leading: str, trailing: str) -> None:
+    value = f"{leading}{get_valid_value(name)}{trailing}"
+    if name in SECRET_SETTINGS and leading + trailing:
         assert_rejected(read, name, value)
     else:
-        assert format_setting(name, read(name, value).value) == get_sample(name)
+        assert format_setting(name, read(name, value).value) == get_valid_value(name)
 
 
 @for_all_sources
 def test_surrounding_whitespace_is_stripped_or_rejected(read: SettingReader) -> None:
     for name in SETTINGS_BY_READER[read]:
-        check_whitespace(read, name, " ", "\n")
+        assert_whitespace_stripped_or_rejected(read, name, " ", "\n")
 
     @few_examples
     @given(st.sampled_from(SETTINGS_BY_READER[read]), WHITESPACE, WHITESPACE)
-    def check(name: str, before: str, after: str) -> None:
-        check_whitespace(read, name, before, after)
+    def check_random_examples(name: str, leading: str, trailing: str) -> None:
+        assert_whitespace_stripped_or_rejected(read, name, leading, trailing)
 
-    check()
+    check_random_examples()
 
 
-def check_unprintable(read: SettingReader, name: str, char: str, position: int) -> None:
-    text = get_sample(name)
+def assert_unprintable_rejected(read: SettingReader, name: str, char: str, position: int) -> None:
+    """Insert ``char`` into a valid value, and assert that it is rejected. Secrets keep zero-width characters."""
+    text = get_valid_value(name)
     value = f"{text[:position]}{char}{text[position:]}"
     if name in SECRET_SETTINGS and char in "\u200b\ufeff":
         assert read(name, value).value == value
         return
-    parts = re.split("[,=]", value) if name in LIST_SETTINGS else [value]
+    elements = re.split("[,=]", value) if name in LIST_SETTINGS else [value]
     # Next to a list's comma, a line break is just surrounding whitespace.
-    if any(not part.strip().isprintable() for part in parts):
+    if any(not element.strip().isprintable() for element in elements):
         assert_rejected(read, name, value)
 
 
 @for_all_sources
 def test_unprintable_characters_are_rejected(read: SettingReader) -> None:
     for name in SETTINGS_BY_READER[read]:
-        check_unprintable(read, name, "\n", 1)
-        check_unprintable(read, name, "\0", 1)
+        assert_unprintable_rejected(read, name, "\n", 1)
+        assert_unprintable_rejected(read, name, "\0", 1)
 
     @few_examples
     @given(st.sampled_from(SETTINGS_BY_READER[read]), UNPRINTABLE_CHARACTERS, st.integers(1, 30))
-    def check(name: str, char: str, position: int) -> None:
-        check_unprintable(read, name, char, 1 + position % max(1, len(get_sample(name)) - 1))
+    def check_random_examples(name: str, char: str, position: int) -> None:
+        assert_unprintable_rejected(read, name, char, 1 + position % max(1, len(get_valid_value(name)) - 1))
 
-    check()
+    check_random_examples()
 
 
-def check_type(read: SettingReader, name: str, value: Any) -> None:
+def assert_wrong_type_rejected(read: SettingReader, name: str, value: Any) -> None:
     """Assert that a value of the wrong type is rejected. Lists of names and mappings of levels are valid."""
     is_name_list = (
         name == "data_sources"
@@ -262,17 +264,17 @@ def check_type(read: SettingReader, name: str, value: Any) -> None:
 def test_wrong_type_is_rejected(read: SettingReader) -> None:
     for name in SETTINGS_BY_READER[read]:
         for value in ([CANARY], {CANARY: "x"}, b"1", dt.date(2026, 1, 1)):
-            check_type(read, name, value)
+            assert_wrong_type_rejected(read, name, value)
 
     @few_examples
     @given(
         st.sampled_from(SETTINGS_BY_READER[read]),
         WRONG_VALUES if read in (read_flag, read_plugin_setting) else WRONG_YAML_VALUES,
     )
-    def check(name: str, value: Any) -> None:
-        check_type(read, name, value)
+    def check_random_examples(name: str, value: Any) -> None:
+        assert_wrong_type_rejected(read, name, value)
 
-    check()
+    check_random_examples()
 
 
 @for_typed_sources

@@ -16,7 +16,7 @@ from configdb_sync.settings.state_directory import SYSTEM_STATE_PATH, locate_sta
 from configdb_sync.tenants.usage import open_usage_log
 
 
-def test_default_location() -> None:
+def test_state_path_comes_from_flag_then_variable_then_user_default() -> None:
     assert locate_state("/x", {"CONFIGDB_SYNC_STATE": "/y"}, is_root=True) == Path("/x")
     assert locate_state(None, {"CONFIGDB_SYNC_STATE": "/y"}, is_root=True) == Path("/y")
     assert locate_state(None, {}, is_root=True) == SYSTEM_STATE_PATH
@@ -44,7 +44,7 @@ def test_concurrent_callers_get_the_same_generated_secret(tmp_path: Path) -> Non
     assert state.read_mask_key() == state.read_mask_key() != state.read_token().encode()
 
 
-def test_readable_or_empty_secret_is_rejected(tmp_path: Path) -> None:
+def test_group_readable_or_empty_secret_file_is_rejected(tmp_path: Path) -> None:
     state = open_state(tmp_path / "state")
     state.read_token()
     state.token_file.chmod(0o640)

@@ -42,7 +42,7 @@ def test_changes_round_trip(changes: list[UnsafeChange]) -> None:
 
 def test_approval_allows_the_withheld_changes_once(store_database: Database, clock: ManualClock) -> None:
     approvals = Approvals(store_database, clock)
-    approvals.withhold(5, "req-1", [FIRST_CHANGE, SECOND_CHANGE])
+    approvals.record_withheld(5, "req-1", [FIRST_CHANGE, SECOND_CHANGE])
     assert approvals.list_approved(5) == NOTHING_APPROVED
     assert approvals.approve(DIGEST, "ann") == 2
     assert approvals.list_approved(5) == ApprovedChanges(changes=frozenset({FIRST_CHANGE, SECOND_CHANGE}))
@@ -53,7 +53,7 @@ def test_approval_allows_the_withheld_changes_once(store_database: Database, clo
     approvals.consume(5, "req-3", frozenset({("2", "astute")}))
     assert approvals.list_approved(5) == NOTHING_APPROVED
     # If the same changes are withheld again, they need a new approval.
-    approvals.withhold(5, "req-4", [FIRST_CHANGE, SECOND_CHANGE])
+    approvals.record_withheld(5, "req-4", [FIRST_CHANGE, SECOND_CHANGE])
     assert approvals.list_approved(5) == NOTHING_APPROVED
     assert approvals.approve(DIGEST, "ann") == 2
     assert approvals.list_approved(5).changes == {FIRST_CHANGE, SECOND_CHANGE}
@@ -69,12 +69,12 @@ def test_digest_can_be_approved_before_a_run_reports_it(store_database: Database
 
 def test_approval_expires_after_many_runs(store_database: Database, clock: ManualClock) -> None:
     approvals = Approvals(store_database, clock)
-    approvals.withhold(5, "req-1", [FIRST_CHANGE])
+    approvals.record_withheld(5, "req-1", [FIRST_CHANGE])
     approvals.approve(hash_unsafe_changes([FIRST_CHANGE]), "ann")
     for number in range(APPROVAL_LIFETIME_RUNS):
         assert approvals.list_approved(5).changes == {FIRST_CHANGE}
-        approvals.withhold(6, f"req-other-{number}", [])
-        approvals.withhold(5, f"req-{number}", [])
+        approvals.record_withheld(6, f"req-other-{number}", [])
+        approvals.record_withheld(5, f"req-{number}", [])
     assert approvals.list_approved(5) == NOTHING_APPROVED
     assert approvals.approve(hash_unsafe_changes([FIRST_CHANGE]), "ann") is None
 
@@ -82,10 +82,10 @@ def test_approval_expires_after_many_runs(store_database: Database, clock: Manua
 @pytest.mark.parametrize("years", [-30, 30])
 def test_wrong_clock_does_not_expire_an_approval(store_database: Database, clock: ManualClock, years: int) -> None:
     approvals = Approvals(store_database, clock)
-    approvals.withhold(5, "req-1", [FIRST_CHANGE])
+    approvals.record_withheld(5, "req-1", [FIRST_CHANGE])
     approvals.approve(hash_unsafe_changes([FIRST_CHANGE]), "ann")
     clock.sleep(years * 365 * 86400)
-    approvals.withhold(5, "req-2", [])
+    approvals.record_withheld(5, "req-2", [])
     assert approvals.list_approved(5).changes == {FIRST_CHANGE}
 
 

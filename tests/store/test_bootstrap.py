@@ -29,7 +29,7 @@ DATABASES = [
 ]
 MIGRATION = """
 from alembic import op
-revision, down_revision = {revision!r}, {before!r}
+revision, down_revision = {revision!r}, {previous_revision!r}
 def upgrade():
     op.execute({statement!r})
 """
@@ -67,8 +67,8 @@ def test_older_revision_is_upgraded(url: str, tmp_path: Path) -> None:
     (directory / "versions").mkdir(parents=True)
     (directory / "env.py").write_bytes((STORE_TABLES.migrations_directory / "env.py").read_bytes())
 
-    def add_migration(revision: str, before: str | None, statement: str) -> TableSet:
-        text = MIGRATION.format(revision=revision, before=before, statement=statement)
+    def add_migration(revision: str, previous_revision: str | None, statement: str) -> TableSet:
+        text = MIGRATION.format(revision=revision, previous_revision=previous_revision, statement=statement)
         (directory / "versions" / f"{revision}.py").write_text(text)
         return TableSet(directory, revision, "test_schema")
 
@@ -88,14 +88,14 @@ def test_older_revision_is_upgraded(url: str, tmp_path: Path) -> None:
             assert connection.execute(sa.text("SELECT version_num FROM test_schema")).scalar() == "v0002"
 
 
-@pytest.mark.parametrize("begin", ["BEGIN IMMEDIATE", "BEGIN; SELECT count(*) FROM sqlite_master"])
-def test_opening_waits_for_a_concurrent_backup(tmp_path: Path, begin: str) -> None:
+@pytest.mark.parametrize("begin_sql", ["BEGIN IMMEDIATE", "BEGIN; SELECT count(*) FROM sqlite_master"])
+def test_opening_waits_for_a_concurrent_backup(tmp_path: Path, begin_sql: str) -> None:
     """SQLite can switch to WAL only when no other connection is active, and does not wait for that by itself."""
     path = tmp_path / "test.sqlite"
-    with closing(sqlite3.connect(path, isolation_level=None, check_same_thread=False)) as backup:
-        for statement in begin.split(";"):
-            backup.execute(statement).fetchall()
-        timer = threading.Timer(0.1, backup.execute, ["ROLLBACK"])
+    with closing(sqlite3.connect(path, isolation_level=None, check_same_thread=False)) as backup_connection:
+        for statement in begin_sql.split(";"):
+            backup_connection.execute(statement).fetchall()
+        timer = threading.Timer(0.1, backup_connection.execute, ["ROLLBACK"])
         timer.start()
         open_store(f"sqlite:///{path}").close()
         timer.join()

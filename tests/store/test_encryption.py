@@ -61,7 +61,7 @@ def write_sample_documents(api: Api) -> None:
     api.put(f"{NODE}/overrides", {"password": f"{CANARY}-2"})
 
 
-def read_everything(api: Api) -> list[tuple[Any, str | None]]:
+def read_all_documents(api: Api) -> list[tuple[Any, str | None]]:
     """Return the body and ETag of everything that clients can read."""
     paths = [
         f"{level_path}/{kind}"
@@ -75,9 +75,9 @@ def read_everything(api: Api) -> list[tuple[Any, str | None]]:
     return [(response.json, response.headers.get("ETag")) for response in responses]
 
 
-def convert(url: str, *, decrypt: bool = False) -> int:
+def open_and_convert(url: str, *, decrypt: bool = False) -> int:
     with closing(open_configdb(url)) as database:
-        return conversion.convert(database, SCHEMA, decrypt=decrypt)
+        return conversion.convert_database(database, SCHEMA, decrypt=decrypt)
 
 
 def list_keys_in_use(url: str) -> set[str | None]:
@@ -89,15 +89,15 @@ def read_primary_key_id(key_file: Path) -> str:
     return keyring.Keyring(key_file).primary.id
 
 
-def contains_plaintext(url: str, needle: str) -> bool:
-    """Return whether any row contains ``needle`` in plaintext."""
+def contains_plaintext(url: str, text: str) -> bool:
+    """Return whether any row contains ``text`` in plaintext."""
     with closing(Database(url, description="the test database")) as database, database.connect() as connection:
         rows = [
             str(tuple(row))
             for table in ("contents", "documents", "versions")
             for row in connection.exec_driver_sql(f"SELECT * FROM {table}")
         ]
-    return any(needle in row for row in rows)
+    return any(text in row for row in rows)
 
 
 @pytest.fixture
@@ -116,16 +116,16 @@ def test_database_is_encrypted_while_a_server_uses_it(
 ) -> None:
     warnings = [record.getMessage() for record in caplog.get_records("setup")]
     assert any("is not encrypted" in message for message in warnings)
-    before = read_everything(server)
+    before = read_all_documents(server)
     etag = server.get(f"{NODE}/values").headers["ETag"].strip('"')
     assert contains_plaintext(url, etag)
     assert list_keys_in_use(url) == {None}
     keyed_url, key_id = with_key_file(url, key_file), read_primary_key_id(key_file)
-    assert convert(keyed_url) > 0
+    assert open_and_convert(keyed_url) > 0
     assert list_keys_in_use(url) == {key_id}
     assert not contains_plaintext(url, etag)
-    assert read_everything(server) == before
-    assert convert(keyed_url) == 0
+    assert read_all_documents(server) == before
+    assert open_and_convert(keyed_url) == 0
     # The running server notices the change when a trigger rejects its write, and retries.
     assert server.put(f"{NODE}/values", {"same": f"{CANARY}-3"}).status_code == 204
     assert server.put(f"{CLUSTER}/values", {"same": f"{CANARY}-3"}).status_code == 204
@@ -138,8 +138,8 @@ def test_database_is_encrypted_while_a_server_uses_it(
 
 def test_encrypted_database_rejects_plaintext_from_any_process(url: str, key_file: Path, server: Api) -> None:
     keyless_server = create_server(url)
-    convert(with_key_file(url, key_file))
-    responses = read_everything(server)
+    open_and_convert(with_key_file(url, key_file))
+    responses = read_all_documents(server)
     response = keyless_server.put(f"{NODE}/values", {"same": "in clear"})
     assert response.status_code == 503
     assert "no key file is set" in response.text
@@ -162,11 +162,11 @@ def test_encrypted_database_rejects_plaintext_from_any_process(url: str, key_fil
         )
     with pytest.raises(StateError, match=r"the ConfigDB database is encrypted with key .*, and no key file is set"):
         create_app(url)
-    assert read_everything(server) == responses
+    assert read_all_documents(server) == responses
 
 
 def test_wrong_key_file_error_names_the_missing_key(url: str, key_file: Path, server: Api, tmp_path: Path) -> None:
-    convert(with_key_file(url, key_file))
+    open_and_convert(with_key_file(url, key_file))
     keyring.create_key_file(tmp_path / "other")
     with pytest.raises(StateError, match=f"key {read_primary_key_id(key_file)}, which is not in {tmp_path}/other"):
         create_app(with_key_file(url, tmp_path / "other"))
@@ -174,22 +174,22 @@ def test_wrong_key_file_error_names_the_missing_key(url: str, key_file: Path, se
 
 def test_key_is_rotated_while_a_server_runs(url: str, key_file: Path, server: Api) -> None:
     keyed_url = with_key_file(url, key_file)
-    convert(keyed_url)
-    before, old_key = read_everything(server), keyring.Keyring(key_file).primary
+    open_and_convert(keyed_url)
+    before, old_key = read_all_documents(server), keyring.Keyring(key_file).primary
     new_key = keyring.add_key(key_file)
     server.put(f"{NODE}/overrides", {"password": f"{CANARY}-4"})
     assert list_keys_in_use(url) == {old_key.id, new_key.id}  # both keys are in use
-    after = read_everything(server)
+    after = read_all_documents(server)
     assert after != before
     with closing(open_configdb(keyed_url)) as database, database.transaction() as connection:
         assert not conversion.is_key_unused(connection, SCHEMA, old_key)
-    convert(keyed_url)
+    open_and_convert(keyed_url)
     assert list_keys_in_use(url) == {new_key.id}
     with closing(open_configdb(keyed_url)) as database, database.transaction() as connection:
         assert conversion.is_key_unused(connection, SCHEMA, old_key)
         assert not conversion.is_key_unused(connection, SCHEMA, new_key)
     keyring.drop_key(key_file, old_key.id, check_unused=lambda: None)
-    assert read_everything(server) == after
+    assert read_all_documents(server) == after
     assert server.put(f"{ROOT}/values", {"password": CANARY}).status_code == 204
 
 
@@ -197,9 +197,9 @@ def test_database_is_decrypted_while_a_server_runs(url: str, key_file: Path, ser
     keyed_url = with_key_file(url, key_file)
     root_paths = (f"{ROOT}/values", f"{ROOT}/overrides")
     root_documents = [server.request_ok("GET", path) for path in root_paths]
-    convert(keyed_url)
+    open_and_convert(keyed_url)
     server.put(f"{NODE}/overrides", {"password": f"{CANARY}-2"})
-    convert(keyed_url, decrypt=True)
+    open_and_convert(keyed_url, decrypt=True)
     assert list_keys_in_use(url) == {None}
     assert server.put(f"{ROOT}/values", {"password": "new"}).status_code == 204
     assert list_keys_in_use(url) == {None}
@@ -207,7 +207,7 @@ def test_database_is_decrypted_while_a_server_runs(url: str, key_file: Path, ser
     assert keyless_server.get(f"{ROOT}/values").json == {"password": "new"}
     assert keyless_server.post(f"{ROOT}/values/history/3/revert").status_code == 204
     assert [keyless_server.request_ok("GET", path) for path in root_paths] == root_documents
-    read_everything(keyless_server)  # asserts that everything is readable without the key
+    read_all_documents(keyless_server)  # asserts that everything is readable without the key
     keyless_server.application.close()
 
 
@@ -221,24 +221,24 @@ def test_new_database_is_encrypted_from_the_start(url: str, key_file: Path) -> N
 def test_interrupted_conversion_is_readable_and_can_be_resumed(
     url: str, key_file: Path, server: Api, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    before = read_everything(server)
+    before = read_all_documents(server)
     keyed_url = with_key_file(url, key_file)
     monkeypatch.setattr(conversion, "_BATCH_ROWS", 2)
 
-    def stop(name: str) -> None:
+    def interrupt_after_first_batch(name: str) -> None:
         if name == "rows-converted":
             raise InterruptedError
 
     with monkeypatch.context() as patch:
-        patch.setattr("configdb_sync.common.failpoints.hit", stop)
+        patch.setattr("configdb_sync.common.failpoints.hit", interrupt_after_first_batch)
         with pytest.raises(InterruptedError):
-            convert(keyed_url)
+            open_and_convert(keyed_url)
     assert list_keys_in_use(url) == {None, read_primary_key_id(key_file)}
-    assert read_everything(server) == before
+    assert read_all_documents(server) == before
     assert server.put(f"{NODE}/values", {"same": CANARY}).status_code == 204
-    assert convert(keyed_url) > 2
+    assert open_and_convert(keyed_url) > 2
     assert list_keys_in_use(url) == {read_primary_key_id(key_file)}
-    assert read_everything(server) == before
+    assert read_all_documents(server) == before
 
 
 @pytest.mark.parametrize("url", ["sqlite"], indirect=True)
@@ -250,12 +250,14 @@ def test_sqlite_files_keep_no_plaintext(url: str, key_file: Path, server: Api, d
 
     with closing(Database(url, description="the test database")) as database, database.connect() as connection:
         rows = connection.exec_driver_sql("SELECT body, address, digest FROM contents WHERE length(body) < 200").all()
-    plaintexts = [part if isinstance(part, bytes) else part.encode() for row in rows for part in row]
+    plaintexts = [
+        plaintext if isinstance(plaintext, bytes) else plaintext.encode() for row in rows for plaintext in row
+    ]
     server.put(f"{ROOT}/values", {})  # deleted rows must be erased too
     assert len(plaintexts) > 5
-    assert all(part in read_files() for part in plaintexts)
-    convert(with_key_file(url, key_file))
-    assert not any(part in read_files() for part in plaintexts)
+    assert all(plaintext in read_files() for plaintext in plaintexts)
+    open_and_convert(with_key_file(url, key_file))
+    assert not any(plaintext in read_files() for plaintext in plaintexts)
     server.put(f"{NODE}/values", {"same": f"{CANARY}-5"})
     assert server.get(f"{NODE}/values").headers["ETag"].strip('"').encode() not in read_files()
     assert zlib.compress(f'{{"same":"{CANARY}-5"}}'.encode(), 1) not in read_files()
@@ -266,7 +268,7 @@ def test_convert_without_a_key_file_suggests_creating_one(tmp_path: Path) -> Non
         closing(bootstrap.open_store(f"sqlite:///{tmp_path}/own.sqlite")) as database,
         pytest.raises(EncryptionKeyError, match="encryption create-key"),
     ):
-        conversion.convert(database, bootstrap.STORE_TABLES)
+        conversion.convert_database(database, bootstrap.STORE_TABLES)
 
 
 PUBLIC_DIGESTS = {

@@ -57,10 +57,10 @@ class Workload:
     write_counts: list[int] = field(default_factory=lambda: [0] * WRITERS)
     stop: threading.Event = field(default_factory=threading.Event)
 
-    def run(self, writer: int) -> None:
+    def run(self, writer_index: int) -> None:
         for write_number in itertools.count(1):
-            self.write(writer, write_number)
-            self.write_counts[writer] = write_number
+            self.write(writer_index, write_number)
+            self.write_counts[writer_index] = write_number
             if self.stop.is_set():
                 return
 
@@ -77,7 +77,7 @@ class Workload:
 def run_workloads(*workloads: Workload) -> Iterator[None]:
     """Run the workloads during the block. Every writer also writes before and after it."""
     with ThreadPoolExecutor(WRITERS * len(workloads)) as pool:
-        writers = [pool.submit(workload.run, number) for workload in workloads for number in range(WRITERS)]
+        futures = [pool.submit(workload.run, number) for workload in workloads for number in range(WRITERS)]
         try:
             for workload in workloads:
                 workload.wait_for_writes(3)
@@ -87,65 +87,67 @@ def run_workloads(*workloads: Workload) -> Iterator[None]:
         finally:
             for workload in workloads:
                 workload.stop.set()
-        for writer in writers:
-            writer.result()
+        for future in futures:
+            future.result()
 
 
 class HttpWorkload(Workload):
     """Conditional PUTs to a ConfigDB service. Each writer has its own document."""
 
     def __init__(self, url: str) -> None:
-        super().__init__(self._put)
+        super().__init__(self._put_document)
         self.path = f"{url}/environments/5/cluster/c/nodes/{{}}/resources/globals/overrides"
         self.etags = ["*"] * WRITERS
 
-    def _put(self, writer: int, write_number: int) -> None:
-        condition = "If-None-Match" if self.etags[writer] == "*" else "If-Match"
-        headers = {condition: self.etags[writer]}
-        response = requests.put(self.path.format(writer), json={"turn": write_number}, headers=headers, timeout=60)
+    def _put_document(self, writer_index: int, write_number: int) -> None:
+        condition = "If-None-Match" if self.etags[writer_index] == "*" else "If-Match"
+        headers = {condition: self.etags[writer_index]}
+        response = requests.put(
+            self.path.format(writer_index), json={"turn": write_number}, headers=headers, timeout=60
+        )
         # A write that is retried after a lost connection must not fail because of its own first attempt.
         assert (response.status_code, response.headers.get("X-Configdb-Version")) == (204, str(write_number)), (
             response.text
         )
-        self.etags[writer] = response.headers["ETag"]
+        self.etags[writer_index] = response.headers["ETag"]
 
-    def check(self) -> None:
-        for writer in range(WRITERS):
-            response = requests.get(self.path.format(writer), timeout=20)
-            assert response.json() == {"turn": self.write_counts[writer]}
-            assert response.headers["ETag"] == self.etags[writer]
+    def assert_last_writes_are_stored(self) -> None:
+        for writer_index in range(WRITERS):
+            response = requests.get(self.path.format(writer_index), timeout=20)
+            assert response.json() == {"turn": self.write_counts[writer_index]}
+            assert response.headers["ETag"] == self.etags[writer_index]
 
 
 class CounterWorkload(Workload):
     """Increments counters in a database, so that a lost or repeated write is visible."""
 
     def __init__(self, database: Database) -> None:
-        super().__init__(self._count)
+        super().__init__(self._increment_counter)
         self.database = database
         database.write(COUNTERS.metadata.create_all)
-        rows = [{"name": str(writer), "n": 0} for writer in range(WRITERS)]
+        rows = [{"name": str(writer_index), "n": 0} for writer_index in range(WRITERS)]
         database.write(lambda connection: connection.execute(sa.insert(COUNTERS), rows))
 
-    def _count(self, writer: int, write_number: int) -> None:
-        is_own_row = COUNTERS.c.name == str(writer)
+    def _increment_counter(self, writer_index: int, write_number: int) -> None:
+        is_own_row = COUNTERS.c.name == str(writer_index)
         increment = sa.update(COUNTERS).where(is_own_row).values(n=COUNTERS.c.n + 1).returning(COUNTERS.c.n)
         assert self.database.write(lambda connection: connection.scalar(increment)) == write_number
         query = sa.select(COUNTERS.c.n).where(is_own_row)
         assert self.database.read(lambda connection: connection.scalar(query)) == write_number
 
 
-def fail_over(pair: standby.ReplicatedPair, directory: Path, point: str) -> None:
+def assert_failover_loses_nothing(pair: standby.ReplicatedPair, directory: Path, failpoint: str) -> None:
     """Kill the primary under load, promote the standby, and check that nothing was lost.
 
     The load comes from a ConfigDB service, from writers to each kind of database, and from a sync that is suspended at
-    the failpoint ``point``.
+    ``failpoint``.
     """
     nodes_dir = create_node_trees(directory / "trees", *map(str, range(1, 5)))
     before = snapshot_contents(nodes_dir)
     state = directory / "state"
     database_flags = ("--configdb-database", pair.create("configdb"), "--database", pair.create("own"))
     arguments = ("--env", 5, "--from", nodes_dir, *database_flags)
-    if point == "after-write":
+    if failpoint == "after-write":
         assert processes.run(state, "sync", *arguments).returncode == 0
         override = ("-r", "astute", "--level", "nodes=2", "--key", "nova.debug", "--type", "bool", "--value", "true")
         override_process = processes.run(state, "config", "override", "--env", 5, *override, *database_flags)
@@ -159,34 +161,36 @@ def fail_over(pair: standby.ReplicatedPair, directory: Path, point: str) -> None
         openers = (open_configdb, open_registry, open_store)
         databases = [open_database(pair.create(f"counted_{number}")) for number, open_database in enumerate(openers)]
         counter_workloads = [CounterWorkload(stack.enter_context(closing(database))) for database in databases]
-        run = stack.enter_context(start_suspended(state, point, "sync", *arguments, "--parallel", 1))
+        sync_process = stack.enter_context(start_suspended(state, failpoint, "sync", *arguments, "--parallel", 1))
         with run_workloads(http_workload, *counter_workloads):
             pair.kill_primary()
-            run.send_signal(signal.SIGCONT)
+            sync_process.send_signal(signal.SIGCONT)
             pair.promote()
-        http_workload.check()
-        out, err = run.communicate(timeout=TIMEOUT_SECONDS)
-        assert run.returncode == 0, out + err
+        http_workload.assert_last_writes_are_stored()
+        out, err = sync_process.communicate(timeout=TIMEOUT_SECONDS)
+        assert sync_process.returncode == 0, out + err
         plan_process = processes.run(state, "plan", "--exit-code", *arguments)
         assert plan_process.returncode == 0, plan_process.stdout + plan_process.stderr
         files_changed = snapshot_contents(nodes_dir) != before
-        assert files_changed == (point == "after-write")  # only that case sets an override
+        assert files_changed == (failpoint == "after-write")  # only that case sets an override
 
 
 def test_failover_loses_and_repeats_no_write(pair: standby.ReplicatedPair, tmp_path: Path) -> None:
-    fail_over(pair, tmp_path, "before-record")
+    assert_failover_loses_nothing(pair, tmp_path, "before-record")
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("point", ["run-started", "before-upload", "after-upload", "after-record", "after-write"])
-def test_failover_at_other_steps_of_a_run(pair: standby.ReplicatedPair, tmp_path: Path, point: str) -> None:
-    fail_over(pair, tmp_path, point)
+@pytest.mark.parametrize("failpoint", ["run-started", "before-upload", "after-upload", "after-record", "after-write"])
+def test_failover_at_other_steps_of_a_run_loses_no_write(
+    pair: standby.ReplicatedPair, tmp_path: Path, failpoint: str
+) -> None:
+    assert_failover_loses_nothing(pair, tmp_path, failpoint)
 
 
 @contextmanager
-def start_suspended(state: Path, point: str, *arguments: object) -> Iterator[subprocess.Popen[str]]:
+def start_suspended(state: Path, failpoint: str, *arguments: object) -> Iterator[subprocess.Popen[str]]:
     """Start a command and wait until it is suspended at a failpoint. SIGCONT resumes it."""
-    process = processes.start(state, *arguments, **{VARIABLE: f"{point}:1:STOP"})
+    process = processes.start(state, *arguments, **{VARIABLE: f"{failpoint}:1:STOP"})
     try:
         _, status = os.waitpid(process.pid, os.WUNTRACED)
         assert os.WIFSTOPPED(status), process.communicate()
@@ -224,7 +228,7 @@ def test_database_that_never_responded_fails_at_once(cluster: postgresql.Cluster
         assert clock.elapsed == 0
 
 
-def lose_commits(database: Database, monkeypatch: pytest.MonkeyPatch, *outcomes: bool) -> None:
+def disconnect_at_next_commits(database: Database, monkeypatch: pytest.MonkeyPatch, *outcomes: bool) -> None:
     """Drop the connection at the next COMMITs. Each of ``outcomes`` says whether that commit succeeds first."""
     pending_outcomes = list(outcomes)
     dialect: Any = database._engine.dialect
@@ -249,7 +253,7 @@ def test_write_with_a_lost_commit_is_applied_once(
     name = f"lost_commit_{''.join(str(int(outcome)) for outcome in outcomes)}"
     with closing(open_store(cluster.create(name))) as database:
         database.write(COUNTERS.metadata.create_all)
-        lose_commits(database, monkeypatch, *outcomes)
+        disconnect_at_next_commits(database, monkeypatch, *outcomes)
         insert = sa.insert(COUNTERS).values(name="a", n=1).returning(COUNTERS.c.n)
         assert database.write(lambda connection: connection.scalar(insert)) == 1
         assert database.read(lambda connection: connection.execute(sa.select(COUNTERS)).all()) == [("a", 1)]
@@ -261,7 +265,7 @@ def test_untracked_write_with_a_lost_commit_fails_and_is_not_repeated(
     with closing(Database(cluster.create("unmarked"), description="the test database")) as database:
         database.write(COUNTERS.metadata.create_all)
         database.write(lambda connection: connection.execute(sa.insert(COUNTERS).values(name="a", n=1)))
-        lose_commits(database, monkeypatch, True)
+        disconnect_at_next_commits(database, monkeypatch, True)
         with pytest.raises(StateError):
             database.write(lambda connection: connection.execute(sa.update(COUNTERS).values(n=COUNTERS.c.n + 1)))
         assert database.read(lambda connection: connection.scalar(sa.select(COUNTERS.c.n))) == 2

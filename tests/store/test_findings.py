@@ -36,14 +36,14 @@ def test_finding_keeps_its_history_until_it_is_resolved(findings: FindingStore, 
     assert unchecked_finding.finding == OTHER_DRIFT, "node 10 was not checked, so its finding must stay open"
     findings.save(5, [], should_resolve=lambda _: True)
     assert findings.list_open() == []
-    assert [entry.resolved_at for entry in findings.list_resolved_since(first_seen, 5)] == [clock.now()] * 2
+    assert [stored.resolved_at for stored in findings.list_resolved_since(first_seen, 5)] == [clock.now()] * 2
     clock.sleep(60)
     findings.save(5, [DRIFT], should_resolve=lambda _: True)
     (reopened_finding,) = findings.list_open()
     assert (reopened_finding.first_seen, reopened_finding.resolved_at) == (clock.now(), None)
 
 
-def test_environments_are_independent(findings: FindingStore) -> None:
+def test_findings_are_counted_and_forgotten_per_environment(findings: FindingStore) -> None:
     findings.save(5, [DRIFT], should_resolve=lambda _: True)
     findings.save(
         6, [replace(DRIFT, environment=6), replace(OTHER_DRIFT, environment=6)], should_resolve=lambda _: True
@@ -53,21 +53,21 @@ def test_environments_are_independent(findings: FindingStore) -> None:
         6: {FindingKind.DRIFT: FindingCounts(findings=2, total=7)},
     }
     findings.forget_environment(6)
-    assert [entry.finding for entry in findings.list_open()] == [DRIFT]
+    assert [stored.finding for stored in findings.list_open()] == [DRIFT]
 
 
 def test_resolve_filters_by_kind_and_node(findings: FindingStore) -> None:
     findings.save(5, [DRIFT, OTHER_DRIFT, FAILED_RUN], should_resolve=lambda _: True)
     findings.resolve(5, {FindingKind.DRIFT}, nodes={"3"})
-    assert [entry.finding for entry in findings.list_open()] == [FAILED_RUN, OTHER_DRIFT]
+    assert [stored.finding for stored in findings.list_open()] == [FAILED_RUN, OTHER_DRIFT]
     findings.resolve(5, {FindingKind.DRIFT, FindingKind.RUN_FAILED}, nodes={""})  # findings without a node
-    assert [entry.finding for entry in findings.list_open()] == [OTHER_DRIFT]
+    assert [stored.finding for stored in findings.list_open()] == [OTHER_DRIFT]
 
 
-def test_notification_is_resolved_when_all_its_findings_are(findings: FindingStore) -> None:
+def test_notification_is_resolved_only_when_all_its_findings_are_resolved(findings: FindingStore) -> None:
     findings.save(5, [DRIFT, OTHER_DRIFT], should_resolve=lambda _: True)
     findings.set_notification([DRIFT, OTHER_DRIFT], 7)
-    assert [entry.notification for entry in findings.list_open()] == [7, 7]
+    assert [stored.notification for stored in findings.list_open()] == [7, 7]
     findings.save(5, [DRIFT], should_resolve=lambda _: True)
     assert findings.list_resolved_notifications(5) == []
     findings.save(5, [], should_resolve=lambda _: True)
@@ -84,7 +84,7 @@ def test_resolved_findings_are_deleted_after_30_days(findings: FindingStore, clo
     findings.save(5, [], should_resolve=lambda _: True)
     clock.sleep(31 * 86400)
     findings.save(5, [], should_resolve=lambda _: True)
-    assert [entry.finding for entry in findings.list_resolved_since(started_at)] == [OTHER_DRIFT], (
+    assert [stored.finding for stored in findings.list_resolved_since(started_at)] == [OTHER_DRIFT], (
         "a finding with an unread notification must be kept"
     )
 

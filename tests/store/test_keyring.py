@@ -56,7 +56,7 @@ def test_truncated_ciphertext_is_rejected(shared_keyring: Keyring, length: int) 
         shared_keyring.decrypt(ciphertext[: min(header_length + length, len(ciphertext) - 1)], DESCRIPTION)
 
 
-def test_new_key_file_is_private_and_never_overwrites(key_file: Path) -> None:
+def test_new_key_file_is_private_and_existing_file_is_not_overwritten(key_file: Path) -> None:
     assert stat.S_IMODE(key_file.stat().st_mode) == 0o600
     before = key_file.read_bytes()
     with pytest.raises(SettingsError, match="exists"):
@@ -91,7 +91,7 @@ def test_missing_key_file_suggests_create_key(tmp_path: Path) -> None:
         Keyring(tmp_path / "lost")
 
 
-def test_added_key_is_used_at_once(key_file: Path) -> None:
+def test_open_keyring_encrypts_with_a_newly_added_key(key_file: Path) -> None:
     live_keyring = Keyring(key_file)
     old_ciphertext = live_keyring.encrypt(b"old")
     new_key = keyring.add_key(key_file)

@@ -21,12 +21,12 @@ from tests.support.clocks import ManualClock
 def create_lease(
     database: Database,
     clock: ManualClock,
-    run: str,
+    run_id: str,
     host: str = "one",
-    environment: int = 5,
-    exited_runs: Collection[str] = (),
+    environment_id: int = 5,
+    exited_run_ids: Collection[str] = (),
 ) -> Lease:
-    return Lease(database, format_lease_name(environment), run, host, clock, exited_runs.__contains__)
+    return Lease(database, format_lease_name(environment_id), run_id, host, clock, exited_run_ids.__contains__)
 
 
 @pytest.fixture
@@ -43,7 +43,7 @@ def test_second_master_waits_and_the_error_names_the_holder(database: Database, 
         with pytest.raises(BusyError, match="run req-1 on one"):
             create_lease(database, clock, "req-2", host="two").acquire(wait=30)
         assert clock.elapsed == pytest.approx(30)
-        create_lease(database, clock, "req-3", environment=6).acquire(wait=0)
+        create_lease(database, clock, "req-3", environment_id=6).acquire(wait=0)
     create_lease(database, clock, "req-2", host="two").acquire(wait=0)
 
 
@@ -78,8 +78,8 @@ def test_renewed_lease_does_not_expire(database: Database, clock: ManualClock) -
 def test_exited_run_on_the_same_host_is_not_waited_for(database: Database, clock: ManualClock) -> None:
     create_lease(database, clock, "req-1").acquire(wait=0)
     with pytest.raises(BusyError):
-        create_lease(database, clock, "req-2", host="two", exited_runs={"req-1"}).acquire(wait=0)
-    create_lease(database, clock, "req-3", exited_runs={"req-1"}).acquire(wait=0)
+        create_lease(database, clock, "req-2", host="two", exited_run_ids={"req-1"}).acquire(wait=0)
+    create_lease(database, clock, "req-3", exited_run_ids={"req-1"}).acquire(wait=0)
     assert clock.elapsed == 0
 
 

@@ -38,11 +38,11 @@ RECORD = Record("digest", ("sha",))
 NODE_KEY = {"place": "/x", "environment": 5, "node": "1"}
 
 
-def is_migrated_object(name: str | None, kind: str, _parents: object) -> bool:
-    return kind != "table" or name not in {COMMITS.name, ENCRYPTION_STATES.name}
+def is_migrated_object(name: str | None, object_type: str, _parents: object) -> bool:
+    return object_type != "table" or name not in {COMMITS.name, ENCRYPTION_STATES.name}
 
 
-def compare_with_schema(database: Database) -> list[object]:
+def list_schema_differences(database: Database) -> list[object]:
     with database.connect() as connection:
         options = {"version_table": STORE_TABLES.version_table, "include_name": is_migrated_object}
         context = MigrationContext.configure(connection, opts=options)
@@ -61,7 +61,7 @@ def insert_row(connection: sa.Connection, table: str, **values: Any) -> None:
     connection.execute(sa.table(table, *map(sa.column, values)).insert().values(values))
 
 
-def create_split_database(url: str, version_tables: Sequence[str], revision: str = "v0001") -> None:
+def create_database_with_separate_histories(url: str, version_tables: Sequence[str], revision: str = "v0001") -> None:
     """Create a database from before 0.1.0, when the sync and tenant tables had separate migration histories."""
     with closing(Database(url, description="the test database")) as database, database.transaction() as connection:
         upgrade_to(connection, "v0001")
@@ -69,8 +69,12 @@ def create_split_database(url: str, version_tables: Sequence[str], revision: str
         metadata = sa.MetaData()
         metadata.reflect(connection)
         for table in reversed(metadata.sorted_tables):
-            owner = "tenants_schema" if table.name.startswith("tenant") else "sync_schema"
-            if owner not in version_tables or table.name in {"leases", "override_notes", STORE_TABLES.version_table}:
+            owning_version_table = "tenants_schema" if table.name.startswith("tenant") else "sync_schema"
+            if owning_version_table not in version_tables or table.name in {
+                "leases",
+                "override_notes",
+                STORE_TABLES.version_table,
+            }:
                 connection.exec_driver_sql(f"DROP TABLE {table.name}")
         if "sync_schema" in version_tables:
             connection.exec_driver_sql("CREATE TABLE leases (environment INTEGER, run TEXT, host TEXT, until FLOAT)")
@@ -84,15 +88,15 @@ def create_split_database(url: str, version_tables: Sequence[str], revision: str
 
 def test_migrations_create_the_declared_schema(store_url: str) -> None:
     with closing(open_store(store_url)) as database:
-        assert compare_with_schema(database) == []
+        assert list_schema_differences(database) == []
 
 
 @pytest.mark.parametrize("version_tables", [("sync_schema",), ("tenants_schema",), ("sync_schema", "tenants_schema")])
 def test_separate_histories_are_merged(store_url: str, version_tables: Sequence[str]) -> None:
-    create_split_database(store_url, version_tables)
+    create_database_with_separate_histories(store_url, version_tables)
     has_sync_tables = "sync_schema" in version_tables
     with closing(open_store(store_url)) as database:
-        assert compare_with_schema(database) == []
+        assert list_schema_differences(database) == []
         assert RecordStore(database, "/x", 5, "req-2").load("1") == ({"astute": RECORD} if has_sync_tables else {})
         leases = database.read(lambda connection: connection.execute(schema.LEASES.select()).all())
         assert leases == ([("environment 5", "req-1", "master-1", 1.5)] if has_sync_tables else [])
@@ -100,14 +104,14 @@ def test_separate_histories_are_merged(store_url: str, version_tables: Sequence[
 
 
 def test_unsupported_separate_history_is_rejected(store_url: str) -> None:
-    create_split_database(store_url, ["sync_schema"], "0007")
+    create_database_with_separate_histories(store_url, ["sync_schema"], "0007")
     with pytest.raises(StateError, match="'0007'"):
         open_store(store_url)
 
 
 def test_merging_histories_keeps_encryption_enabled(store_url: str, tmp_path: Path) -> None:
     key = keyring.create_key_file(tmp_path / "keys")
-    create_split_database(store_url, ["sync_schema", "tenants_schema"])
+    create_database_with_separate_histories(store_url, ["sync_schema", "tenants_schema"])
     with closing(Database(store_url, description="the test database")) as database:
         state = EncryptionState(encrypted=True, key_id=key.id)
         database.write(lambda connection: write_encryption_state(connection, "sync_schema", state, ()))
@@ -153,7 +157,7 @@ def test_renaming_columns_preserves_data(
             insert_row(connection, table, **row)
 
     with closing(open_store(url)) as database:
-        assert compare_with_schema(database) == []
+        assert list_schema_differences(database) == []
         records, runs = RecordStore(database, "/x", 5, "req-2"), RunStore(database, clock)
         assert records.load("1") == {"astute": RECORD}
         assert records.load_fingerprints() == {"1": b"fingerprint"}
@@ -177,4 +181,4 @@ def test_renaming_columns_preserves_data(
             with pytest.raises(sa.exc.IntegrityError), database.transaction() as connection:
                 connection.execute(sa.text("UPDATE fingerprints SET body = :body"), {"body": b"plaintext"})
             # A trigger left over from the old table name would reject this.
-            assert conversion.convert(database, STORE_TABLES, decrypt=True) > 0
+            assert conversion.convert_database(database, STORE_TABLES, decrypt=True) > 0

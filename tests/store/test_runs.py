@@ -30,9 +30,9 @@ def build_node_report(node_id: str, *problems: errors.ConfigDBSyncError) -> Node
     return NodeReport(NodePlan(node_id), ("astute",), (), problems)
 
 
-def build_report(*nodes: NodeReport, run: str = "req-1") -> Report:
+def build_report(*node_reports: NodeReport, run_id: str = "req-1") -> Report:
     started_at = datetime(2026, 1, 1, tzinfo=UTC)
-    return Report(run, 5, started_at, 1.0, EnvironmentChange(False, "", ()), nodes)
+    return Report(run_id, 5, started_at, 1.0, EnvironmentChange(False, "", ()), node_reports)
 
 
 BeginRun = Callable[..., RunJournal]
@@ -42,9 +42,9 @@ BeginRun = Callable[..., RunJournal]
 def begin_run(store_database: Database, clock: ManualClock) -> BeginRun:
     """A function that starts a run and returns its journal. Keyword arguments replace fields of ``RUN_INFO``."""
 
-    def begin(run: str, *, all_nodes: bool = True, **fields: Any) -> RunJournal:
+    def begin(run_id: str, *, all_nodes: bool = True, **fields: Any) -> RunJournal:
         clock.sleep(10)
-        journal = RunJournal(store_database, replace(RUN_INFO, id=run, **fields), clock, all_nodes=all_nodes)
+        journal = RunJournal(store_database, replace(RUN_INFO, id=run_id, **fields), clock, all_nodes=all_nodes)
         journal.begin()
         return journal
 
@@ -61,15 +61,15 @@ def record_node(journal: RunJournal, node_report: NodeReport) -> None:
     journal.record_node(node_report.journal_entry, problems)
 
 
-def finish(journal: RunJournal, run: str, *nodes: NodeReport, keep: int = 50) -> None:
-    for node_report in nodes:
+def finish_run(journal: RunJournal, run_id: str, *node_reports: NodeReport, keep: int = 50) -> None:
+    for node_report in node_reports:
         record_node(journal, node_report)
-    run_report = build_report(*nodes, run=run)
+    run_report = build_report(*node_reports, run_id=run_id)
     journal.finish(run_report.exit_code, run_report.totals, render_for_storage(run_report), NODE_IDS, keep)
 
 
 def test_run_is_stored_with_its_report(begin_run: BeginRun, run_store: RunStore) -> None:
-    finish(
+    finish_run(
         begin_run("req-1", stage="main"),
         "req-1",
         build_node_report("1"),
@@ -112,7 +112,7 @@ def test_run_is_running_only_while_it_holds_its_lease(
 def test_next_run_marks_an_unfinished_run_as_dead(begin_run: BeginRun, run_store: RunStore) -> None:
     begin_run("req-1", pid=8)
     begin_run("req-other", environment=6)
-    finish(begin_run("req-2"), "req-2")
+    finish_run(begin_run("req-2"), "req-2")
     assert {run.id: run.outcome for run in run_store.list_recent()} == {
         "req-1": DIED,
         "req-other": DIED,
@@ -122,19 +122,21 @@ def test_next_run_marks_an_unfinished_run_as_dead(begin_run: BeginRun, run_store
 
 
 def test_least_recently_synced_nodes_come_first(begin_run: BeginRun) -> None:
-    finish(begin_run("req-1"), "req-1", *map(build_node_report, NODE_IDS))
-    assert begin_run("req-2").order_nodes(NODE_IDS) == ["1", "2", "3"]
-    finish(begin_run("req-3"), "req-3", build_node_report("1"), build_node_report("2", errors.NodeError("silent")))
-    assert begin_run("req-4").order_nodes([*NODE_IDS, "4"]) == ["4", "2", "3", "1"]
-    assert begin_run("req-5", source="directory:/y").order_nodes(NODE_IDS) == ["1", "2", "3"]
+    finish_run(begin_run("req-1"), "req-1", *map(build_node_report, NODE_IDS))
+    assert begin_run("req-2").sort_by_last_sync(NODE_IDS) == ["1", "2", "3"]
+    finish_run(begin_run("req-3"), "req-3", build_node_report("1"), build_node_report("2", errors.NodeError("silent")))
+    assert begin_run("req-4").sort_by_last_sync([*NODE_IDS, "4"]) == ["4", "2", "3", "1"]
+    assert begin_run("req-5", source="directory:/y").sort_by_last_sync(NODE_IDS) == ["1", "2", "3"]
 
 
-def test_progress_survives_a_killed_run(begin_run: BeginRun, clock: ManualClock) -> None:
+def test_nodes_finished_by_a_killed_run_are_sorted_last_in_the_next_run(
+    begin_run: BeginRun, clock: ManualClock
+) -> None:
     journal = begin_run("req-1")
     record_node(journal, build_node_report("1"))
     clock.sleep(2)
     record_node(journal, build_node_report("2"))
-    assert begin_run("req-2").order_nodes(NODE_IDS) == ["3", "1", "2"]
+    assert begin_run("req-2").sort_by_last_sync(NODE_IDS) == ["3", "1", "2"]
 
 
 def test_old_runs_are_pruned_with_their_nodes_and_reports(
@@ -142,7 +144,7 @@ def test_old_runs_are_pruned_with_their_nodes_and_reports(
 ) -> None:
     begin_run("req-other", environment=6)
     for number in range(6):
-        finish(begin_run(f"req-{number}"), f"req-{number}", build_node_report("1"), keep=3)
+        finish_run(begin_run(f"req-{number}"), f"req-{number}", build_node_report("1"), keep=3)
     assert [run.id for run in run_store.list_recent(5)] == ["req-5", "req-4", "req-3"]
     assert run_store.find("req-other").environment == 6
 
@@ -158,21 +160,21 @@ def test_run_order_ignores_a_clock_that_goes_backward(
 ) -> None:
     """The next run must see this run's results, whatever the clock says (F5)."""
     for number in range(3):
-        finish(begin_run(f"req-{number}"), f"req-{number}", keep=3)
+        finish_run(begin_run(f"req-{number}"), f"req-{number}", keep=3)
     clock.sleep(-86400)
-    finish(begin_run("req-back"), "req-back", build_node_report("1"), keep=3)
+    finish_run(begin_run("req-back"), "req-back", build_node_report("1"), keep=3)
     assert [run.id for run in run_store.list_recent(5)] == ["req-back", "req-2", "req-1"]
     assert run_store.find("last").id == run_store.get_latest_by_environment([5])[5].id == "req-back"
     assert [run.id for run in run_store.list_recent(5, before=run_store.find("req-2").number)] == ["req-1"]
-    assert begin_run("req-next").order_nodes(NODE_IDS) == ["2", "3", "1"]
+    assert begin_run("req-next").sort_by_last_sync(NODE_IDS) == ["2", "3", "1"]
     assert run_store.find("last").id == "req-next"
-    finish(begin_run("req-one"), "req-one", build_node_report("1"), keep=1)
+    finish_run(begin_run("req-one"), "req-one", build_node_report("1"), keep=1)
     assert [run.id for run in run_store.list_recent(5)] == ["req-one"]
 
 
 def test_run_is_found_by_id_prefix(begin_run: BeginRun, run_store: RunStore) -> None:
-    for run in ("req-aab", "req-aac", "req-b_"):
-        finish(begin_run(run), run)
+    for run_id in ("req-aab", "req-aac", "req-b_"):
+        finish_run(begin_run(run_id), run_id)
     assert run_store.find("aab").id == "req-aab"
     assert run_store.find("req-b").id == "req-b_"
     assert run_store.find("last").id == "req-b_"
@@ -181,13 +183,13 @@ def test_run_is_found_by_id_prefix(begin_run: BeginRun, run_store: RunStore) -> 
             run_store.find(name)
 
 
-def test_data_source_states_follow_the_runs(
+def test_data_source_state_reflects_active_dead_and_failed_runs(
     begin_run: BeginRun, run_store: RunStore, store_database: Database, clock: ManualClock
 ) -> None:
     """The state is BUILD during a run, ERROR after a failure or a run that died, and ACTIVE otherwise (S8)."""
-    for name in NODE_IDS:
-        record = Record("v", ("f",))
-        RecordStore(store_database, RUN_INFO.source, 5, "req-1").save(name, {"astute": record, "globals": record})
+    record = Record("v", ("f",))
+    for node_id in NODE_IDS:
+        RecordStore(store_database, RUN_INFO.source, 5, "req-1").save(node_id, {"astute": record, "globals": record})
 
     def read_states() -> dict[str, tuple[SyncState, str]]:
         return {
@@ -203,19 +205,19 @@ def test_data_source_states_follow_the_runs(
     lease.release()
     assert read_states()["astute"] == (SyncState.ERROR, "run req-1 died")
     document_error = errors.DocumentError("broken", data_source="astute")
-    finish(journal, "req-1", build_node_report("1"), build_node_report("2", document_error), build_node_report("3"))
+    finish_run(journal, "req-1", build_node_report("1"), build_node_report("2", document_error), build_node_report("3"))
     assert read_states() == {"astute": (SyncState.ERROR, "node 2: broken"), "globals": (SyncState.ACTIVE, "")}
     # Only a run that includes node 2 clears its problem.
-    finish(begin_run("req-2", all_nodes=False), "req-2", build_node_report("1"))
+    finish_run(begin_run("req-2", all_nodes=False), "req-2", build_node_report("1"))
     assert read_states()["astute"] == (SyncState.ERROR, "node 2: broken")
-    finish(
+    finish_run(
         begin_run("req-3", all_nodes=False),
         "req-3",
         build_node_report("2"),
         build_node_report("3", errors.NodeError("silent")),
     )
     assert {state for state, _ in read_states().values()} == {SyncState.ERROR}
-    finish(begin_run("req-4"), "req-4", *map(build_node_report, NODE_IDS))
+    finish_run(begin_run("req-4"), "req-4", *map(build_node_report, NODE_IDS))
     assert {state for state, _ in read_states().values()} == {SyncState.ACTIVE}
 
 
@@ -223,9 +225,9 @@ def test_problems_of_a_removed_node_are_deleted(
     begin_run: BeginRun, run_store: RunStore, store_database: Database
 ) -> None:
     removed_node = build_node_report("9", errors.DocumentError("broken", data_source="astute"))
-    finish(begin_run("req-1", all_nodes=False), "req-1", removed_node)
+    finish_run(begin_run("req-1", all_nodes=False), "req-1", removed_node)
     assert read_source_states(store_database, run_store, 5)["astute"].state is SyncState.ERROR
-    finish(begin_run("req-2"), "req-2", build_node_report("1"))
+    finish_run(begin_run("req-2"), "req-2", build_node_report("1"))
     assert read_source_states(store_database, run_store, 5) == {}
 
 

@@ -51,11 +51,11 @@ def _rename_finding_kinds() -> None:
     """Rename the kinds and recompute the IDs that depend on them, so that open findings keep their history."""
     connection = op.get_bind()
     for row in connection.execute(sa.text("SELECT * FROM findings")).all():
-        if kind := _NEW_FINDING_KINDS.get(row.kind):
-            id_fields = [row.environment, kind, row.node, row.data_source, row.level, row.key]
+        if new_kind := _NEW_FINDING_KINDS.get(row.kind):
+            id_fields = [row.environment, new_kind, row.node, row.data_source, row.level, row.key]
             new_id = hashlib.sha256(json.dumps(id_fields, separators=(",", ":")).encode("ascii")).hexdigest()[:32]
             ids = {"old_id": row.id, "new_id": new_id}
             connection.execute(
-                sa.text("UPDATE findings SET id = :new_id, kind = :kind WHERE id = :old_id"), {**ids, "kind": kind}
+                sa.text("UPDATE findings SET id = :new_id, kind = :kind WHERE id = :old_id"), {**ids, "kind": new_kind}
             )
             connection.execute(sa.text("UPDATE finding_changes SET finding = :new_id WHERE finding = :old_id"), ids)
