@@ -48,7 +48,9 @@ def parse_setting(origin: str, name: str, value: Any, parser: Callable[[Any], T]
     try:
         return parser(value)
     except ValueError as error:
-        raise SettingsError(f"{origin}: {name} is {_format_for_error(name, value)}", hint=str(error)) from None
+        raise SettingsError(
+            f"{origin}: invalid value for {name!r}: {_format_for_error(name, value)}", hint=str(error)
+        ) from None
 
 
 def parse_optional_setting(origin: str, values: Mapping[str, Any], name: str, parser: Callable[[Any], T]) -> T | None:
@@ -276,7 +278,7 @@ def _format_for_error(name: str, value: Any) -> str:
     )
     is_secret = is_secret_name(name) or may_have_credentials or name.endswith("database")
     if is_secret or not isinstance(value, (str, int, float)):
-        return f"not valid ({type(value).__name__}, not shown)"
+        return f"<{type(value).__name__}, not shown>"
     text = repr(value)
     return text if len(text) <= 60 else f"{text[:57]}..."
 

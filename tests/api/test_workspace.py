@@ -110,7 +110,7 @@ def test_default_source_is_the_last_one_that_read_the_nodes_files(
             journal = RunJournal(database, RunInfo(generate_run_id(), 5, source, "alice", "host", 1), FixedClock())
             journal.begin()
             journal.record_node(RunNode("1", DONE, 0, 0, 0), [])
-            journal.finish(ExitCode.OK, {}, {}, ["1"], keep=10)
+            journal.finish(ExitCode.OK, {}, {}, ["1"], keep_runs=10)
     assert find_last_source(workspace.session, 5) == expected_source
     with pytest.raises(SettingsError, match="no source"):
         workspace.environment(6).plan()

@@ -59,7 +59,7 @@ def test_keystone_token_is_used_and_renewed_when_revoked(mock_http: responses.Re
     )
     assert log_in_and_count_nodes(ENVIRON) == 3
     assert tokens == ["CANARY-1", "CANARY-2"]
-    assert keystone.issued == 2
+    assert keystone.token_count == 2
 
 
 def test_rejected_login_is_reported_as_a_keystone_error(mock_http: responses.RequestsMock) -> None:

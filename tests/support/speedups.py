@@ -109,5 +109,5 @@ def pytest_collection_finish() -> None:
 def _share_database_setup() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(sqlalchemy, "create_engine", share_statements(sqlalchemy.create_engine))
-        patch.setattr(bootstrap, "_upgrade", replay_migrations(bootstrap._upgrade))
+        patch.setattr(bootstrap, "_run_alembic_upgrade", replay_migrations(bootstrap._run_alembic_upgrade))
         yield
