@@ -99,5 +99,5 @@ def test_invalid_attribute_is_reported_with_its_origin() -> None:
         convert_to_settings({"configdb": "url", "configdb_url": ""})
     with pytest.raises(SettingsError, match=r"here.*data_sources' is not a list"):
         convert_to_settings({}, {"data_sources": "nova"})
-    with pytest.raises(SettingsError, match=r"here: parallel.*1 to 64"):
+    with pytest.raises(SettingsError, match=r"here: invalid value for 'parallel'.*1 to 64"):
         convert_to_settings({"parallel": "65"})

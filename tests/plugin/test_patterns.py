@@ -75,7 +75,8 @@ def test_unvalidated_value_is_trimmed_or_rejected(name: str) -> None:
         try:
             settings = read_settings({}, {}, None, [build_layer("here", attributes | {name: text}, {}, None)])
         except SettingsError as error:
-            assert f"here: {name} is" in str(error) or (name, text.strip()) == ("configdb_url", "")  # noqa: PT017
+            is_missing_url = (name, text.strip()) == ("configdb_url", "")
+            assert is_missing_url or f"here: invalid value for {name!r}" in str(error)  # noqa: PT017
         else:
             values = [settings.configdb, settings.tenant, settings.page_url or "", *settings.login.values()]
             assert not any(set(value) & set("\r\n\t\0\x1b") for value in values)
