@@ -77,19 +77,19 @@ class BlockCache(Generic[T]):
 class KeyEntry:
     """A parsed top-level key.
 
-    ``member`` is the JSON text ``"key":value``. ``marks`` is None or ``{"key": KIND, "value": MARKS}``.
+    ``json_member`` is the JSON text ``"key":value``. ``marks`` is None or ``{"key": KIND, "value": MARKS}``.
     """
 
     key: str
     value: Json
-    member: str
+    json_member: str
     digest: str
     marks: Json
 
     @classmethod
     def from_value(cls, key: str, value: Json, marks: Json = None) -> KeyEntry:
         """Build the entry for a JSON value."""
-        return _build_part(key, value).to_entry(marks)
+        return _serialize_child(key, value).to_key_entry(marks)
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,27 +108,28 @@ class Block:
     @property
     def cost(self) -> int:
         """The number of JSON characters in the block."""
-        return sum(len(entry.member) for entry in self.entries)
+        return sum(len(entry.json_member) for entry in self.entries)
 
 
 @dataclass(frozen=True, slots=True)
-class _Part:
-    """A mapping entry or list item (``key`` is None), with its JSON text in file order and in canonical form."""
+class _SerializedChild:
+    """A mapping entry or list item (``key`` is None), with its value's JSON in file order and in canonical form."""
 
     key: str | None
     value: Json
-    text: str
-    canonical: str
+    json_text: str
+    canonical_json: str
 
-    def to_entry(self, marks: Json = None) -> KeyEntry:
-        digest = hashlib.sha256(self.canonical.encode("ascii")).hexdigest()
-        return KeyEntry(self.key or "", self.value, f"{json.dumps(self.key)}:{self.text}", digest, marks)
+    def to_key_entry(self, marks: Json = None) -> KeyEntry:
+        digest = hashlib.sha256(self.canonical_json.encode("ascii")).hexdigest()
+        return KeyEntry(self.key or "", self.value, f"{json.dumps(self.key)}:{self.json_text}", digest, marks)
 
 
-def _build_part(key: str | None, value: Json) -> _Part:
-    text = dumps(value)
-    canonical = dumps_canonical(value) if isinstance(value, dict | list) else text
-    return _Part(key, value, text, text if canonical == text else canonical)
+def _serialize_child(key: str | None, value: Json) -> _SerializedChild:
+    json_text = dumps(value)
+    canonical_json = dumps_canonical(value) if isinstance(value, dict | list) else json_text
+    # Equal texts share one string, to save memory.
+    return _SerializedChild(key, value, json_text, json_text if canonical_json == json_text else canonical_json)
 
 
 class _CannotSplitError(Exception):
@@ -136,21 +137,23 @@ class _CannotSplitError(Exception):
 
 
 class BlockParser:
-    """Parses blocks and caches their parts, so that a changed leaf only costs parsing the part around it."""
+    """Parses blocks and caches their children, so that changing a leaf only costs parsing the child around it."""
 
     def __init__(self, scalar_cache: ScalarCache, cache_size: int) -> None:
         self.scalar_cache = scalar_cache
-        self.part_cache: BlockCache[tuple[_Part, ...]] = BlockCache(cache_size)
+        self.child_cache: BlockCache[tuple[_SerializedChild, ...]] = BlockCache(cache_size)
 
     def parse(self, text: str, anchors: Mapping[str, Anchor] | None = None) -> Block:
-        """Parse a text whose root is a mapping, splitting it into parts if it is large.
+        """Parse a text whose root is a mapping, splitting it into its children if it is large.
 
         ``anchors`` are the anchors of earlier chunks. Raises ``UnreadableDocumentError``. For a chunk of a file, that
         only means that the caller must parse the entire file instead.
         """
         if len(text) >= _MIN_SPLIT_CHARS:
             try:
-                return Block(tuple(part.to_entry() for part in self._parse_split(text, _MAX_SPLIT_DEPTH)))
+                return Block(
+                    tuple(child.to_key_entry() for child in self._parse_key_by_children(text, _MAX_SPLIT_DEPTH))
+                )
             except (_CannotSplitError, UnreadableDocumentError):
                 pass
         return self.parse_unsplit(text, anchors)
@@ -164,7 +167,7 @@ class BlockParser:
             kind = "a list" if isinstance(parsed.value, list) else "a single value"
             raise build_document_error(f"the document is {kind}, not a mapping", line=_find_first_content_line(text))
         try:
-            entries = _build_entries(parsed.value, has_ruby_types=parsed.has_ruby_types)
+            entries = _build_key_entries(parsed.value, has_ruby_types=parsed.has_ruby_types)
         except KeyCollisionError as error:
             for duplicate in find_duplicate_keys(text, self.scalar_cache):
                 if duplicate.is_collision:
@@ -175,63 +178,63 @@ class BlockParser:
         duplicates = tuple(find_duplicate_keys(text, self.scalar_cache)) if parsed.has_duplicates else ()
         return Block(entries, duplicates, parsed.anchors, parsed.external_anchors)
 
-    def _parse_split(self, text: str, max_depth: int) -> tuple[_Part, ...]:
+    def _parse_key_by_children(self, text: str, max_depth: int) -> tuple[_SerializedChild, ...]:
         """Parse a key whose value is a large mapping or list, child by child. Raises ``_CannotSplitError``."""
         body = split_body(text) if max_depth else None
         if body is None or len(body.chunks) < 2:
             raise _CannotSplitError
-        parts = [
-            part for chunk in body.chunks for part in self._get_parts(chunk, max_depth - 1, is_mapping=body.is_mapping)
-        ]
+        children: list[_SerializedChild] = []
+        for chunk in body.chunks:
+            children += self._parse_children_cached(chunk, max_depth - 1, is_mapping=body.is_mapping)
         key = self.scalar_cache.resolve(body.key)
         if not isinstance(key, str):
             raise _CannotSplitError
         value: Json
         if body.is_mapping:
-            value = {part.key: part.value for part in parts}
-            if len(value) != len(parts):
+            value = {child.key: child.value for child in children}
+            if len(value) != len(children):
                 raise _CannotSplitError
-            text = "{" + ",".join([f"{json.dumps(part.key)}:{part.text}" for part in parts]) + "}"
-            parts.sort(key=lambda part: part.key or "")
-            canonical = "{" + ",".join([f"{json.dumps(part.key)}:{part.canonical}" for part in parts]) + "}"
+            json_text = "{" + ",".join([f"{json.dumps(child.key)}:{child.json_text}" for child in children]) + "}"
+            children.sort(key=lambda child: child.key or "")
+            canonical = "{" + ",".join([f"{json.dumps(child.key)}:{child.canonical_json}" for child in children]) + "}"
         else:
-            value = [part.value for part in parts]
-            text = "[" + ",".join([part.text for part in parts]) + "]"
-            canonical = "[" + ",".join([part.canonical for part in parts]) + "]"
-        return (_Part(key, value, text, text if canonical == text else canonical),)
+            value = [child.value for child in children]
+            json_text = "[" + ",".join([child.json_text for child in children]) + "]"
+            canonical = "[" + ",".join([child.canonical_json for child in children]) + "]"
+        return (_SerializedChild(key, value, json_text, json_text if canonical == json_text else canonical),)
 
-    def _get_parts(self, text: str, max_depth: int, *, is_mapping: bool) -> tuple[_Part, ...]:
+    def _parse_children_cached(self, text: str, max_depth: int, *, is_mapping: bool) -> tuple[_SerializedChild, ...]:
         """Return the entries or items of a chunk, from the cache if possible. Raises ``_CannotSplitError``."""
-        parts = self.part_cache.get(text)
-        if parts is None:
-            parts = self._parse_parts(text, max_depth)
-            cost = len(text) + sum(len(part.text) + len(part.canonical) for part in parts)
-            self.part_cache.put(text, parts, cost)
-        if any((part.key is not None) != is_mapping for part in parts):
+        children = self.child_cache.get(text)
+        if children is None:
+            children = self._parse_children(text, max_depth)
+            cost = len(text) + sum(len(child.json_text) + len(child.canonical_json) for child in children)
+            self.child_cache.put(text, children, cost)
+        if any((child.key is not None) != is_mapping for child in children):
             raise _CannotSplitError
-        return parts
+        return children
 
-    def _parse_parts(self, text: str, max_depth: int) -> tuple[_Part, ...]:
+    def _parse_children(self, text: str, max_depth: int) -> tuple[_SerializedChild, ...]:
         """Parse a chunk into entries or items. Raises ``_CannotSplitError`` if it needs the surrounding text."""
         if len(text) >= _MIN_SPLIT_CHARS:
             try:
-                return self._parse_split(text, max_depth)
+                return self._parse_key_by_children(text, max_depth)
             except (_CannotSplitError, UnreadableDocumentError):
                 pass
         parsed = parse_yaml(text, self.scalar_cache)
         if parsed.has_ruby_types or parsed.has_duplicates or parsed.is_empty or parsed.anchors:
             raise _CannotSplitError
         if isinstance(parsed.value, dict):
-            return tuple(_build_part(key, value) for key, value in parsed.value.items())
+            return tuple(_serialize_child(key, value) for key, value in parsed.value.items())
         if isinstance(parsed.value, list):
-            return tuple(_build_part(None, value) for value in parsed.value)
+            return tuple(_serialize_child(None, value) for value in parsed.value)
         raise _CannotSplitError
 
 
 def format_duplicate_warning(duplicate: DuplicateKey) -> str:
     """Return the warning for a duplicate key."""
-    name = format_error_path((*duplicate.second.path, duplicate.second.text))
-    return f"duplicate key {name} on lines {duplicate.first.line} and {duplicate.second.line}; the last wins"
+    key = format_error_path((*duplicate.second.path, duplicate.second.text))
+    return f"duplicate key {key} on lines {duplicate.first.line} and {duplicate.second.line}; the last wins"
 
 
 def hash_anchor(anchor: Anchor) -> str:
@@ -243,25 +246,24 @@ def hash_anchor(anchor: Anchor) -> str:
     return hashlib.sha256(dumps_canonical(list(value_and_marks)).encode("ascii")).hexdigest()
 
 
-def _build_entries(values: Mapping[str, Value], *, has_ruby_types: bool) -> tuple[KeyEntry, ...]:
-    entries: dict[str, KeyEntry] = {}
+def _build_key_entries(values: Mapping[str, Value], *, has_ruby_types: bool) -> tuple[KeyEntry, ...]:
+    entries_by_key: dict[str, KeyEntry] = {}
     json_length = 0
     for key, value in values.items():
-        name, json_value, marks = key, value, None
+        json_key, json_value, marks = key, value, None
         if has_ruby_types:
-            name, key_kind = key_to_json(key)
-            if name in entries:
-                raise KeyCollisionError(name)
+            json_key, key_kind = key_to_json(key)
+            if json_key in entries_by_key:
+                raise KeyCollisionError(json_key)
             json_value, value_marks = to_json(value)
-            marks = {
-                part_name: mark for part_name, mark in (("key", key_kind), ("value", value_marks)) if mark is not None
-            } or None
-        part = _build_part(name, json_value)
-        json_length += len(part.text)
+            all_marks = {"key": key_kind, "value": value_marks}
+            marks = {field_name: mark for field_name, mark in all_marks.items() if mark is not None} or None
+        child = _serialize_child(json_key, json_value)
+        json_length += len(child.json_text)
         if json_length > MAX_JSON_BYTES:
             raise build_document_error(f"the document is larger than {MAX_JSON_BYTES} bytes as JSON")
-        entries[name] = part.to_entry(marks)
-    return tuple(entries.values())
+        entries_by_key[json_key] = child.to_key_entry(marks)
+    return tuple(entries_by_key.values())
 
 
 def _build_collision_error(duplicate: DuplicateKey) -> UnreadableDocumentError:
@@ -274,7 +276,7 @@ def _build_collision_error(duplicate: DuplicateKey) -> UnreadableDocumentError:
 
 
 def _find_first_content_line(text: str) -> int:
-    for number, line in enumerate(text.splitlines(), 1):
+    for line_number, line in enumerate(text.splitlines(), 1):
         if line.strip() and not line.lstrip().startswith("#") and line.strip() != "---":
-            return number
+            return line_number
     return 1

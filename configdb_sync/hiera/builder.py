@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from yaml._yaml import CParser
 from yaml.error import MarkedYAMLError, YAMLError
@@ -95,6 +95,15 @@ def convert_yaml_error(error: YAMLError, text: str) -> UnreadableDocumentError:
     return build_document_error("invalid YAML")
 
 
+class _OpenContainer(NamedTuple):
+    """A mapping or list that is being parsed, with the builder's state from just before it started."""
+
+    start_event: Any
+    parent_children: list[Value]
+    earlier_expanded_chars: int
+    outer_max_depth: int
+
+
 class _ValueBuilder:
     """Collects the children of each container in a flat list, and builds the container at its end event."""
 
@@ -103,13 +112,12 @@ class _ValueBuilder:
         self.text = text
         self.scalar_cache = scalar_cache
         self.children: list[Value] = []
-        # For each open container: the parent's children, the start event, and the previous expansion and max_depth.
-        self.stack: list[tuple[list[Value], Any, int, int]] = []
+        self.open_containers: list[_OpenContainer] = []
         self.earlier_anchors = anchors
         # While its container is open, an anchor maps to the container's start event.
         self.anchors: dict[str, Any] = {}
         self.external_anchors: set[str] = set()
-        self.expansion = 0
+        self.expanded_alias_chars = 0
         self.max_depth = 0
         self.has_ruby_types = False
         self.has_duplicates = False
@@ -119,7 +127,7 @@ class _ValueBuilder:
         if type(self.next_event()) is STREAM_END:
             return ParsedYaml(None, is_empty=True)
         first_event = self.next_event()
-        self._consume_events(first_event)
+        self._build_values_until_document_end(first_event)
         event = self.next_event()
         if type(event) is not STREAM_END:
             raise build_document_error(
@@ -141,13 +149,13 @@ class _ValueBuilder:
             frozenset(self.external_anchors),
         )
 
-    def _consume_events(self, event: Any) -> None:
+    def _build_values_until_document_end(self, event: Any) -> None:
         # This is the hot loop, so quoted and cached plain scalars are resolved inline.
         next_event = self.next_event
         cached_scalars = self.scalar_cache.values
         while True:
-            kind = type(event)
-            if kind is SCALAR:
+            event_type = type(event)
+            if event_type is SCALAR:
                 value: Value = _UNKNOWN
                 if event.implicit[1]:  # The scalar is quoted and has no tag.
                     text = event.value
@@ -160,11 +168,11 @@ class _ValueBuilder:
                 if event.anchor is not None:
                     self._define_scalar_anchor(event, value)
                 self.children.append(value)
-            elif kind is MAPPING or kind is SEQUENCE:
+            elif event_type is MAPPING or event_type is SEQUENCE:
                 self._start_container(event)
-            elif kind is MAPPING_END or kind is SEQUENCE_END:
+            elif event_type is MAPPING_END or event_type is SEQUENCE_END:
                 self._end_container(event)
-            elif kind is ALIAS:
+            elif event_type is ALIAS:
                 self._expand_alias(event)
             else:
                 return
@@ -172,13 +180,13 @@ class _ValueBuilder:
 
     def _get_current_path(self) -> list[object]:
         """Return the keys and list indexes that lead to the value being parsed."""
-        if not self.stack:
+        if not self.open_containers:
             return []
         path: list[object] = []
-        # Each stack entry holds its parent's children, so a container's children are in the next entry.
-        children_by_depth = [*(parent_children for parent_children, *_ in self.stack[1:]), self.children]
-        for (_, start_event, _, _), children in zip(self.stack, children_by_depth, strict=True):
-            if type(start_event) is SEQUENCE:
+        # Each container holds its parent's children, so its own children are in the next one.
+        children_by_depth = [*(container.parent_children for container in self.open_containers[1:]), self.children]
+        for container, children in zip(self.open_containers, children_by_depth, strict=True):
+            if type(container.start_event) is SEQUENCE:
                 path.append(len(children))
             elif len(children) % 2:  # Keys and values alternate, so the last child is a key.
                 path.append(children[-1])
@@ -205,10 +213,10 @@ class _ValueBuilder:
         allowed_tags = MAPPING_TAGS if type(event) is MAPPING else SEQUENCE_TAGS
         if event.tag not in allowed_tags:
             raise self._build_tag_error(event)
-        depth = len(self.stack) + 1
+        depth = len(self.open_containers) + 1
         if depth > MAX_DEPTH:
             raise self._build_error(event, f"nested more than {MAX_DEPTH} levels deep")
-        self.stack.append((self.children, event, self.expansion, self.max_depth))
+        self.open_containers.append(_OpenContainer(event, self.children, self.expanded_alias_chars, self.max_depth))
         self.children = []
         if event.anchor is not None:
             self.anchors[event.anchor] = event
@@ -217,14 +225,16 @@ class _ValueBuilder:
             self.max_depth = depth
 
     def _end_container(self, event: Any) -> None:
-        _, start_event, _, _ = self.stack[-1]
+        start_event = self.open_containers[-1].start_event
         value = self._build_mapping(start_event) if type(start_event) is MAPPING else self._build_sequence()
-        parent_children, _, earlier_expansion, outer_max_depth = self.stack.pop()
+        _, parent_children, earlier_expanded_chars, outer_max_depth = self.open_containers.pop()
         anchor_name = start_event.anchor
         if anchor_name is not None:
-            size = event.end_mark.index - start_event.start_mark.index + self.expansion - earlier_expansion
+            alias_chars = self.expanded_alias_chars - earlier_expanded_chars
+            size = event.end_mark.index - start_event.start_mark.index + alias_chars
+            height = self.max_depth - len(self.open_containers)
             if self.anchors[anchor_name] is start_event:
-                self.anchors[anchor_name] = Anchor(value, size, self.max_depth - len(self.stack), self.has_ruby_types)
+                self.anchors[anchor_name] = Anchor(value, size, height, self.has_ruby_types)
             self.max_depth = max(outer_max_depth, self.max_depth)
         self.children = parent_children
         parent_children.append(value)
@@ -242,25 +252,25 @@ class _ValueBuilder:
             self.external_anchors.add(event.anchor)
             self.has_ruby_types = self.has_ruby_types or anchor.has_ruby_types
         if not isinstance(anchor, Anchor):
-            raise self._build_error(event, "the alias is recursive")
-        self.expansion += anchor.size + 1
-        if self.expansion > MAX_ALIAS_EXPANSION_CHARS:
+            raise self._build_error(event, "the alias is recursive: it is inside the value that it refers to")
+        self.expanded_alias_chars += anchor.size + 1
+        if self.expanded_alias_chars > MAX_ALIAS_EXPANSION_CHARS:
             raise self._build_error(event, f"aliases expand to more than {MAX_ALIAS_EXPANSION_CHARS} characters")
-        depth = len(self.stack) + anchor.height
+        depth = len(self.open_containers) + anchor.height
         if depth > MAX_DEPTH:
             raise self._build_error(event, f"nested more than {MAX_DEPTH} levels deep")
         self.max_depth = max(self.max_depth, depth)
         value = anchor.value
-        if isinstance(value, list) and self._is_merge_value():
+        if isinstance(value, list) and self._is_after_merge_key():
             # Ruby merges only a literal sequence, not an aliased one.
             self.children[-1] = MERGE.text
         self.children.append(value)
 
-    def _is_merge_value(self) -> bool:
+    def _is_after_merge_key(self) -> bool:
         """Return whether the next value belongs to the merge key ``<<``."""
-        if not self.stack:
+        if not self.open_containers:
             return False
-        _, start_event, _, _ = self.stack[-1]
+        start_event = self.open_containers[-1].start_event
         return type(start_event) is MAPPING and len(self.children) % 2 == 1 and self.children[-1] is MERGE
 
     def _build_sequence(self) -> list[Value]:
@@ -272,17 +282,17 @@ class _ValueBuilder:
         keys = self.children[::2]
         values = self.children[1::2]
         if not _STR_ONLY.issuperset(map(type, keys)):
-            keys = self._convert_keys(keys, start_event)
+            keys = self._convert_non_string_keys(keys, start_event)
         if self.has_ruby_types:
             values = [MERGE.text if value is MERGE else value for value in values]
             if MERGE in keys:
-                return self._apply_merge_keys(keys, values)
+                return self._build_mapping_with_merge_keys(keys, values)
         mapping = dict(zip(keys, values, strict=True))
         if len(mapping) != len(keys):
             self.has_duplicates = True
         return mapping
 
-    def _convert_keys(self, keys: list[Value], start_event: Any) -> list[Value]:
+    def _convert_non_string_keys(self, keys: list[Value], start_event: Any) -> list[Value]:
         self.has_ruby_types = True
         try:
             return [convert_key(key) for key in keys]
@@ -294,7 +304,7 @@ class _ValueBuilder:
                 f"the mapping {error}", line=line or start_event.start_mark.line + 1, path=path
             ) from None
 
-    def _apply_merge_keys(self, keys: list[Value], values: list[Value]) -> dict[Any, Value]:
+    def _build_mapping_with_merge_keys(self, keys: list[Value], values: list[Value]) -> dict[Any, Value]:
         # In Ruby, later entries win, whether merged or plain. A value that cannot be merged stays under the key "<<".
         mapping: dict[Any, Value] = {}
         seen_keys: set[Value] = set()
@@ -306,10 +316,10 @@ class _ValueBuilder:
             elif isinstance(value, dict):
                 mapping.update(value)
             elif isinstance(value, list) and all(isinstance(item, dict) for item in value):
-                combined: dict[Any, Value] = {}
+                merged_items: dict[Any, Value] = {}
                 for item in reversed(value):
-                    combined.update(item)
-                mapping.update(combined)
+                    merged_items.update(item)
+                mapping.update(merged_items)
             else:
                 mapping[MERGE.text] = value
         return mapping

@@ -13,10 +13,9 @@ from configdb_sync.hiera.data_sources import DataSource, find_name_problem, find
 from configdb_sync.hiera.layouts import Layout
 
 
-def _build_defaults(*base_names: str) -> tuple[DataSource, ...]:
+def _build_default_sources(*base_names: str) -> tuple[DataSource, ...]:
     """Return the data sources that all layouts share, followed by a layout's base files."""
-    # An entry is a (name, path) pair, or a name that is also the path.
-    entries: tuple[str | tuple[str, str], ...] = (
+    names_or_name_path_pairs: tuple[str | tuple[str, str], ...] = (
         "plugins/*",
         ("override/node", "override/node/%{fqdn}"),
         "override/class/*",
@@ -38,12 +37,14 @@ def _build_defaults(*base_names: str) -> tuple[DataSource, ...]:
         "globals",
         *base_names,
     )
-    return tuple(DataSource(*entry) if isinstance(entry, tuple) else DataSource(entry, entry) for entry in entries)
+    return tuple(
+        DataSource(*item) if isinstance(item, tuple) else DataSource(item, item) for item in names_or_name_path_pairs
+    )
 
 
 DEFAULT_DATA_SOURCES: Mapping[Layout, tuple[DataSource, ...]] = {
-    Layout.FUEL9: _build_defaults("astute"),
-    Layout.FUEL10: _build_defaults("node", "cluster"),
+    Layout.FUEL9: _build_default_sources("astute"),
+    Layout.FUEL10: _build_default_sources("node", "cluster"),
 }
 """The data sources of each layout, in Hiera's order.
 
@@ -69,41 +70,43 @@ def list_data_sources(layout: Layout, facts: Mapping[str, Json], entries: Sequen
         plugin_entries = plugin_entries.get(key, []) if isinstance(plugin_entries, Mapping) else []
     if not isinstance(plugin_entries, list):
         raise SettingsError(
-            f"{'.'.join(PLUGIN_ENTRIES_KEY)} must be a list, not {type(plugin_entries).__name__}",
-            hint="correct the plugin's settings",
+            f"the setting {'.'.join(PLUGIN_ENTRIES_KEY)!r} must be a list, not {type(plugin_entries).__name__}",
+            hint="correct the plugin's settings in Fuel",
         )
     return parse_entries(entries, parse_entries(plugin_entries, DEFAULT_DATA_SOURCES[layout]))
 
 
-def parse_entries(entries: Sequence[Json], base: Sequence[DataSource]) -> tuple[DataSource, ...]:
-    """Apply ``entries``, in order, to the data sources of ``base``.
+def parse_entries(entries: Sequence[Json], base_sources: Sequence[DataSource]) -> tuple[DataSource, ...]:
+    """Apply ``entries``, in order, to the data sources of ``base_sources``.
 
     A bare name is also the path. An existing name keeps its position and gets the new path. ``-name`` removes a data
     source, and may name a default of the other layout because one setting serves both. Raises ``SettingsError`` if an
     entry is malformed, duplicates a name or path, or has a name that ConfigDB does not allow.
     """
     check_entries(entries)
-    sources = {source.name: source for source in base}
+    sources_by_name = {source.name: source for source in base_sources}
     for entry in entries:
-        name = _parse_removal(entry)
-        if name is not None:
-            if name not in sources and name not in _DEFAULT_NAMES:
-                raise _build_entry_error(entry, f"there is no data source {name!r} to remove")
-            sources.pop(name, None)
+        removed_name = _parse_name_to_remove(entry)
+        if removed_name is not None:
+            if removed_name not in sources_by_name and removed_name not in _DEFAULT_NAMES:
+                raise _build_entry_error(entry, f"there is no data source {removed_name!r} to remove")
+            sources_by_name.pop(removed_name, None)
             continue
         source = _parse_entry(entry)
-        sources[source.name] = source
-        _check_unique_path(entry, source, sources)
-    return tuple(sources.values())
+        sources_by_name[source.name] = source
+        _check_unique_path(entry, source, sources_by_name)
+    return tuple(sources_by_name.values())
 
 
 def check_entries(entries: Sequence[Json]) -> None:
     """Raise ``SettingsError`` for entries that are invalid regardless of the data sources they are applied to."""
     if isinstance(entries, (str, Mapping)):
-        raise SettingsError(f"data_sources must be a list, not {_format_entry(entries)}", hint=_SYNTAX_HINT)
+        raise SettingsError(
+            f"the setting 'data_sources' must be a list, not {_quote_and_truncate(entries)}", hint=_SYNTAX_HINT
+        )
     paths_by_name: dict[str, str] = {}
     for entry in entries:
-        if _parse_removal(entry) is None:
+        if _parse_name_to_remove(entry) is None:
             source = _parse_entry(entry)
             if paths_by_name.setdefault(source.name, source.path) != source.path:
                 raise _build_entry_error(
@@ -111,14 +114,14 @@ def check_entries(entries: Sequence[Json]) -> None:
                 )
 
 
-def _parse_removal(entry: Json) -> str | None:
+def _parse_name_to_remove(entry: Json) -> str | None:
     """Return the name in a ``-name`` entry, or None for any other entry."""
     text = entry.strip() if isinstance(entry, str) else ""
     return text[1:].strip() if text.startswith("-") else None
 
 
 def _parse_entry(entry: Json) -> DataSource:
-    name, path = _split_entry(entry)
+    name, path = _parse_name_and_path(entry)
     problem = find_path_problem(path)
     if problem:
         raise _build_entry_error(entry, f"the path {problem}")
@@ -128,16 +131,16 @@ def _parse_entry(entry: Json) -> DataSource:
             raise _build_entry_error(entry, "a family cannot have a name that differs from its path")
         return source
     if "%{" in name:
-        raise _build_entry_error(entry, "a path with placeholders needs a name: name=path")
+        raise _build_entry_error(entry, "a path with placeholders needs a name; write it as 'name=path'")
     if name.startswith("-") or "*" in name:
-        raise _build_entry_error(entry, "a name must not start with - or contain *")
+        raise _build_entry_error(entry, "a name must not start with '-' or contain '*'")
     problem = find_name_problem(name)
     if problem:
         raise _build_entry_error(entry, f"the name {problem}")
     return source
 
 
-def _split_entry(entry: Json) -> tuple[str, str]:
+def _parse_name_and_path(entry: Json) -> tuple[str, str]:
     """Return an entry's name and path."""
     if isinstance(entry, str):
         name, equals, path = (part.strip() for part in entry.partition("="))
@@ -149,16 +152,16 @@ def _split_entry(entry: Json) -> tuple[str, str]:
     raise _build_entry_error(entry, "the format is not recognized")
 
 
-def _check_unique_path(entry: Json, source: DataSource, sources: Mapping[str, DataSource]) -> None:
-    for other in sources.values():
+def _check_unique_path(entry: Json, source: DataSource, sources_by_name: Mapping[str, DataSource]) -> None:
+    for other in sources_by_name.values():
         if other is not source and str(other.template) == str(source.template):
-            raise _build_entry_error(entry, f"{other.name} has the same path; remove it with -{other.name}")
+            raise _build_entry_error(entry, f"{other.name!r} has the same path; remove it with '-{other.name}'")
 
 
 def _build_entry_error(entry: Json, reason: str) -> SettingsError:
-    return SettingsError(f"invalid data_sources entry {_format_entry(entry)}: {reason}", hint=_SYNTAX_HINT)
+    return SettingsError(f"invalid data_sources entry {_quote_and_truncate(entry)}: {reason}", hint=_SYNTAX_HINT)
 
 
-def _format_entry(entry: Json) -> str:
+def _quote_and_truncate(entry: Json) -> str:
     text = ascii(entry)
     return text if len(text) <= 120 else text[:117] + "..."

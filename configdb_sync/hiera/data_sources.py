@@ -70,9 +70,9 @@ def find_path_problem(path: str) -> str | None:
     problem = _pick_first_problem(
         (_has_invalid_segment(segments), "must be a relative path inside /etc/hiera"),
         (_has_invalid_characters(path), "contains control characters or a backslash"),
-        (any("*" in segment for segment in segments), "may contain * only as its last segment"),
+        (any("*" in segment for segment in segments), "may contain '*' only as its last segment"),
         (path.endswith(SUFFIX), f"must not end in {SUFFIX}, which is added automatically"),
-        (is_family and "%{" in path, "of a family must not contain placeholders"),
+        (is_family and "%{" in path, "must not contain placeholders if it ends in '*'"),
     )
     if problem is None:
         try:
@@ -83,7 +83,8 @@ def find_path_problem(path: str) -> str | None:
 
 
 def _pick_first_problem(*checks: tuple[bool, str]) -> str | None:
-    return next((problem for has_problem, problem in checks if has_problem), None)
+    """Return the message of the first ``(has_problem, message)`` pair that has a problem, or None."""
+    return next((message for has_problem, message in checks if has_problem), None)
 
 
 def _has_invalid_segment(segments: Sequence[str]) -> bool:
@@ -142,12 +143,12 @@ class NodeMap:
         if path in self.files:
             return self.files[path]
         name = path.removesuffix(SUFFIX)
-        if not _is_family_member(path, self.families) or _find_member_problem(name, self.declared):
+        if not _is_family_member(path, self.families) or _find_member_name_problem(name, self.declared):
             return None
         return name
 
 
-def map_node(sources: Sequence[DataSource], facts: Mapping[str, Json], files: Collection[str]) -> NodeMap:
+def map_node(sources: Sequence[DataSource], facts: Mapping[str, Json], file_paths: Collection[str]) -> NodeMap:
     """Map data sources to the files of a node.
 
     If two declared data sources expand to the same path, the more specific one gets the file: fewer placeholders win,
@@ -167,15 +168,15 @@ def map_node(sources: Sequence[DataSource], facts: Mapping[str, Json], files: Co
         else:
             names_by_path[path] = source.name
     declared_names = frozenset(source.name for source in named_sources)
-    families = frozenset(source.directory for source in sources if source.is_family)
-    undeclared: list[str] = []
+    family_directories = frozenset(source.directory for source in sources if source.is_family)
+    undeclared_paths: list[str] = []
     errors: dict[str, NodeFileError] = {}
-    for path in sorted(set(files) - names_by_path.keys()):
+    for path in sorted(set(file_paths) - names_by_path.keys()):
         name = path.removesuffix(SUFFIX)
-        if not _is_family_member(path, families):
-            undeclared.append(path)
+        if not _is_family_member(path, family_directories):
+            undeclared_paths.append(path)
             continue
-        problem = _find_member_problem(name, declared_names)
+        problem = _find_member_name_problem(name, declared_names)
         if problem:
             errors[path] = NodeFileError(f"cannot be a data source: the name {problem}", file=path)
         else:
@@ -183,26 +184,32 @@ def map_node(sources: Sequence[DataSource], facts: Mapping[str, Json], files: Co
     paths_by_name = {name: path for path, name in names_by_path.items()}
     return NodeMap(
         sources={name: paths_by_name[name] for name in _sort_by_declaration(sources, paths_by_name)},
-        undeclared=tuple(undeclared),
+        undeclared=tuple(undeclared_paths),
         errors=errors,
         notes=notes,
-        families=families,
+        families=family_directories,
         declared=declared_names,
     )
 
 
 def _rank_by_specificity(source: DataSource) -> tuple[int, int]:
+    """Return a sort key that puts fewer placeholders first, and then more literal text."""
     template = source.template
     return len(template.facts), -template.literal_length
 
 
-def _is_family_member(path: str, families: frozenset[str]) -> bool:
-    directory, _, file = path.rpartition("/")
+def _is_family_member(path: str, family_directories: frozenset[str]) -> bool:
+    directory, _, file_name = path.rpartition("/")
     # Hidden files are left by editors and copy tools, so they are reported as undeclared.
-    return directory in families and file.endswith(SUFFIX) and file != SUFFIX and not file.startswith(".")
+    return (
+        directory in family_directories
+        and file_name.endswith(SUFFIX)
+        and file_name != SUFFIX
+        and not file_name.startswith(".")
+    )
 
 
-def _find_member_problem(name: str, declared_names: frozenset[str]) -> str | None:
+def _find_member_name_problem(name: str, declared_names: frozenset[str]) -> str | None:
     """Return the reason why a file in a family's directory cannot become the data source ``name``, or None."""
     if name in declared_names:
         return "already belongs to a data source with a different file"
@@ -211,14 +218,14 @@ def _find_member_problem(name: str, declared_names: frozenset[str]) -> str | Non
 
 def _sort_by_declaration(sources: Sequence[DataSource], paths_by_name: Mapping[str, str]) -> list[str]:
     """Return the names in order of declaration. The members of a family take its position, sorted by name."""
-    members: dict[str, list[str]] = {}
+    members_by_directory: dict[str, list[str]] = {}
     declared_names = {source.name for source in sources if not source.is_family}
     for name in sorted(paths_by_name.keys() - declared_names):
-        members.setdefault(name.rpartition("/")[0], []).append(name)
-    order: list[str] = []
+        members_by_directory.setdefault(name.rpartition("/")[0], []).append(name)
+    ordered_names: list[str] = []
     for source in sources:
         if source.is_family:
-            order += members.pop(source.directory, [])
+            ordered_names += members_by_directory.pop(source.directory, [])
         elif source.name in paths_by_name:
-            order.append(source.name)
-    return order
+            ordered_names.append(source.name)
+    return ordered_names

@@ -62,7 +62,7 @@ class HieraDocument:
 
     def to_json_bytes(self) -> bytes:
         """Return ``values`` as compact ASCII JSON in file order, like ``jsonvalues.dumps``."""
-        return join_members(entry.member for entry in self._entries.values()).encode("ascii")
+        return join_members(entry.json_member for entry in self._entries.values()).encode("ascii")
 
     def get_type_marks(self) -> Mapping[str, Json]:
         """Return ``{"key": KIND, "value": MARKS}`` for each top-level key with Ruby-only types (see ``type_marks``)."""
@@ -83,15 +83,15 @@ class HieraReader:
         """Parse the bytes of a file. Raises ``DocumentError``, to which the caller adds the node and file name."""
         # Parsing is CPU-bound, and concurrent threads would all parse the same uncached blocks.
         with self._lock:
-            return HieraDocument(raw, *self._parse(decode(raw)), self)
+            return HieraDocument(raw, *self._parse_entries(decode(raw)), self)
 
-    def _parse(self, text: str) -> _EntriesAndWarnings:
-        # The caches must hold all parts of the largest document, as YAML and as JSON, or they would never be hit.
+    def _parse_entries(self, text: str) -> _EntriesAndWarnings:
+        # The caches must hold all blocks of the largest document, as YAML and as JSON, or they would never be hit.
         self._block_cache.grow(4 * len(text))
-        self._parser.part_cache.grow(6 * len(text))
+        self._parser.child_cache.grow(6 * len(text))
         chunks = split_document(text)
         parsed = self._parse_chunks(text, chunks) if chunks is not None else None
-        return self._parse_unsplit(text) if parsed is None else parsed
+        return self._parse_unsplit_cached(text) if parsed is None else parsed
 
     def parse_file_text(self, raw: bytes) -> FileText | None:
         """Split a file's text by top-level key. Returns None if the file can only be rewritten entirely."""
@@ -113,22 +113,22 @@ class HieraReader:
 
         entries: dict[str, KeyEntry] = {}
         anchors: dict[str, Anchor] = {}
-        origins: dict[str, tuple[int, Block]] = {}
+        offset_and_block_by_key: dict[str, tuple[int, Block]] = {}
         duplicates: list[DuplicateKey] = []
-        length = 0
+        json_length = 0
         offset = len(text) - sum(map(len, chunks))
         for chunk in chunks:
             try:
-                block = self._parse_chunk(chunk, anchors)
+                block = self._parse_chunk_cached(chunk, anchors)
             except UnreadableDocumentError:
                 return None
-            length += block.cost
-            if length > MAX_JSON_BYTES:
+            json_length += block.cost
+            if json_length > MAX_JSON_BYTES:
                 return None
             for entry in block.entries:
                 key = entry.key
                 if key in entries:
-                    earlier_offset, earlier_block = origins[key]
+                    earlier_offset, earlier_block = offset_and_block_by_key[key]
                     if (
                         not _has_single_key(earlier_block)
                         or not _has_single_key(block)
@@ -140,37 +140,37 @@ class HieraReader:
                     )
                     duplicates.append(DuplicateKey(first, second))
                 entries[key] = entry
-                origins[key] = offset, block
+                offset_and_block_by_key[key] = offset, block
             anchors.update(block.anchors)
             if block.duplicates:
                 duplicates.extend(duplicate.shift(count_lines_before(offset)) for duplicate in block.duplicates)
             offset += len(chunk)
         return entries, [format_duplicate_warning(duplicate) for duplicate in duplicates]
 
-    def _parse_chunk(self, chunk: str, anchors: Mapping[str, Anchor]) -> Block:
+    def _parse_chunk_cached(self, chunk: str, anchors: Mapping[str, Anchor]) -> Block:
         """Parse one chunk of a file, given the anchors of the earlier chunks."""
         block = self._block_cache.get(chunk)
         if block is not None and block.external_anchors and block.external_anchors <= anchors.keys():
             # The result depends on other chunks, so the cache key includes the values of their anchors.
-            key = (chunk, *((name, hash_anchor(anchors[name])) for name in sorted(block.external_anchors)))
-            block = self._block_cache.get(key)
+            cache_key = (chunk, *((name, hash_anchor(anchors[name])) for name in sorted(block.external_anchors)))
+            block = self._block_cache.get(cache_key)
             if block is None:
                 block = self._parser.parse(chunk, anchors)
-                self._block_cache.put(key, block, len(chunk) + block.cost)
+                self._block_cache.put(cache_key, block, len(chunk) + block.cost)
         if block is None or block.external_anchors - anchors.keys():
             block = self._parser.parse(chunk, anchors)
             self._block_cache.put(chunk, block, len(chunk) + block.cost)
         return block
 
-    def _parse_unsplit(self, text: str) -> _EntriesAndWarnings:
-        key = ("unsplit", text)
-        block = self._block_cache.get(key)
+    def _parse_unsplit_cached(self, text: str) -> _EntriesAndWarnings:
+        cache_key = ("unsplit", text)
+        block = self._block_cache.get(cache_key)
         if block is None:
             try:
                 block = self._parser.parse_unsplit(text)
             except UnreadableDocumentError as error:
                 raise add_symlink_hint(error, text) from None
-            self._block_cache.put(key, block, len(text) + block.cost)
+            self._block_cache.put(cache_key, block, len(text) + block.cost)
         warnings = [format_duplicate_warning(duplicate) for duplicate in block.duplicates]
         return {entry.key: entry for entry in block.entries}, warnings
 

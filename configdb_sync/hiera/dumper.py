@@ -35,12 +35,12 @@ class YamlStyle:
 
 def dump_block(key: str | RubyScalar, value: Value, style: YamlStyle, column: int = 0) -> str:
     """Return the YAML lines of a key and its value, indented to ``column``, without the final newline."""
-    return style.newline.join(" " * column + line for line in _iter_pair_lines(key, value, style))
+    return style.newline.join(" " * column + line for line in _iter_key_value_lines(key, value, style))
 
 
 def check_serializable(value: Json) -> None:
     """Raise ``DocumentError`` unless both YAML and JSON can represent ``value``. The error omits the value."""
-    _check_value(value, [])
+    _check_serializable_at(value, [])
 
 
 def dump_scalar(value: Value) -> str:
@@ -58,22 +58,22 @@ def dump_scalar(value: Value) -> str:
     return str(value)
 
 
-def _iter_pair_lines(key: str | RubyScalar, value: Value, style: YamlStyle) -> Iterator[str]:
-    name = _dump_key(key)
-    if len(name) > _MAX_SIMPLE_KEY_LENGTH:
-        yield f"? {name}"
-        name = ""
+def _iter_key_value_lines(key: str | RubyScalar, value: Value, style: YamlStyle) -> Iterator[str]:
+    key_text = _dump_key(key)
+    if len(key_text) > _MAX_SIMPLE_KEY_LENGTH:
+        yield f"? {key_text}"
+        key_text = ""
     if isinstance(value, dict) and value:
-        yield f"{name}:"
+        yield f"{key_text}:"
         for child_key, child_value in value.items():
-            for line in _iter_pair_lines(child_key, child_value, style):
+            for line in _iter_key_value_lines(child_key, child_value, style):
                 yield " " * style.indent + line
     elif isinstance(value, list) and value:
-        yield f"{name}:"
+        yield f"{key_text}:"
         for line in _iter_list_lines(value, style):
             yield " " * style.dash_offset + line
     else:
-        yield f"{name}: {_dump_leaf(value)}"
+        yield f"{key_text}: {_dump_leaf(value)}"
 
 
 def _iter_list_lines(items: list[Value], style: YamlStyle) -> Iterator[str]:
@@ -87,7 +87,7 @@ def _iter_list_lines(items: list[Value], style: YamlStyle) -> Iterator[str]:
 def _iter_item_lines(item: Value, style: YamlStyle) -> Iterator[str]:
     if isinstance(item, dict) and item:
         for key, value in item.items():
-            yield from _iter_pair_lines(key, value, style)
+            yield from _iter_key_value_lines(key, value, style)
     elif isinstance(item, list) and item:
         yield from _iter_list_lines(item, style)
     else:
@@ -95,6 +95,7 @@ def _iter_item_lines(item: Value, style: YamlStyle) -> Iterator[str]:
 
 
 def _dump_leaf(value: Value) -> str:
+    """Return the YAML text of a scalar or an empty collection."""
     if isinstance(value, dict):
         return "{}"
     if isinstance(value, list):
@@ -137,35 +138,35 @@ def _escape(character: str) -> str:
         return escape_sequence
     if character.isprintable():
         return character
-    code = ord(character)
-    if code <= 0xFF:
-        return f"\\x{code:02X}"
-    return f"\\u{code:04X}" if code <= 0xFFFF else f"\\U{code:08X}"
+    code_point = ord(character)
+    if code_point <= 0xFF:
+        return f"\\x{code_point:02X}"
+    return f"\\u{code_point:04X}" if code_point <= 0xFFFF else f"\\U{code_point:08X}"
 
 
-def _check_value(value: Json, path: list[object]) -> None:
+def _check_serializable_at(value: Json, path: list[object]) -> None:
     if len(path) > MAX_DEPTH + 1 or (len(path) > MAX_DEPTH and isinstance(value, dict | list)):
         raise build_document_error(f"nested more than {MAX_DEPTH} levels deep")
     if isinstance(value, dict):
         for key, child in value.items():
             if not isinstance(key, str):
                 raise build_document_error("the key is not a string", path=[*path, key])
-            _check_text(key, path)
+            _check_string_serializable(key, path)
             path.append(key)
-            _check_value(child, path)
+            _check_serializable_at(child, path)
             path.pop()
     elif isinstance(value, list):
         for index, child in enumerate(value):
             path.append(index)
-            _check_value(child, path)
+            _check_serializable_at(child, path)
             path.pop()
     else:
-        _check_scalar(value, path)
+        _check_scalar_serializable(value, path)
 
 
-def _check_scalar(value: Json, path: list[object]) -> None:
+def _check_scalar_serializable(value: Json, path: list[object]) -> None:
     if isinstance(value, str):
-        _check_text(value, path)
+        _check_string_serializable(value, path)
     elif isinstance(value, float):
         if not math.isfinite(value):
             raise build_document_error("the value is infinite or NaN, which JSON cannot represent", path=path)
@@ -178,7 +179,7 @@ def _check_scalar(value: Json, path: list[object]) -> None:
         raise build_document_error("the value has a type that JSON cannot represent", path=path)
 
 
-def _check_text(text: str, path: list[object]) -> None:
+def _check_string_serializable(text: str, path: list[object]) -> None:
     if "\0" in text:
         raise build_document_error("the value or key contains a NUL character", path=path)
     if not text.isascii():

@@ -112,7 +112,7 @@ def convert_key(value: object) -> str | RubyScalar:
     raise ScalarError("has a key that is not a string, integer, Symbol, date or time")
 
 
-_COMPLEX = object()
+_NOT_A_VALID_SCALAR = object()
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,9 +137,11 @@ class DuplicateKey:
     first: KeyPosition
     second: KeyPosition
 
-    def shift(self, lines: int) -> DuplicateKey:
-        """Return a copy with ``lines`` added to both line numbers."""
-        return DuplicateKey(*(replace(position, line=position.line + lines) for position in (self.first, self.second)))
+    def shift(self, line_count: int) -> DuplicateKey:
+        """Return a copy with ``line_count`` added to both line numbers."""
+        return DuplicateKey(
+            *(replace(position, line=position.line + line_count) for position in (self.first, self.second))
+        )
 
     @property
     def is_collision(self) -> bool:
@@ -151,72 +153,72 @@ class DuplicateKey:
 class _OpenContainer:
     is_mapping: bool
     path: tuple[object, ...]
-    count: int = 0
+    child_count: int = 0
     current_key: object = None
-    seen: dict[str, KeyPosition] = field(default_factory=dict)
+    positions_by_key: dict[str, KeyPosition] = field(default_factory=dict)
 
 
 def iter_keys(text: str, scalar_cache: ScalarCache) -> Iterator[KeyPosition]:
     """Iterate over all mapping keys of a valid YAML text in file order, except merge keys."""
-    return (position for _, position in _walk_keys(text, scalar_cache))
+    return (position for _, position in _iter_keys_with_mapping(text, scalar_cache))
 
 
 def find_duplicate_keys(text: str, scalar_cache: ScalarCache) -> Iterator[DuplicateKey]:
     """Yield each key whose JSON form already appeared in the same mapping, with the previous occurrence."""
-    for container, position in _walk_keys(text, scalar_cache):
-        previous = container.seen.get(position.text)
-        container.seen[position.text] = position
+    for container, position in _iter_keys_with_mapping(text, scalar_cache):
+        previous = container.positions_by_key.get(position.text)
+        container.positions_by_key[position.text] = position
         if previous is not None and not position.is_unsupported:
             yield DuplicateKey(previous, position)
 
 
-def _walk_keys(text: str, scalar_cache: ScalarCache) -> Iterator[tuple[_OpenContainer, KeyPosition]]:
+def _iter_keys_with_mapping(text: str, scalar_cache: ScalarCache) -> Iterator[tuple[_OpenContainer, KeyPosition]]:
     """Yield each mapping key except merge keys, with the mapping that contains it."""
-    anchors: dict[str, Any] = {}
-    containers = [_OpenContainer(is_mapping=False, path=())]
+    values_by_anchor: dict[str, Any] = {}
+    open_containers = [_OpenContainer(is_mapping=False, path=())]
     for event in iter_events(text):
-        kind = type(event)
-        if kind is MAPPING_END or kind is SEQUENCE_END:
-            containers.pop()
+        event_type = type(event)
+        if event_type is MAPPING_END or event_type is SEQUENCE_END:
+            open_containers.pop()
             continue
-        if kind not in {SCALAR, ALIAS, MAPPING, SEQUENCE}:
+        if event_type not in {SCALAR, ALIAS, MAPPING, SEQUENCE}:
             continue
-        container = containers[-1]
-        value = _resolve_event(event, scalar_cache, anchors)
-        segment: object = container.count
+        container = open_containers[-1]
+        value = _resolve_value_and_record_anchor(event, scalar_cache, values_by_anchor)
+        path_segment: object = container.child_count
         if container.is_mapping:
-            if container.count % 2 == 0:
-                position = _locate_key(container, value, event.start_mark.line + 1)
+            if container.child_count % 2 == 0:
+                position = _build_key_position(container, value, event.start_mark.line + 1)
                 container.current_key = position.text if position else "<<"
                 if position:
                     yield container, position
-            segment = container.current_key
-        container.count += 1
-        if kind is MAPPING or kind is SEQUENCE:
-            path = (*container.path, segment) if len(containers) > 1 else ()
-            containers.append(_OpenContainer(is_mapping=kind is MAPPING, path=path))
+            path_segment = container.current_key
+        container.child_count += 1
+        if event_type is MAPPING or event_type is SEQUENCE:
+            path = (*container.path, path_segment) if len(open_containers) > 1 else ()
+            open_containers.append(_OpenContainer(is_mapping=event_type is MAPPING, path=path))
 
 
-def _resolve_event(event: Any, scalar_cache: ScalarCache, anchors: dict[str, Any]) -> Any:
-    """Return the value of a scalar or alias, or ``_COMPLEX`` for a collection or invalid scalar. Records anchors."""
+def _resolve_value_and_record_anchor(event: Any, scalar_cache: ScalarCache, values_by_anchor: dict[str, Any]) -> Any:
+    """Return the value of a scalar or alias, or ``_NOT_A_VALID_SCALAR`` for anything else."""
     if isinstance(event, ALIAS):
-        return anchors.get(event.anchor, _COMPLEX)
-    value: Any = _COMPLEX
+        return values_by_anchor.get(event.anchor, _NOT_A_VALID_SCALAR)
+    value: Any = _NOT_A_VALID_SCALAR
     if isinstance(event, SCALAR):
         try:
             value = resolve_scalar_event(event, scalar_cache)
         except ScalarError:
-            value = _COMPLEX
+            value = _NOT_A_VALID_SCALAR
     if event.anchor is not None:
-        anchors[event.anchor] = value
+        values_by_anchor[event.anchor] = value
     return value
 
 
-def _locate_key(container: _OpenContainer, value: Any, line: int) -> KeyPosition | None:
-    """Return the position of the key ``value`` in a mapping, or None for a merge key."""
-    if value is MERGE:
+def _build_key_position(container: _OpenContainer, key: Any, line: int) -> KeyPosition | None:
+    """Return the position of ``key`` in a mapping, or None for a merge key."""
+    if key is MERGE:
         return None
     try:
-        return KeyPosition(container.path, convert_key(value), line)
+        return KeyPosition(container.path, convert_key(key), line)
     except ScalarError:
         return KeyPosition(container.path, "?", line, is_unsupported=True)

@@ -71,7 +71,7 @@ def parse(raw: bytes) -> Hierarchy:
     if isinstance(levels, str):
         levels = [levels]
     if not isinstance(levels, list):
-        raise DocumentError("invalid hiera.yaml: hierarchy must be a list")
+        raise DocumentError("invalid hiera.yaml: 'hierarchy' must be a list")
     hierarchy = _parse_version5(config, levels) if config.get("version") == 5 else _parse_version3(config, levels)
     if not hierarchy.levels:
         raise DocumentError(f"the hierarchy reads no files in {HIERA_DATADIR}")
@@ -81,9 +81,9 @@ def parse(raw: bytes) -> Hierarchy:
 def _parse_version3(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
     backends = config.get("backends", ["yaml"])
     backends = backends if isinstance(backends, list) else [backends]
-    notes = [f"the backend {name} is ignored" for name in backends if name not in _BACKENDS]
+    notes = [f"the backend {name!r} is ignored" for name in backends if name not in _BACKENDS]
     if not _BACKENDS.intersection(name for name in backends if isinstance(name, str)):
-        raise DocumentError("the hierarchy reads no files because yaml is not one of its backends")
+        raise DocumentError("the hierarchy reads no files because 'yaml' is not one of its backends")
     yaml_settings = config.get("yaml")
     directory = yaml_settings.get(":datadir", yaml_settings.get("datadir")) if isinstance(yaml_settings, dict) else None
     if isinstance(directory, str) and "yaml" in backends and directory.rstrip("/") != HIERA_DATADIR:
@@ -101,17 +101,19 @@ def _parse_version5(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy
     for number, level in enumerate(levels, 1):
         if not isinstance(level, dict):
             raise DocumentError(f"invalid hiera.yaml: hierarchy entry {number} must be a mapping")
-        entry = {**(defaults if isinstance(defaults, dict) else {}), **level}
+        level_with_defaults = {**(defaults if isinstance(defaults, dict) else {}), **level}
         name = level.get("name", number)
         uses_custom_backend = any(key in level for key in ("lookup_key", "data_dig", "hiera3_backend"))
         locations = None if uses_custom_backend else _list_locations(level)
-        function = entry.get("data_hash", "yaml_data")
-        directory = entry.get("datadir")
-        if function not in _FUNCTIONS or locations is None:
-            notes.append(f"the entry {name} is ignored because it does not read YAML files by name")
-        elif function == "yaml_data" and (not isinstance(directory, str) or directory.rstrip("/") != HIERA_DATADIR):
+        data_function = level_with_defaults.get("data_hash", "yaml_data")
+        directory = level_with_defaults.get("datadir")
+        if data_function not in _FUNCTIONS or locations is None:
+            notes.append(f"the entry {name!r} is ignored because it does not read YAML files by name")
+        elif data_function == "yaml_data" and (
+            not isinstance(directory, str) or directory.rstrip("/") != HIERA_DATADIR
+        ):
             notes.append(
-                f"the entry {name} is ignored because it reads files in {directory} instead of {HIERA_DATADIR}"
+                f"the entry {name!r} is ignored because it reads files in {directory} instead of {HIERA_DATADIR}"
             )
         else:
             paths += locations

@@ -30,10 +30,10 @@ def format_key(path: Sequence[str]) -> str:
 
     The syntax has no escapes, so an empty segment, or one with both kinds of quotes, cannot be parsed back.
     """
-    return ".".join(map(_quote, path))
+    return ".".join(map(_quote_if_needed, path))
 
 
-def _quote(segment: str) -> str:
+def _quote_if_needed(segment: str) -> str:
     if not _NEEDS_QUOTES.search(segment):
         return segment
     return f"'{segment}'" if '"' in segment else f'"{segment}"'

@@ -107,7 +107,11 @@ class LayerBuilder:
     caller: PuppetCaller = NO_CALLER
 
     def build(
-        self, node: str, levels: LevelPath, documents: Mapping[str, Document], node_hierarchy: Hierarchy | None = None
+        self,
+        node_id: str,
+        levels: LevelPath,
+        documents: Mapping[str, Document],
+        node_hierarchy: Hierarchy | None = None,
     ) -> NodeSettings:
         """Build a node's layers from its effective data by data source.
 
@@ -121,7 +125,12 @@ class LayerBuilder:
         )
         notes = node_hierarchy.notes if node_hierarchy is not None and self.hierarchy is None else ()
         return NodeSettings(
-            node, levels, layers, {**_build_fact_variables(order.facts), **self.caller.variables}, unused_layers, notes
+            node_id,
+            levels,
+            layers,
+            {**_build_fact_variables(order.facts), **self.caller.variables},
+            unused_layers,
+            notes,
         )
 
     def order_sources(self, documents: Mapping[str, Document], node_hierarchy: Hierarchy | None = None) -> SourceOrder:
@@ -145,16 +154,17 @@ class LayerBuilder:
         )
 
     def build_from_files(
-        self, node: str, files: Mapping[str, Document], node_hierarchy: Hierarchy | None = None
+        self, node_id: str, files: Mapping[str, Document], node_hierarchy: Hierarchy | None = None
     ) -> NodeSettings:
         """Build a node's layers from its files, keyed by path relative to ``/etc/hiera``. Raises ``NodeError``."""
         layout = detect_layout(files)
         facts = extract_facts(layout, {path: files[path] for path in layout.base_files if path in files})
         node_map = map_node(list_data_sources(layout, facts.scope, self.data_sources), facts.scope, files)
         documents = {node_map.files[path]: files[path] for path in files if path in node_map.files}
-        return self.build(node, (), documents, node_hierarchy)
+        return self.build(node_id, (), documents, node_hierarchy)
 
     def _iter_default_order(self, sources: Sequence[DataSource], node_map: NodeMap) -> Iterator[str]:
+        """Yield the data source names in the order that applies when a node's ``hiera.yaml`` is unknown."""
         for source in sources:
             if not source.is_family:
                 yield source.name
@@ -166,10 +176,10 @@ class LayerBuilder:
                 yield from sorted(name for name in node_map.sources if name.rpartition("/")[0] == source.directory)
 
 
-def _build_fact_variables(node: NodeFacts) -> dict[str, Json]:
+def _build_fact_variables(node_facts: NodeFacts) -> dict[str, Json]:
     """Return the Facter facts that can be derived from the base files."""
-    facts = {"fqdn": node.fqdn, "hostname": node.hostname}
-    if node.fqdn is not None:
-        facts["domain"] = node.fqdn.partition(".")[2]
+    facts = {"fqdn": node_facts.fqdn, "hostname": node_facts.hostname}
+    if node_facts.fqdn is not None:
+        facts["domain"] = node_facts.fqdn.partition(".")[2]
     variables = {name: value for name, value in facts.items() if value is not None}
     return {**variables, "facts": variables}

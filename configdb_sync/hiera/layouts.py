@@ -82,11 +82,11 @@ def extract_facts(layout: Layout, documents: Mapping[str, Document]) -> NodeFact
     uid = _get_string_fact(scope, "uid", file_names)
     for name, value in (("deployment_id", environment), ("uid", uid)):
         if value is None:
-            raise NodeError(f"the fact {name} is missing from {file_names}", hint=_INSPECT_HINT)
+            raise NodeError(f"the fact {name!r} is missing from {file_names}", hint=_INSPECT_HINT)
     if environment is None or not _NUMBER.fullmatch(environment):
-        raise NodeError(f"the fact deployment_id in {file_names} is not a valid environment ID", hint=_INSPECT_HINT)
+        raise NodeError(f"the fact 'deployment_id' in {file_names} is not a valid environment ID", hint=_INSPECT_HINT)
     if uid is None or len(uid) > MAX_NAME_LENGTH or "/" in uid:
-        raise NodeError(f"the fact uid in {file_names} is not a valid node ID", hint=_INSPECT_HINT)
+        raise NodeError(f"the fact 'uid' in {file_names} is not a valid node ID", hint=_INSPECT_HINT)
     fqdn = _get_string_fact(scope, "fqdn", file_names)
     hostname = _get_string_fact(scope, "hostname", file_names) or (fqdn.partition(".")[0] or None if fqdn else None)
     scope.update(uid=uid, deployment_id=int(environment), **({"hostname": hostname} if hostname else {}))
@@ -94,11 +94,12 @@ def extract_facts(layout: Layout, documents: Mapping[str, Document]) -> NodeFact
 
 
 def _get_string_fact(scope: Mapping[str, Json], name: str, file_names: str) -> str | None:
+    """Return a string or integer fact as a string, or None if it is missing. ``file_names`` is for the error."""
     value = scope.get(name)
     if value is None:
         return None
     if isinstance(value, int) and not isinstance(value, bool):
         return str(value)
     if not isinstance(value, str) or not value or has_control_characters(value):
-        raise NodeError(f"the fact {name} in {file_names} is not a valid string", hint=_INSPECT_HINT)
+        raise NodeError(f"the fact {name!r} in {file_names} is not a valid string", hint=_INSPECT_HINT)
     return value

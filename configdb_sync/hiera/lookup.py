@@ -66,7 +66,9 @@ def parse_key(text: str) -> LookupKey:
     try:
         (root, _), *segments = split_key(text)
     except ValueError as error:
-        raise HieraLookupError(f'{error}: write a.b, or "a.b" for a key with a dot') from None
+        raise HieraLookupError(
+            f'{error}: separate nested keys with dots (a.b), and quote a key that contains a dot ("a.b")'
+        ) from None
     return (root, *(name if is_quoted or not _INDEX.fullmatch(name) else int(name) for name, is_quoted in segments))
 
 
@@ -105,15 +107,19 @@ class _LookupContext:
         return frozenset(self._unknown_variables)
 
     def look_up(self, key: LookupKey, merge: MergeStrategy) -> HieraResult:
-        root = str(key[0])
-        indexes = [index for index, layer in enumerate(self._layers) if root in layer.document]
-        if not indexes:
+        root_key = str(key[0])
+        layer_indexes = [index for index, layer in enumerate(self._layers) if root_key in layer.document]
+        if not layer_indexes:
             return HieraResult(False, None, ())
-        layers = [self._layers[index] for index in (indexes[:1] if merge is MergeStrategy.FIRST else indexes)]
-        values = [(layer.name, self.interpolate(layer.document[root])) for layer in layers]
-        value = _dig(key[1:], _merge_values(root, values, merge, single_layer=len(self._layers) == 1))
+        layers = [
+            self._layers[index] for index in (layer_indexes[:1] if merge is MergeStrategy.FIRST else layer_indexes)
+        ]
+        named_values = [(layer.name, self.interpolate(layer.document[root_key])) for layer in layers]
+        value = _get_nested_value(
+            key[1:], _merge_values(root_key, named_values, merge, has_single_layer=len(self._layers) == 1)
+        )
         exists = value is not ABSENT
-        return HieraResult(exists, value if exists else None, tuple(indexes), self.unknown_variables)
+        return HieraResult(exists, value if exists else None, tuple(layer_indexes), self.unknown_variables)
 
     def interpolate(self, value: Json) -> Json:
         if isinstance(value, str):
@@ -126,48 +132,49 @@ class _LookupContext:
 
     def _interpolate_key(self, key: str) -> str:
         value = self.interpolate(key)
-        return value if isinstance(value, str) else _to_string(value)
+        return value if isinstance(value, str) else _to_interpolated_string(value)
 
     def _interpolate_string(self, text: str) -> Json:
         if self._depth > _MAX_INTERPOLATION_DEPTH:
             raise HieraLookupError(f"the interpolation of {_EXPRESSION.findall(text)[:1]} is recursive")
         self._depth += 1
         try:
-            return self._substitute(text)
+            return self._substitute_expressions(text)
         finally:
             self._depth -= 1
 
-    def _substitute(self, text: str) -> Json:
+    def _substitute_expressions(self, text: str) -> Json:
         """Replace each ``%{...}`` in a text. The result is a string, unless the text is a single ``alias()``."""
-        parts, end = [], 0
+        output_parts, previous_end = [], 0
         for match in _EXPRESSION.finditer(text):
             expression = match[1].strip()
             value: Json = ""
             if expression not in _EMPTY_EXPRESSIONS:
-                method = _METHOD.fullmatch(expression)
-                if method and method["name"] == "alias":
-                    key = method["double_quoted"] or method["single_quoted"]
+                method_match = _METHOD.fullmatch(expression)
+                if method_match and method_match["name"] == "alias":
+                    key = method_match["double_quoted"] or method_match["single_quoted"]
                     if match[0] != text:
                         raise HieraLookupError(f"alias({key}) must be the entire value")
-                    return self._look_up_reference(key)
-                value = self._evaluate(expression, method)
-            parts += [text[end : match.start()], _to_string(value)]
-            end = match.end()
-        return "".join(parts) + text[end:]
+                    return self._look_up_first_match(key)
+                value = self._resolve_expression(expression, method_match)
+            output_parts += [text[previous_end : match.start()], _to_interpolated_string(value)]
+            previous_end = match.end()
+        return "".join(output_parts) + text[previous_end:]
 
-    def _evaluate(self, expression: str, method: re.Match[str] | None) -> Json:
-        if method is None:
+    def _resolve_expression(self, expression: str, method_match: re.Match[str] | None) -> Json:
+        """Return the value of one ``%{...}``, which is either a variable or a function call."""
+        if method_match is None:
             return self.interpolate(self._get_variable(expression))
-        name, argument = method["name"], method["double_quoted"] or method["single_quoted"]
+        name, argument = method_match["name"], method_match["double_quoted"] or method_match["single_quoted"]
         if name == "literal":
             return argument
         if name == "scope":
             return self.interpolate(self._get_variable(argument))
         if name in {"hiera", "lookup"}:
-            return self._look_up_reference(argument)
+            return self._look_up_first_match(argument)
         raise HieraLookupError(f"{name}() is not a Hiera interpolation function")
 
-    def _look_up_reference(self, key: str) -> Json:
+    def _look_up_first_match(self, key: str) -> Json:
         return self.look_up(parse_key(key), MergeStrategy.FIRST).value
 
     def _get_variable(self, name: str) -> Json:
@@ -176,11 +183,11 @@ class _LookupContext:
         if root not in self._scope:
             self._unknown_variables.add(root)
             return ""
-        value = _dig(key[1:], self._scope[root])
+        value = _get_nested_value(key[1:], self._scope[root])
         return "" if value is ABSENT else value
 
 
-def _dig(key: LookupKey, value: Json) -> JsonOrAbsent:
+def _get_nested_value(key: LookupKey, value: Json) -> JsonOrAbsent:
     """Return the nested value at ``key``, or ``ABSENT``."""
     for segment in key:
         if value is None:
@@ -196,7 +203,7 @@ def _dig(key: LookupKey, value: Json) -> JsonOrAbsent:
     return value
 
 
-def _to_string(value: Json) -> str:
+def _to_interpolated_string(value: Json) -> str:
     if value is None:
         return ""
     if isinstance(value, bool):
@@ -204,26 +211,28 @@ def _to_string(value: Json) -> str:
     return value if isinstance(value, str) else dumps_canonical(value)
 
 
-def _merge_values(root: str, values: Sequence[tuple[str, Json]], merge: MergeStrategy, *, single_layer: bool) -> Json:
-    """Merge the ``(layer name, value)`` pairs of the key ``root``, which are ordered highest priority first."""
-    name, first_value = values[0]
+def _merge_values(
+    root_key: str, named_values: Sequence[tuple[str, Json]], merge: MergeStrategy, *, has_single_layer: bool
+) -> Json:
+    """Merge the ``(layer name, value)`` pairs of the key ``root_key``, which are ordered highest priority first."""
+    merged_name, first_value = named_values[0]
     if merge is MergeStrategy.FIRST:
         return first_value
     merge_function = _MERGE_FUNCTIONS[merge]
     if merge is MergeStrategy.UNIQUE:
         # Puppet deduplicates an unmerged list only if the hierarchy has a single file.
         merged_value: Json = _flatten(
-            _union(first_value) if single_layer and isinstance(first_value, list) else first_value
+            _concatenate_unique(first_value) if has_single_layer and isinstance(first_value, list) else first_value
         )
     else:
         merged_value = first_value
-    for other_name, other_value in values[1:]:
-        for layer_name, value in ((name, merged_value), (other_name, other_value)):
+    for other_name, other_value in named_values[1:]:
+        for layer_name, value in ((merged_name, merged_value), (other_name, other_value)):
             if merge is MergeStrategy.HASH and not isinstance(value, dict):
-                raise HieraLookupError(f"{root} in {layer_name} is not a mapping, which a hash merge requires")
+                raise HieraLookupError(f"{root_key!r} in {layer_name} is not a mapping, which a hash merge requires")
             if merge is MergeStrategy.UNIQUE and isinstance(value, dict | None):
-                raise HieraLookupError(f"{root} in {layer_name} is not a list or scalar, which a unique merge requires")
-        merged_value, name = merge_function(merged_value, other_value), other_name
+                raise HieraLookupError(f"a unique merge requires {root_key!r} in {layer_name} to be a list or scalar")
+        merged_value, merged_name = merge_function(merged_value, other_value), other_name
     return merged_value
 
 
@@ -233,7 +242,7 @@ def _flatten(value: Json) -> list[Json]:
     return [inner for item in value for inner in (_flatten(item) if isinstance(item, list) else [item])]
 
 
-def _union(*lists: list[Json]) -> list[Json]:
+def _concatenate_unique(*lists: list[Json]) -> list[Json]:
     unique_items: dict[str, Json] = {}
     for items in lists:
         for item in items:
@@ -242,7 +251,7 @@ def _union(*lists: list[Json]) -> list[Json]:
 
 
 def _merge_unique(upper: Json, lower: Json) -> Json:
-    return _union(_flatten(upper), _flatten(lower))
+    return _concatenate_unique(_flatten(upper), _flatten(lower))
 
 
 def _merge_hash(upper: Json, lower: Json) -> Json:
@@ -276,7 +285,7 @@ def deep_merge(upper: Json, lower: Json) -> Json:
             )
         return merged_value
     if isinstance(upper, list) and isinstance(lower, list):
-        return _union(lower, upper)
+        return _concatenate_unique(lower, upper)
     return upper
 
 

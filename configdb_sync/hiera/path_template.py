@@ -59,10 +59,10 @@ def expand(template: PathTemplate, facts: Mapping[str, Json]) -> str:
     """
     parts = list(template.parts)
     for index in range(1, len(parts), 2):
-        parts[index] = _format_fact(parts[index], facts)
+        parts[index] = _format_fact_for_path(parts[index], facts)
     path = "".join(parts)
     if any(segment in {"", ".", ".."} for segment in path.split("/")):
-        raise ValueError(f"{template} would leave its directory on this node")
+        raise ValueError(f"the path {str(template)!r} has an empty, '.' or '..' segment on this node")
     return path
 
 
@@ -71,18 +71,18 @@ def has_control_characters(text: str) -> bool:
     return any(unicodedata.category(char) in _CONTROL_CATEGORIES for char in text)
 
 
-def _format_fact(name: str, facts: Mapping[str, Json]) -> str:
+def _format_fact_for_path(name: str, facts: Mapping[str, Json]) -> str:
     value = _look_up_fact(name, facts)
     if value is None:
-        raise ValueError(f"the node has no fact {name}")
+        raise ValueError(f"the node has no fact {name!r}")
     if isinstance(value, bool):
         value = "true" if value else "false"
     elif isinstance(value, int):
         value = str(value)
     if not isinstance(value, str):
-        raise ValueError(f"the fact {name} is not a string or integer")
+        raise ValueError(f"the fact {name!r} is not a string or integer")
     if not value or value in {".", ".."} or "/" in value or "\\" in value or has_control_characters(value):
-        raise ValueError(f"the fact {name} cannot be used in a file name")
+        raise ValueError(f"the fact {name!r} cannot be used in a file name")
     return value
 
 

@@ -76,7 +76,7 @@ def resolve(text: str) -> Scalar:
     if not text:
         return None
     if text[0] in "0123456789+-.:" and "\n" not in text:
-        return _resolve_typed_scalar(text)
+        return _resolve_symbol_time_or_number(text)
     if text == "<<":
         return MERGE
     return _resolve_keyword(text) if len(text) <= _MAX_KEYWORD_LENGTH else text
@@ -103,6 +103,7 @@ def check_integer(value: int) -> int:
 
 
 def _resolve_keyword(text: str) -> Scalar:
+    """Return the null or boolean that a word such as ``yes`` means, or else the text itself."""
     if _NOT_A_KEYWORD.search(text):
         return text
     if text == "~" or _NULL.search(text):
@@ -112,7 +113,7 @@ def _resolve_keyword(text: str) -> Scalar:
     return False if _FALSE.search(text) else text
 
 
-def _resolve_typed_scalar(text: str) -> Scalar:
+def _resolve_symbol_time_or_number(text: str) -> Scalar:
     if text[0] == ":":
         return _resolve_symbol(text)
     if TIME.fullmatch(text):
@@ -147,15 +148,16 @@ def _resolve_symbol(text: str) -> Scalar:
 
 
 def _check_integer_length(text: str) -> str:
+    """Return ``text``, or raise ``ScalarError`` if it has too many digits."""
     if len(text.lstrip("+-")) > MAX_DIGITS:
         raise ScalarError(f"is an integer of more than {MAX_DIGITS} digits")
     return text
 
 
-def _parse_integer(text: str, base: str) -> int:
+def _parse_integer(text: str, base_name: str) -> int:
     digits = _check_integer_length(text.replace(",", "").replace("_", ""))
     try:
-        return check_integer(int(digits, {"two": 2, "eight": 8, "ten": 10, "sixteen": 16}[base]))
+        return check_integer(int(digits, {"two": 2, "eight": 8, "ten": 10, "sixteen": 16}[base_name]))
     except ScalarError:
         raise
     except ValueError as error:
@@ -163,6 +165,7 @@ def _parse_integer(text: str, base: str) -> int:
 
 
 def _check_float_length(text: str) -> str:
+    """Return ``text``, or raise ``ScalarError`` if it is too long for Ruby to read exactly."""
     if len(text) > _MAX_FLOAT_LENGTH:
         raise ScalarError("has too many digits for a float")
     return text
@@ -231,18 +234,18 @@ def parse_time(text: str) -> RubyScalar | None:
     match = _TIME_FIELDS.fullmatch(text)
     if match is None:
         return None
-    offset = _normalize_offset(match["zone"])
-    parts = [int(match[name]) for name in _TIME_PARTS]
-    timestamp = _build_datetime(*parts)
-    if offset is None or timestamp is None:
+    utc_offset = _normalize_offset(match["zone"])
+    time_fields = [int(match[name]) for name in _TIME_PARTS]
+    timestamp = _build_datetime(*time_fields)
+    if utc_offset is None or timestamp is None:
         return None
-    year, month, day = parts[:3]
+    year, month, day = time_fields[:3]
     _, days_in_month = monthrange(year, month)
-    if offset not in {"", "Z"} and day > days_in_month:
+    if utc_offset not in {"", "Z"} and day > days_in_month:
         # Ruby's result for such a day with an offset is wrong by weeks.
         raise ScalarError("is a day that does not exist in its month")
     fraction = (match["fraction"] or "").rstrip("0")
-    return RubyScalar("time", timestamp.isoformat() + (f".{fraction}" if fraction else "") + offset)
+    return RubyScalar("time", timestamp.isoformat() + (f".{fraction}" if fraction else "") + utc_offset)
 
 
 def _normalize_offset(zone: str) -> str | None:
@@ -261,9 +264,9 @@ def _normalize_offset(zone: str) -> str | None:
     return f"{sign}{abs(seconds) // 3600:02}:{abs(seconds) // 60 % 60:02}"
 
 
-def _build_datetime(*parts: int) -> datetime | None:
-    """Return a naive datetime, rolling over as Ruby does. Returns None if a part is out of range."""
-    year, month, day, hour, minute, second = parts
+def _build_datetime(*time_fields: int) -> datetime | None:
+    """Return a naive datetime, rolling over as Ruby does. Returns None if a field is out of range."""
+    year, month, day, hour, minute, second = time_fields
     if not (1 <= month <= 12 and 1 <= day <= 31 and hour <= 24 and minute <= 59 and second <= 60):
         return None
     if hour == 24 and (minute or second):

@@ -83,11 +83,11 @@ def split_document(text: str) -> list[str] | None:
     if not text.isascii() and any(character in text for character in _UNSUPPORTED_UNICODE):
         return None
     header = _HEADER.match(text)
-    start = header.end() if header else 0
-    column = _measure_indent(text, start)
-    if text.startswith(("---", "...", "%", "?"), start) or not _FIRST_KEY.match(text, start + column):
+    header_end = header.end() if header else 0
+    column = _measure_indent(text, header_end)
+    if text.startswith(("---", "...", "%", "?"), header_end) or not _FIRST_KEY.match(text, header_end + column):
         return None
-    return _split_at_boundaries(text, start, start, _compile_top_level_boundary(column))
+    return _split_at_boundaries(text, header_end, header_end, _compile_top_level_boundary(column))
 
 
 def split_body(text: str) -> BlockBody | None:
@@ -95,13 +95,13 @@ def split_body(text: str) -> BlockBody | None:
     parent_key = _PARENT_KEY.match(text)
     if parent_key is None:
         return None
-    column = parent_key.start(1)
-    match = _BODY_START.match(text, parent_key.end())
-    content_start = match.end() if match else parent_key.end()
+    parent_column = parent_key.start(1)
+    blank_lines = _BODY_START.match(text, parent_key.end())
+    content_start = blank_lines.end() if blank_lines else parent_key.end()
     child_column = _measure_indent(text, content_start)
-    if _FIRST_ITEM.match(text, content_start + child_column) and child_column >= column:
+    if _FIRST_ITEM.match(text, content_start + child_column) and child_column >= parent_column:
         is_mapping = False
-    elif _FIRST_KEY.match(text, content_start + child_column) and child_column > column:
+    elif _FIRST_KEY.match(text, content_start + child_column) and child_column > parent_column:
         is_mapping = True
     else:
         return None

@@ -53,11 +53,11 @@ def key_to_json(key: str | RubyScalar) -> tuple[str, str | None]:
 def restore_types(value: Json, marks: Marks) -> Value:
     """Apply ``marks`` to a JSON value, ignoring marks that do not fit it."""
     if isinstance(marks, str):
-        return _restore_scalar(value, marks) if isinstance(value, str) else value
+        return _restore_scalar_type(value, marks) if isinstance(value, str) else value
     if not isinstance(marks, Mapping):
         return value
     if isinstance(value, dict):
-        key_kinds, value_marks = marks.get("keys"), _as_mapping(marks.get("values"))
+        key_kinds, value_marks = marks.get("keys"), _mapping_or_empty(marks.get("values"))
         return {
             restore_key_type(key, _get_key_kind(key_kinds, key)): restore_types(child, value_marks.get(key))
             for key, child in value.items()
@@ -65,18 +65,18 @@ def restore_types(value: Json, marks: Marks) -> Value:
     if isinstance(value, list):
         if "each" in marks:
             return [restore_types(item, marks["each"]) for item in value]
-        items = _as_mapping(marks.get("items"))
-        return [restore_types(item, items.get(str(index))) for index, item in enumerate(value)]
+        marks_by_index = _mapping_or_empty(marks.get("items"))
+        return [restore_types(item, marks_by_index.get(str(index))) for index, item in enumerate(value)]
     return value
 
 
 def restore_key_type(key: str, kind: object) -> str | RubyScalar:
     """Convert a mapping key to the type ``kind``, if it is that type's canonical text."""
-    scalar = _restore_scalar(key, kind) if isinstance(kind, str) else key
+    scalar = _restore_scalar_type(key, kind) if isinstance(kind, str) else key
     return scalar if isinstance(scalar, RubyScalar) else key
 
 
-def _as_mapping(marks: object) -> Mapping[str, Marks]:
+def _mapping_or_empty(marks: object) -> Mapping[str, Marks]:
     return marks if isinstance(marks, Mapping) else {}
 
 
@@ -84,7 +84,7 @@ def _get_key_kind(key_kinds: object, key: str) -> object:
     return key_kinds.get(key) if isinstance(key_kinds, Mapping) else key_kinds
 
 
-def _restore_scalar(text: str, kind: str) -> str | RubyScalar:
+def _restore_scalar_type(text: str, kind: str) -> str | RubyScalar:
     """Convert a string to the Ruby type ``kind``, if it is that type's canonical text."""
     if kind == "symbol" and text.startswith(":"):
         return RubyScalar("symbol", text)

@@ -97,15 +97,17 @@ def rewrite_document(
     if _has_same_values(original, target):
         return Rewrite(original.raw, {})
     renderer = _KeyRenderer(reader, target, original, (current.get_type_marks(), marks or {}))
-    file = reader.parse_file_text(original.raw)
-    rewrite = None if file is None else _rewrite_by_key(renderer, original, file)
+    file_text = reader.parse_file_text(original.raw)
+    rewrite = None if file_text is None else _rewrite_by_key(renderer, original, file_text)
     original_text = original.raw.decode("utf-8")
     if rewrite is not None and ENTIRE_FILE not in rewrite.original_texts:
-        texts = {key: saved.text for key, saved in rewrite.original_texts.items()}
-        if _restore_texts(reader.parse_file_text(rewrite.raw), texts) == original_text:
+        texts_by_key = {key: saved.text for key, saved in rewrite.original_texts.items()}
+        if _render_with_restored_keys(reader.parse_file_text(rewrite.raw), texts_by_key) == original_text:
             return rewrite
     if rewrite is None:
-        raw = _render_entire_file(renderer, YamlStyle() if file is None else replace(file.style, newline="\n"))
+        raw = _render_entire_file(
+            renderer, YamlStyle() if file_text is None else replace(file_text.style, newline="\n")
+        )
     else:
         raw = rewrite.raw
     return Rewrite(raw, {ENTIRE_FILE: OriginalText.from_replacement(original_text, raw.decode("utf-8"))})
@@ -116,43 +118,43 @@ def _restore_original(
 ) -> HieraDocument:
     """Return the document as the node wrote it, by reverting the replacements that are still in the file."""
     if ENTIRE_FILE in original_texts and original_texts[ENTIRE_FILE].is_replaced_by(current.raw.decode("utf-8")):
-        document = _try_read(reader, original_texts[ENTIRE_FILE].text)
+        document = _parse_or_none(reader, original_texts[ENTIRE_FILE].text)
         if document is not None:
             return document
-    file = reader.parse_file_text(current.raw)
-    if file is None:
+    file_text = reader.parse_file_text(current.raw)
+    if file_text is None:
         return current
-    texts = {
+    texts_by_key = {
         section.key: original_texts[section.key].text
-        for section in file.sections
+        for section in file_text.sections
         if section.key and section.key in original_texts and original_texts[section.key].is_replaced_by(section.text)
     }
-    original = _try_read(reader, _restore_texts(file, texts))
+    original = _parse_or_none(reader, _render_with_restored_keys(file_text, texts_by_key))
     if original is not None:
         return original
     # Some saved text is no longer valid, such as an alias to an anchor that the node has removed. Restore the others.
     valid_texts: dict[str, str] = {}
-    for key, text in texts.items():
-        candidate = _try_read(reader, _restore_texts(file, {**valid_texts, key: text}))
+    for key, text in texts_by_key.items():
+        candidate = _parse_or_none(reader, _render_with_restored_keys(file_text, {**valid_texts, key: text}))
         if candidate is not None:
             original, valid_texts = candidate, {**valid_texts, key: text}
     return original or current
 
 
-def _restore_texts(file: FileText | None, texts: Mapping[str, str]) -> str | None:
+def _render_with_restored_keys(file_text: FileText | None, texts_by_key: Mapping[str, str]) -> str | None:
     """Return a file's text with the given key texts restored, or None if a key is missing or duplicated."""
-    if file is None:
+    if file_text is None:
         return None
-    indexes_by_key = {key: file.find_key(key) for key in texts}
+    indexes_by_key = {key: file_text.find_section_indexes(key) for key in texts_by_key}
     if any(len(indexes) != 1 for indexes in indexes_by_key.values()):
         return None
-    file = file.replace_sections({indexes_by_key[key][0]: text for key, text in texts.items() if text})
-    for index in sorted((indexes_by_key[key][0] for key, text in texts.items() if not text), reverse=True):
-        file = file.remove_section(index)
-    return file.render()
+    file_text = file_text.replace_sections({indexes_by_key[key][0]: text for key, text in texts_by_key.items() if text})
+    for index in sorted((indexes_by_key[key][0] for key, text in texts_by_key.items() if not text), reverse=True):
+        file_text = file_text.remove_section(index)
+    return file_text.render()
 
 
-def _try_read(reader: HieraReader, text: str | None) -> HieraDocument | None:
+def _parse_or_none(reader: HieraReader, text: str | None) -> HieraDocument | None:
     try:
         return None if text is None else reader.read(text.encode("utf-8"))
     except (DocumentError, UnicodeEncodeError):
@@ -219,49 +221,49 @@ def _render_entire_file(renderer: _KeyRenderer, style: YamlStyle) -> bytes:
     return raw
 
 
-def _rewrite_by_key(renderer: _KeyRenderer, original: HieraDocument, file: FileText) -> Rewrite | None:
+def _rewrite_by_key(renderer: _KeyRenderer, original: HieraDocument, file_text: FileText) -> Rewrite | None:
     """Replace individual keys in the file. Returns None if that does not produce the target."""
     changed_keys = {
         key
         for key in renderer.target
         if key not in original.values or not is_json_equal(original.values[key], renderer.target[key])
     }
-    changed_indexes = {index for index, section in enumerate(file.sections) if section.key in changed_keys}
+    changed_indexes = {index for index, section in enumerate(file_text.sections) if section.key in changed_keys}
     removed_indexes = {
         index
-        for index, section in enumerate(file.sections)
+        for index, section in enumerate(file_text.sections)
         if section.key is not None and section.key not in renderer.target
     }
-    texts: dict[int, str] = {}
+    new_texts: dict[int, str] = {}
     original_texts: dict[str, OriginalText] = {}
-    for index in sorted(changed_indexes | _find_dependents(file, changed_indexes | removed_indexes)):
-        key = file.sections[index].key
-        if key is None or len(file.find_key(key)) > 1:
+    for index in sorted(changed_indexes | _find_dependent_sections(file_text, changed_indexes | removed_indexes)):
+        key = file_text.sections[index].key
+        if key is None or len(file_text.find_section_indexes(key)) > 1:
             return None
-        texts[index] = renderer.render(key, file.style, file.column)
-        original_texts[key] = OriginalText.from_replacement(file.sections[index].text, texts[index])
-    new_file = file.replace_sections(texts)
+        new_texts[index] = renderer.render(key, file_text.style, file_text.key_column)
+        original_texts[key] = OriginalText.from_replacement(file_text.sections[index].text, new_texts[index])
+    new_file = file_text.replace_sections(new_texts)
     for index in sorted(removed_indexes, reverse=True):
         new_file = new_file.remove_section(index)
     for key in renderer.target:
-        if key in changed_keys and not file.find_key(key):
-            text = renderer.render(key, file.style, file.column)
+        if key in changed_keys and not file_text.find_section_indexes(key):
+            text = renderer.render(key, file_text.style, file_text.key_column)
             original_texts[key] = OriginalText.from_replacement("", text)
             new_file = new_file.append_section(key, text)
-    document = _try_read(renderer.reader, new_file.render()) if new_file.sections else None
+    document = _parse_or_none(renderer.reader, new_file.render()) if new_file.sections else None
     if document is None or not renderer.matches_target(document, original.get_type_marks(), set(original_texts)):
         return None
     return Rewrite(document.raw, original_texts)
 
 
-def _find_dependents(file: FileText, changed_indexes: set[int]) -> set[int]:
+def _find_dependent_sections(file_text: FileText, changed_indexes: set[int]) -> set[int]:
     """Return the indexes of the sections that depend on a changed section through aliases, directly or indirectly."""
     dependents: set[int] = set()
     while True:
         affected_indexes = changed_indexes | dependents
         new_dependents = {
             index
-            for index, section in enumerate(file.sections)
+            for index, section in enumerate(file_text.sections)
             if index not in affected_indexes and section.dependencies & affected_indexes
         }
         if not new_dependents:

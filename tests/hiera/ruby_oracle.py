@@ -38,11 +38,11 @@ class RubyOracle:
     def __init__(self, process: subprocess.Popen[str]) -> None:
         self._process = process
 
-    def read(self, texts: Sequence[bytes]) -> list[Any]:
+    def read(self, yaml_files: Sequence[bytes]) -> list[Any]:
         """Return ``{"ok": encoded value}`` or ``{"error": class name}`` for each text."""
         results: list[Any] = []
-        for start in range(0, len(texts), _BATCH_SIZE):
-            batch = [base64.b64encode(text).decode("ascii") for text in texts[start : start + _BATCH_SIZE]]
+        for start in range(0, len(yaml_files), _BATCH_SIZE):
+            batch = [base64.b64encode(content).decode("ascii") for content in yaml_files[start : start + _BATCH_SIZE]]
             assert self._process.stdin is not None
             assert self._process.stdout is not None
             self._process.stdin.write(json.dumps(batch) + "\n")

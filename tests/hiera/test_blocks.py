@@ -39,7 +39,7 @@ def _summarize_single_pass(raw: bytes) -> _ParseSummary:
     return _ParseSummary(entries, sorted(map(format_duplicate_warning, block.duplicates)))
 
 
-def _summarize(document: HieraDocument | DocumentError) -> _ParseSummary:
+def _summarize_document(document: HieraDocument | DocumentError) -> _ParseSummary:
     if isinstance(document, DocumentError):
         return _ParseSummary([], [], type(document))
     marks, digests = document.get_type_marks(), document.key_digests
@@ -50,39 +50,40 @@ def _summarize(document: HieraDocument | DocumentError) -> _ParseSummary:
     return _ParseSummary(entries, sorted(document.warnings))
 
 
-def _compare_generated_documents(seed: int, count: int) -> int:
+def _assert_generated_documents_match_single_pass(seed: int, count: int) -> int:
     """Assert that parsing by blocks matches a single pass. Returns the number of valid, non-empty documents."""
     rng = random.Random(seed)
     reader = HieraReader()
     valid_count = 0
     for _ in range(count):
         raw = generate_yaml_document(rng).encode()
-        summary = _summarize(read_or_error(reader, raw))
+        summary = _summarize_document(read_or_error(reader, raw))
         assert repr(summary) == repr(_summarize_single_pass(raw)), raw
         valid_count += bool(summary.entries)
     return valid_count
 
 
 @pytest.fixture(params=["default chunks", "smallest chunks"])
-def chunk_size(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+def split_threshold(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Run the test with the default threshold for splitting chunks, and again with every chunk split."""
     if request.param == "smallest chunks":
         monkeypatch.setattr(block_parser, "_MIN_SPLIT_CHARS", 1)
 
 
-@pytest.mark.usefixtures("chunk_size")
+@pytest.mark.usefixtures("split_threshold")
 def test_generated_documents_match_a_single_pass() -> None:
-    assert _compare_generated_documents(0, 1000) > 200
+    assert _assert_generated_documents_match_single_pass(0, 1000) > 200
 
 
 @pytest.mark.long
-@pytest.mark.usefixtures("chunk_size")
+@pytest.mark.usefixtures("split_threshold")
 @pytest.mark.parametrize("seed", range(1000, 1040))
 def test_many_generated_documents_match_a_single_pass(seed: int) -> None:
-    assert _compare_generated_documents(seed, 5000)
+    assert _assert_generated_documents_match_single_pass(seed, 5000)
 
 
-@pytest.mark.usefixtures("chunk_size")
-def test_real_files_with_a_line_deleted_or_duplicated() -> None:
+@pytest.mark.usefixtures("split_threshold")
+def test_real_files_with_a_line_deleted_or_duplicated_match_a_single_pass() -> None:
     rng = random.Random(0)
     files = sorted((fixtures.require_data() / "clusters").rglob("*.yaml"))
     # Similar files are checked only once. Files without a newline are symbolic links that were stored as text.
@@ -93,7 +94,10 @@ def test_real_files_with_a_line_deleted_or_duplicated() -> None:
         for _ in range(2):
             index = rng.randrange(len(lines))
             raw = b"".join([*lines[:index], *rng.choice(([], [lines[index]] * 2)), *lines[index + 1 :]])
-            assert repr(_summarize(read_or_error(reader, raw))) == repr(_summarize_single_pass(raw)), (path, index)
+            assert repr(_summarize_document(read_or_error(reader, raw))) == repr(_summarize_single_pass(raw)), (
+                path,
+                index,
+            )
 
 
 @pytest.mark.parametrize(
@@ -137,7 +141,7 @@ def test_ambiguous_text_is_not_split(text: str) -> None:
     assert split_document(text) is None
 
 
-def test_value_of_a_key_is_split() -> None:
+def test_value_of_a_key_is_split_into_its_children() -> None:
     body = split_body("a:\n  b: 1\n  c:\n    d: 1\n")
     assert body is not None
     assert (body.key, body.is_mapping, body.chunks) == ("a", True, ["  b: 1\n", "  c:\n    d: 1\n"])
@@ -169,21 +173,21 @@ def test_cached_block_is_not_parsed_again(monkeypatch: pytest.MonkeyPatch) -> No
     assert len(parsed_texts) == 300 + 2 + 2 * 2
 
 
-def test_cache_respects_anchors_from_other_blocks() -> None:
+def test_cached_block_is_parsed_again_when_an_anchor_in_another_block_changes() -> None:
     reader = HieraReader()
     for value in ("1", "2", "1", ":s", "':s'"):
         text = f"a: &x {value}\nb: [*x]\nc: &x 3\nd: *x\n"
         document = reader.read(text.encode())
         expected = _summarize_single_pass(text.encode())
-        assert repr(_summarize(document)) == repr(expected)
+        assert repr(_summarize_document(document)) == repr(expected)
     assert isinstance(read_or_error(reader, b"b: [*x]\nd: 1\n"), DocumentError)
     assert isinstance(read_or_error(reader, b"a: 1\nb: [*x]\nc: &x 1\n"), DocumentError)
 
 
-def test_duplicate_key_within_and_across_blocks() -> None:
+def test_duplicate_keys_within_and_across_blocks_are_reported_as_in_a_single_pass() -> None:
     text = b"a: 0\nb: 1\n&k b: 2\nb: {c: 1, c: 2}\na: 3\n"
     document = HieraReader().read(text)
-    assert repr(_summarize(document)) == repr(_summarize_single_pass(text))
+    assert repr(_summarize_document(document)) == repr(_summarize_single_pass(text))
     assert any("key b on lines 3 and 4" in warning for warning in document.warnings)
 
 

@@ -25,7 +25,7 @@ def list_names(sources: Sequence[DataSource]) -> list[str]:
     return [source.name for source in sources]
 
 
-def test_no_entries_leave_the_defaults() -> None:
+def test_empty_setting_leaves_the_defaults_unchanged() -> None:
     assert parse_entries([], BASE) == BASE
 
 
@@ -56,7 +56,7 @@ def test_minus_removes_a_data_source_or_family() -> None:
     assert list_names(parse_entries(["-globals", "-plugins/*"], BASE)) == ["override/node"]
 
 
-def test_one_setting_serves_both_layouts() -> None:
+def test_removing_a_default_of_the_other_layout_is_not_an_error() -> None:
     assert parse_entries(["-cluster"], DEFAULT_DATA_SOURCES[Layout.FUEL9]) == DEFAULT_DATA_SOURCES[Layout.FUEL9]
     assert "cluster" not in list_names(parse_entries(["-cluster"], DEFAULT_DATA_SOURCES[Layout.FUEL10]))
 
@@ -66,7 +66,7 @@ def test_existing_name_keeps_its_position_with_the_new_path() -> None:
     assert second_source == DataSource("override/node", "nodes/%{uid}")
 
 
-def test_path_can_be_renamed_after_removal() -> None:
+def test_path_of_a_removed_data_source_can_be_given_a_new_name() -> None:
     assert parse_entries(["-globals", "all=globals"], BASE)[-1] == DataSource("all", "globals")
 
 
@@ -105,8 +105,8 @@ def test_repeated_entry_is_ignored() -> None:
         ("action/move", "ends in action/move"),
         ("x/action/move=x", "ends in action/move"),
         ("n" * 129 + "=n", "longer than 128"),
-        ("all=globals", "globals has the same path"),
-        ("mine=override/node/%{::fqdn}", "override/node has the same path"),
+        ("all=globals", "'globals' has the same path"),
+        ("mine=override/node/%{::fqdn}", "'override/node' has the same path"),
         (5, "not recognized"),
         (None, "not recognized"),
         (["globals"], "not recognized"),
@@ -115,8 +115,8 @@ def test_repeated_entry_is_ignored() -> None:
         ({"name": "x", "file": "y"}, "not recognized"),
         ({"name": 5}, "not recognized"),
         ({"name": "x", "path": None}, "not recognized"),
-        ({"name": "-x", "path": "x"}, "start with -"),
-        ({"name": "a*", "path": "x"}, "contain *"),
+        ({"name": "-x", "path": "x"}, "start with '-'"),
+        ({"name": "a*", "path": "x"}, "contain '*'"),
         ({"name": "\ud800", "path": "x"}, "control characters"),
     ],
 )
@@ -156,14 +156,16 @@ def test_arbitrary_entries_are_valid_or_rejected(entries: list[Json]) -> None:
 BACKEND_DIRECTORY = Path(__file__).resolve().parents[2] / "deployment_scripts/puppet/configdb/lib/configdb_hiera"
 
 
-def read_ruby_word_list(file: str, constant: str) -> list[str]:
+def read_ruby_word_list(relative_path: str, constant_name: str) -> list[str]:
     """Return the words of a ``%w[...]`` in a file of the Hiera backend."""
-    match = re.search(rf"\b{constant} = %w\[([^\]]*)\]", (BACKEND_DIRECTORY / file).read_text(encoding="utf-8"))
+    match = re.search(
+        rf"\b{constant_name} = %w\[([^\]]*)\]", (BACKEND_DIRECTORY / relative_path).read_text(encoding="utf-8")
+    )
     assert match is not None
     return match[1].split()
 
 
-def test_the_hiera_backend_has_the_same_names() -> None:
+def test_hiera_backend_has_the_same_data_source_names() -> None:
     """The backend lists the paths with placeholders, and the literal names that those patterns would also match."""
     sources = {
         source.name: source.path

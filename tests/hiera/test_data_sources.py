@@ -88,12 +88,12 @@ def test_undeclared_files_are_reported() -> None:
 def test_missing_fact_gives_a_note_and_no_path() -> None:
     node_map = map_node(FUEL9_SOURCES, {"uid": "46"}, ["override/node/x.yaml"])
     assert node_map.get_path("override/node") is None
-    assert node_map.notes["override/node"] == "the node has no fact fqdn"
+    assert node_map.notes["override/node"] == "the node has no fact 'fqdn'"
     assert node_map.undeclared == ("override/node/x.yaml",)
 
 
 @pytest.mark.parametrize("fqdn", ["../../../etc/shadow", "..", "a/b", "x\ny", "", "\0"])
-def test_a_hostile_fact_gives_no_file(fqdn: str) -> None:
+def test_fact_that_is_unsafe_in_a_path_gives_a_note_and_no_path(fqdn: str) -> None:
     node_map = map_node(FUEL9_SOURCES, {**FACTS, "fqdn": fqdn}, [])
     assert node_map.get_path("override/node") is None
     assert "override/node" in node_map.notes
@@ -203,7 +203,7 @@ def parse_valid_entries(entries: list[str]) -> tuple[DataSource, ...]:
     return sources
 
 
-def check_reversible(node_map: NodeMap) -> None:
+def assert_names_and_paths_map_to_each_other(node_map: NodeMap) -> None:
     assert len(set(node_map.sources.values())) == len(node_map.sources)
     for name, path in node_map.sources.items():
         assert find_name_problem(name) is None
@@ -228,7 +228,7 @@ def check_reversible(node_map: NodeMap) -> None:
 def test_map_is_always_one_to_one(entries: list[str], facts: Mapping[str, Json], files: list[str]) -> None:
     sources = parse_valid_entries(entries)
     node_map = map_node(sources, facts, files)
-    check_reversible(node_map)
+    assert_names_and_paths_map_to_each_other(node_map)
     mapped_paths = [path for path in files if path in node_map.files]
     assert set(mapped_paths) | set(node_map.undeclared) | set(node_map.errors) == set(files)
     assert not set(mapped_paths) & set(node_map.undeclared)

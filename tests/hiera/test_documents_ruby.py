@@ -33,13 +33,13 @@ _LIMIT_ERRORS = (
 )
 
 
-def _compare_with_ruby(ruby: RubyOracle, texts: list[str]) -> int:
-    """Compare our result with Ruby's for each text. Returns the number of non-empty mappings."""
+def _assert_parsed_like_ruby(ruby: RubyOracle, texts: list[str]) -> int:
+    """Assert that our result equals Ruby's for each text. Returns the number of non-empty mappings."""
     reader = HieraReader()
-    raw = [text.encode() for text in texts]
+    encoded_texts = [text.encode() for text in texts]
     mapping_count = 0
-    for text, source, ruby_result in zip(texts, raw, ruby.read(raw), strict=True):
-        document = read_or_error(reader, source)
+    for text, raw, ruby_result in zip(texts, encoded_texts, ruby.read(encoded_texts), strict=True):
+        document = read_or_error(reader, raw)
         if isinstance(document, DocumentError):
             is_known_limit = any(reason in document.message for reason in _LIMIT_ERRORS)
             assert is_known_limit or not _is_mapping(ruby_result), (text, ruby_result, document.message)
@@ -63,36 +63,36 @@ def _is_mapping(ruby_result: Any) -> bool:
 @pytest.mark.parametrize("seed", range(2))
 def test_generated_documents_match_ruby(ruby: RubyOracle, seed: int) -> None:
     rng = random.Random(seed)
-    assert _compare_with_ruby(ruby, [generate_yaml_document(rng) for _ in range(1000)]) > 200
+    assert _assert_parsed_like_ruby(ruby, [generate_yaml_document(rng) for _ in range(1000)]) > 200
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1000, 1040))
 def test_many_generated_documents_match_ruby(ruby: RubyOracle, seed: int) -> None:
     rng = random.Random(seed)
-    assert _compare_with_ruby(ruby, [generate_yaml_document(rng) for _ in range(5000)])
+    assert _assert_parsed_like_ruby(ruby, [generate_yaml_document(rng) for _ in range(5000)])
 
 
-def _check_new_files(ruby: RubyOracle, documents: list[dict[str, Any]]) -> None:
-    raw = [render_new_file(values) for values in documents]
-    for values, source, ruby_result in zip(documents, raw, ruby.read(raw), strict=True):
-        assert ruby_result.get("ok") == encode_ruby_value(values), source
+def _assert_ruby_reads_new_files(ruby: RubyOracle, documents: list[dict[str, Any]]) -> None:
+    file_contents = [render_new_file(values) for values in documents]
+    for values, raw, ruby_result in zip(documents, file_contents, ruby.read(file_contents), strict=True):
+        assert ruby_result.get("ok") == encode_ruby_value(values), raw
 
 
 def test_ruby_reads_new_files(ruby: RubyOracle) -> None:
     """Y12: ambiguous strings, numbers, keys and nested values keep their types and order."""
     rng = random.Random(0)
-    _check_new_files(ruby, [generate_json_document(rng) for _ in range(1000)])
+    _assert_ruby_reads_new_files(ruby, [generate_json_document(rng) for _ in range(1000)])
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1000, 1020))
 def test_ruby_reads_many_new_files(ruby: RubyOracle, seed: int) -> None:
     rng = random.Random(seed)
-    _check_new_files(ruby, [generate_json_document(rng) for _ in range(3000)])
+    _assert_ruby_reads_new_files(ruby, [generate_json_document(rng) for _ in range(3000)])
 
 
-def _check_rewrites(ruby: RubyOracle, seed: int, count: int) -> int:
+def _assert_ruby_reads_random_rewrites(ruby: RubyOracle, seed: int, count: int) -> int:
     """Change, add and remove keys. Ruby must read the target, and reverting must restore the original bytes.
 
     Returns the number of documents that were checked.
@@ -101,8 +101,8 @@ def _check_rewrites(ruby: RubyOracle, seed: int, count: int) -> int:
     reader = HieraReader()
     cases: list[tuple[str, bytes, Any]] = []
     while len(cases) < count:
-        source = generate_yaml_document(rng)
-        document = read_or_error(reader, source.encode())
+        yaml_text = generate_yaml_document(rng)
+        document = read_or_error(reader, yaml_text.encode())
         if isinstance(document, DocumentError):
             continue
         target = dict(document.values)
@@ -115,24 +115,24 @@ def _check_rewrites(ruby: RubyOracle, seed: int, count: int) -> int:
                 target[key] = value
         rewrite = rewrite_document(document, target)
         rewritten_document = reader.read(rewrite.raw)
-        assert is_json_equal(dict(rewritten_document.values), target), source
-        assert rewrite_document(rewritten_document, target, rewrite.original_texts) == rewrite, source
+        assert is_json_equal(dict(rewritten_document.values), target), yaml_text
+        assert rewrite_document(rewritten_document, target, rewrite.original_texts) == rewrite, yaml_text
         reverted = rewrite_document(rewritten_document, document.values, rewrite.original_texts)
-        assert (reverted.raw, dict(reverted.original_texts)) == (source.encode(), {}), source
-        cases.append((source, rewrite.raw, encode_document(rewritten_document)))
-    for (source, raw, expected), ruby_result in zip(cases, ruby.read([raw for _, raw, _ in cases]), strict=True):
-        assert ruby_result.get("ok") in ([expected] if expected["h"] else [expected, None, False]), (source, raw)
+        assert (reverted.raw, dict(reverted.original_texts)) == (yaml_text.encode(), {}), yaml_text
+        cases.append((yaml_text, rewrite.raw, encode_document(rewritten_document)))
+    for (yaml_text, raw, expected), ruby_result in zip(cases, ruby.read([raw for _, raw, _ in cases]), strict=True):
+        assert ruby_result.get("ok") in ([expected] if expected["h"] else [expected, None, False]), (yaml_text, raw)
     return len(cases)
 
 
 def test_ruby_reads_rewritten_documents(ruby: RubyOracle) -> None:
-    assert _check_rewrites(ruby, 0, 500)
+    assert _assert_ruby_reads_random_rewrites(ruby, 0, 500)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1000, 1020))
 def test_ruby_reads_many_rewritten_documents(ruby: RubyOracle, seed: int) -> None:
-    assert _check_rewrites(ruby, seed, 2000)
+    assert _assert_ruby_reads_random_rewrites(ruby, seed, 2000)
 
 
 def _list_real_files() -> list[Path]:
@@ -147,11 +147,14 @@ def _pick_representative_files(paths: list[Path]) -> list[Path]:
 
 
 def test_real_files_match_ruby(ruby: RubyOracle) -> None:
-    assert _compare_with_ruby(ruby, [path.read_text(encoding="utf-8") for path in _list_real_files()]) >= 28
+    assert _assert_parsed_like_ruby(ruby, [path.read_text(encoding="utf-8") for path in _list_real_files()]) >= 28
 
 
-def _check_key_rewrites(ruby: RubyOracle, path: Path, step: int = 1) -> int:
-    """Change every ``step``-th top-level key in turn. Ruby must see only that change, and it must be revertible."""
+def _assert_keys_can_be_rewritten(ruby: RubyOracle, path: Path, step: int = 1) -> int:
+    """Change every ``step``-th top-level key in turn. Ruby must see only that change, and it must be revertible.
+
+    Returns the number of keys that were checked.
+    """
     raw = path.read_bytes()
     reader = HieraReader()
     document = reader.read(raw)
@@ -170,10 +173,16 @@ def _check_key_rewrites(ruby: RubyOracle, path: Path, step: int = 1) -> int:
     return len(cases)
 
 
-def test_rewrite_sample_of_real_keys(ruby: RubyOracle) -> None:
-    assert sum(_check_key_rewrites(ruby, path, step=10) for path in _pick_representative_files(_list_real_files())) > 30
+def test_sample_of_real_keys_can_be_rewritten_and_reverted(ruby: RubyOracle) -> None:
+    assert (
+        sum(
+            _assert_keys_can_be_rewritten(ruby, path, step=10)
+            for path in _pick_representative_files(_list_real_files())
+        )
+        > 30
+    )
 
 
 @pytest.mark.long
-def test_rewrite_every_real_key(ruby: RubyOracle) -> None:
-    assert sum(_check_key_rewrites(ruby, path) for path in _list_real_files()) > 900
+def test_every_real_key_can_be_rewritten_and_reverted(ruby: RubyOracle) -> None:
+    assert sum(_assert_keys_can_be_rewritten(ruby, path) for path in _list_real_files()) > 900

@@ -8,7 +8,7 @@ from configdb_sync.hiera.errors import build_document_error, escape_and_truncate
 from tests.hiera.ruby_oracle import read_or_error
 
 
-def test_the_caller_adds_node_and_file() -> None:
+def test_error_with_node_and_file_added_keeps_its_line_and_reason() -> None:
     error = read_or_error(HieraReader(), b"a: 1\nb: !x y\n")
     assert isinstance(error, DocumentError)
     error_with_context = error.with_context(node="7", file="globals.yaml")
@@ -16,7 +16,7 @@ def test_the_caller_adds_node_and_file() -> None:
     assert (error_with_context.line, error_with_context.reason) == (2, error.reason)  # type: ignore[attr-defined]
 
 
-def test_names_are_short_and_printable() -> None:
+def test_keys_in_error_messages_are_truncated_and_escaped() -> None:
     assert escape_and_truncate("a" * 100, 10) == "aaaaaaa..."
     assert escape_and_truncate("a\nb\x00\u2028") == "a\\nb\\x00\\u2028"
     assert format_error_path(["a", 0, "b"]) == "a.0.b"

@@ -61,7 +61,7 @@ def test_generated_hierarchies_match_hiera_3(tmp_path: Path) -> None:
     assert expected == [list(dict.fromkeys(paths)) for paths in hiera_results]
 
 
-def test_version_5_keeps_only_entries_that_read_our_files() -> None:
+def test_version_5_keeps_only_entries_that_read_yaml_files_in_etc_hiera() -> None:
     text = """
 version: 5
 defaults: {datadir: /etc/hiera, data_hash: yaml_data}
@@ -85,7 +85,7 @@ hierarchy:
     [
         ("[]", "mapping"),
         (":hierarchy: {}", "must be a list"),
-        (":backends: [json]\n:hierarchy: [a]", "yaml is not one of"),
+        (":backends: [json]\n:hierarchy: [a]", "'yaml' is not one of"),
         (":hierarchy: [a]\n:yaml:\n  :datadir: /srv/data", "/srv/data"),
         ("version: 5\nhierarchy: [a]", "entry 1"),
         ("version: 5\nhierarchy: [{name: a, path: a.yaml, datadir: data}]", "no files in /etc/hiera"),

@@ -36,7 +36,7 @@ def test_missing_base_files_raise_node_error(paths: list[str], message: str) -> 
         detect_layout(paths)
 
 
-def test_would_change_layout() -> None:
+def test_only_adding_astute_yaml_to_a_fuel_10_node_changes_the_layout() -> None:
     assert would_change_layout("astute.yaml", Layout.FUEL10)
     assert not would_change_layout("globals.yaml", Layout.FUEL10)
     assert not any(would_change_layout(path, Layout.FUEL9) for path in ("astute.yaml", "node.yaml", "cluster.yaml"))
@@ -107,23 +107,23 @@ def test_hostname_fact_wins_over_fqdn() -> None:
 @pytest.mark.parametrize(
     ("changes", "message"),
     [
-        ({"deployment_id": None}, "deployment_id is missing from astute.yaml"),
-        ({"deployment_id": True}, "deployment_id in astute.yaml is not a valid string"),
+        ({"deployment_id": None}, "'deployment_id' is missing from astute.yaml"),
+        ({"deployment_id": True}, "'deployment_id' in astute.yaml is not a valid string"),
         ({"deployment_id": 0}, "valid environment ID"),
         ({"deployment_id": -3}, "valid environment ID"),
         ({"deployment_id": "16x"}, "valid environment ID"),
         ({"deployment_id": "\uff11\uff16"}, "valid environment ID"),
         ({"deployment_id": 16.0}, "is not a valid string"),
         ({"deployment_id": 10**400}, "valid environment ID"),
-        ({"uid": None}, "uid is missing from astute.yaml"),
-        ({"uid": ["46"]}, "uid in astute.yaml is not a valid string"),
-        ({"uid": ""}, "uid in astute.yaml is not a valid string"),
+        ({"uid": None}, "'uid' is missing from astute.yaml"),
+        ({"uid": ["46"]}, "'uid' in astute.yaml is not a valid string"),
+        ({"uid": ""}, "'uid' in astute.yaml is not a valid string"),
         ({"uid": "4/6"}, "valid node ID"),
         ({"uid": "4\n6"}, "is not a valid string"),
         ({"uid": "4" * 129}, "valid node ID"),
-        ({"fqdn": 5.5}, "fqdn in astute.yaml is not a valid string"),
-        ({"fqdn": {"a": "SECRET"}}, "fqdn in astute.yaml is not a valid string"),
-        ({"hostname": []}, "hostname in astute.yaml is not a valid string"),
+        ({"fqdn": 5.5}, "'fqdn' in astute.yaml is not a valid string"),
+        ({"fqdn": {"a": "SECRET"}}, "'fqdn' in astute.yaml is not a valid string"),
+        ({"hostname": []}, "'hostname' in astute.yaml is not a valid string"),
     ],
 )
 def test_invalid_fact_is_reported_without_its_value(changes: dict[str, Json], message: str) -> None:
@@ -132,6 +132,6 @@ def test_invalid_fact_is_reported_without_its_value(changes: dict[str, Json], me
     assert "SECRET" not in str(excinfo.value)
 
 
-def test_missing_base_document_is_named() -> None:
+def test_error_names_the_missing_base_document() -> None:
     with pytest.raises(NodeError, match=r"base file cluster\.yaml cannot be used"):
         extract_facts(Layout.FUEL10, {"node.yaml": VALID_FACTS})

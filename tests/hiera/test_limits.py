@@ -74,8 +74,8 @@ def test_hostile_text_is_rejected(text: str, reason: str | None) -> None:
 def test_aliases_within_limits_are_accepted() -> None:
     text = "a: &a [x, x, x, x]\n" + "".join(f"{name}: [*a, *a]\n" for name in "bcdefgh")
     assert HieraReader().read(text.encode()).values["h"] == [["x"] * 4] * 2
-    deep = "a: &a " + "[" * 100 + "]" * 100 + "\nb: " + "[" * 90 + "*a" + "]" * 90
-    assert len(HieraReader().read(deep.encode()).values) == 2
+    deeply_nested_text = "a: &a " + "[" * 100 + "]" * 100 + "\nb: " + "[" * 90 + "*a" + "]" * 90
+    assert len(HieraReader().read(deeply_nested_text.encode()).values) == 2
 
 
 def test_deepest_allowed_document_round_trips_through_json() -> None:
@@ -96,7 +96,7 @@ def test_each_of_many_duplicate_keys_gets_a_warning() -> None:
     assert len(document.warnings) == 2_000
 
 
-def _check_round_trip(raw: bytes, reader: HieraReader) -> None:
+def _assert_round_trips_or_is_rejected(raw: bytes, reader: HieraReader) -> None:
     """Assert that the bytes either raise ``DocumentError`` or parse to a document that round-trips."""
     document = read_or_error(reader, raw)
     if isinstance(document, DocumentError):
@@ -116,13 +116,13 @@ ALPHABET = "ab01 \n\n:-?[]{},#&*!|>'\"%@`\\\t\r~<=._\u00e9\u2028\ufeff\0"
 @example("? a\nb: 1\n: 2\n")
 @settings(max_examples=400, deadline=None)
 def test_arbitrary_text_round_trips_or_is_rejected(text: str) -> None:
-    _check_round_trip(text.encode(), HieraReader())
+    _assert_round_trips_or_is_rejected(text.encode(), HieraReader())
 
 
 @given(st.binary(max_size=60))
 @settings(max_examples=100, deadline=None)
 def test_arbitrary_bytes_round_trip_or_are_rejected(raw: bytes) -> None:
-    _check_round_trip(raw, HieraReader())
+    _assert_round_trips_or_is_rejected(raw, HieraReader())
 
 
 @given(st.text(alphabet="ab:- \n#'\"?|", max_size=80))
@@ -140,7 +140,7 @@ def test_chunks_join_to_the_original_text(text: str) -> None:
 @given(st.randoms(use_true_random=False))
 @settings(max_examples=50, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 def test_corrupted_documents_round_trip_or_are_rejected(rng: random.Random) -> None:
-    _check_round_trip(generate_yaml_document(rng).encode(), HieraReader())
+    _assert_round_trips_or_is_rejected(generate_yaml_document(rng).encode(), HieraReader())
 
 
 def _is_unwritable(values: dict[str, Json]) -> bool:
@@ -178,7 +178,7 @@ def test_arbitrary_json_round_trips_or_is_rejected(original: dict[str, Json], ta
 
 
 @pytest.mark.long
-def test_real_files_corrupted_at_random_bytes() -> None:
+def test_real_files_with_random_corruption_round_trip_or_are_rejected() -> None:
     rng = random.Random(1)
     files = [path.read_bytes() for path in sorted((fixtures.require_data() / "clusters").rglob("*.yaml"))]
     reader = HieraReader()
@@ -187,12 +187,12 @@ def test_real_files_corrupted_at_random_bytes() -> None:
         for _ in range(rng.randint(1, 4)):
             offset = rng.randrange(len(raw) or 1)
             raw[offset : offset + rng.randint(0, 3)] = rng.choice(ALPHABET).encode() * rng.randint(0, 2)
-        _check_round_trip(bytes(raw), reader)
+        _assert_round_trips_or_is_rejected(bytes(raw), reader)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1000, 1020))
-def test_many_corrupted_documents(seed: int) -> None:
+def test_many_corrupted_documents_round_trip_or_are_rejected(seed: int) -> None:
     rng = random.Random(seed)
     reader = HieraReader()
     for _ in range(3000):
@@ -200,16 +200,16 @@ def test_many_corrupted_documents(seed: int) -> None:
         for _ in range(rng.randint(1, 5)):
             offset = rng.randrange(len(text) + 1)
             text = text[:offset] + rng.choice(ALPHABET) + text[offset + rng.randint(0, 2) :]
-        _check_round_trip(text.encode(), reader)
+        _assert_round_trips_or_is_rejected(text.encode(), reader)
 
 
-def test_threads_share_a_reader() -> None:
+def test_one_reader_can_be_used_by_several_threads() -> None:
     reader = HieraReader()
 
     def read_documents(seed: int) -> None:
         rng = random.Random(seed)
         for _ in range(100):
-            _check_round_trip(generate_yaml_document(rng).encode(), reader)
+            _assert_round_trips_or_is_rejected(generate_yaml_document(rng).encode(), reader)
 
     with ThreadPoolExecutor(4) as executor:
         list(executor.map(read_documents, [0, 1, 0, 1]))
@@ -244,7 +244,7 @@ def test_reader_caches_are_bounded() -> None:
     for number in range(100):
         reader.read(f"a: {'x' * 30_000}{number}\nb:\n  c: {'y' * 30_000}{number}\n".encode())
     assert reader._block_cache.cost <= reader._block_cache.max_cost
-    assert reader._parser.part_cache.cost <= reader._parser.part_cache.max_cost
+    assert reader._parser.child_cache.cost <= reader._parser.child_cache.max_cost
     assert reader._block_cache.max_cost < 5_000_000
 
 

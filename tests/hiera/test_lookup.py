@@ -26,7 +26,7 @@ SCOPE = {"fqdn": "node-1.example.com", "empty": "", "nested": {"a": ["x", "y"]}}
 KEYS = ["k", "k.a", "k.a.b", "k.1", "k.a.0", "l", '"l.m"', "missing", "k.b.c", "t"]
 
 
-def look_up(layers: Sequence[Layer], key: str, merge: MergeStrategy) -> dict[str, Any]:
+def look_up_in_oracle_format(layers: Sequence[Layer], key: str, merge: MergeStrategy) -> dict[str, Any]:
     """Return the result of our lookup in the format of ``hiera5.rb``."""
     try:
         result = lookup(parse_key(key), layers, merge, SCOPE)
@@ -37,7 +37,7 @@ def look_up(layers: Sequence[Layer], key: str, merge: MergeStrategy) -> dict[str
 
 def assert_matches_puppet(layers: Sequence[Layer], keys: Sequence[str], puppet_results: Sequence[Any]) -> None:
     for (merge, key), expected in zip(product(MergeStrategy, keys), puppet_results, strict=True):
-        assert dumps_canonical(look_up(layers, key, merge)) == dumps_canonical(expected), (merge, key)
+        assert dumps_canonical(look_up_in_oracle_format(layers, key, merge)) == dumps_canonical(expected), (merge, key)
 
 
 def create_puppet_case(work_dir: Path, name: str, documents: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
@@ -109,11 +109,11 @@ def test_real_keys_match_hiera_3(real_nodes: list[tuple[RealNode, list[Layer]]],
     require_programs("ruby", "hiera")
     cases = [node.create_hiera3_case(tmp_path) for node, _ in real_nodes]
     strategies = {"priority": MergeStrategy.FIRST, "hash": MergeStrategy.DEEP}
-    count = 0
+    compared_count = 0
     for (node, layers), hiera_results in zip(real_nodes, run_hiera3(cases), strict=True):
         for key, resolution_type, expected in hiera_results:
             if resolution_type in strategies and expected != "raised":
-                actual = look_up(layers, key, strategies[resolution_type])["value"]
+                actual = look_up_in_oracle_format(layers, key, strategies[resolution_type])["value"]
                 assert dumps_canonical(actual) == dumps_canonical(expected), (node.uid, resolution_type, key)
-                count += 1
-    assert count > 2000
+                compared_count += 1
+    assert compared_count > 2000

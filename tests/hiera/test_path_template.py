@@ -42,14 +42,14 @@ def test_path_is_expanded_like_hiera(path: str, expected: str) -> None:
 @pytest.mark.parametrize(
     ("path", "reason"),
     [
-        ("%{nothing}", "the node has no fact nothing"),
-        ("%{network.ipv6}", "the node has no fact network.ipv6"),
-        ("%{network.vips.9}", "the node has no fact network.vips.9"),
+        ("%{nothing}", "the node has no fact 'nothing'"),
+        ("%{network.ipv6}", "the node has no fact 'network.ipv6'"),
+        ("%{network.vips.9}", "the node has no fact 'network.vips.9'"),
         ("%{network.vips.00000000000000000000000001}", "the node has no fact"),
-        ("%{uid.x}", "the node has no fact uid.x"),
-        ("%{network}", "the fact network is not a string or integer"),
-        ("%{ratio}", "the fact ratio is not a string or integer"),
-        ("%{empty}", "the fact empty cannot be used"),
+        ("%{uid.x}", "the node has no fact 'uid.x'"),
+        ("%{network}", "the fact 'network' is not a string or integer"),
+        ("%{ratio}", "the fact 'ratio' is not a string or integer"),
+        ("%{empty}", "the fact 'empty' cannot be used"),
     ],
 )
 def test_missing_or_unusable_fact_is_rejected(path: str, reason: str) -> None:
@@ -58,15 +58,15 @@ def test_missing_or_unusable_fact_is_rejected(path: str, reason: str) -> None:
 
 
 @pytest.mark.parametrize("value", ["..", ".", "a/b", "../x", "a\nb", "a\0b", "\x7f", "a\\b", "\ud800", "a\u2028b", ""])
-def test_hostile_fact_is_rejected_without_its_value(value: str) -> None:
-    with pytest.raises(ValueError, match="fact secret cannot be used") as excinfo:
+def test_unsafe_fact_is_rejected_and_the_error_omits_its_value(value: str) -> None:
+    with pytest.raises(ValueError, match="fact 'secret' cannot be used") as excinfo:
         expand(parse("override/%{secret}"), {"secret": value})
     assert len(value) < 2 or value not in str(excinfo.value)
 
 
 def test_path_that_leaves_its_directory_is_rejected() -> None:
     for path in ("../%{uid}", "%{uid}/../x", "%{uid}//x", "/%{uid}", "%{uid}/."):
-        with pytest.raises(ValueError, match="would leave its directory"):
+        with pytest.raises(ValueError, match=re.escape("has an empty, '.' or '..' segment")):
             expand(parse(path), FACTS)
 
 

@@ -88,7 +88,7 @@ def test_plain_scalar_gets_rubys_type_and_value(text: str, value: Any) -> None:
         "1" * 70 + "_0:30.5",
     ],
 )
-def test_unsupported_scalar_is_rejected_without_its_text(text: str) -> None:
+def test_unsupported_scalar_is_rejected_and_the_error_omits_its_text(text: str) -> None:
     with pytest.raises(ScalarError) as excinfo:
         resolve(text)
     assert text not in str(excinfo.value)
@@ -98,13 +98,13 @@ def test_unsupported_scalar_is_rejected_without_its_text(text: str) -> None:
 _LIMIT_ERRORS = ("outside the years", "does not exist in its month")
 
 
-def _compare_with_ruby(ruby: RubyOracle, texts: list[str]) -> int:
-    """Compare our result with Ruby's for each text as a key's value. Returns the number of valid texts."""
+def _assert_parsed_like_ruby(ruby: RubyOracle, texts: list[str]) -> int:
+    """Assert that our result equals Ruby's for each text as a key's value. Returns the number of valid texts."""
     reader = HieraReader()
-    raw = [f"k: {text}\n".encode() for text in texts]
+    yaml_files = [f"k: {text}\n".encode() for text in texts]
     valid_count = 0
-    for text, source, ruby_result in zip(texts, raw, ruby.read(raw), strict=True):
-        document = read_or_error(reader, source)
+    for text, raw, ruby_result in zip(texts, yaml_files, ruby.read(yaml_files), strict=True):
+        document = read_or_error(reader, raw)
         if isinstance(document, DocumentError):
             is_supported = ruby_result.get("ok") not in (None, False) and _has_supported_scalar(ruby_result["ok"])
             assert not is_supported or any(limit in document.message for limit in _LIMIT_ERRORS), (
@@ -129,25 +129,25 @@ def _has_supported_scalar(document: Any) -> bool:
 
 
 def test_edge_cases_match_ruby(ruby: RubyOracle) -> None:
-    assert _compare_with_ruby(ruby, [*WORDS, *NUMBERS, *TIMES, *PUNCTUATION])
+    assert _assert_parsed_like_ruby(ruby, [*WORDS, *NUMBERS, *TIMES, *PUNCTUATION])
 
 
 def test_multiline_keywords_match_ruby(ruby: RubyOracle) -> None:
     texts = [f"{first}\n\n {second}" for first in ("y", "n", "~", "o", "1") for second in ("on", "no", "~", "y", "1")]
-    assert _compare_with_ruby(ruby, texts) == len(texts)
+    assert _assert_parsed_like_ruby(ruby, texts) == len(texts)
 
 
 @pytest.mark.parametrize("seed", range(2))
 def test_generated_scalars_match_ruby(ruby: RubyOracle, seed: int) -> None:
     rng = random.Random(seed)
-    assert _compare_with_ruby(ruby, [generate_plain_scalar(rng) for _ in range(2000)])
+    assert _assert_parsed_like_ruby(ruby, [generate_plain_scalar(rng) for _ in range(2000)])
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(100, 120))
 def test_many_generated_scalars_match_ruby(ruby: RubyOracle, seed: int) -> None:
     rng = random.Random(seed)
-    assert _compare_with_ruby(ruby, [generate_plain_scalar(rng) for _ in range(5000)])
+    assert _assert_parsed_like_ruby(ruby, [generate_plain_scalar(rng) for _ in range(5000)])
 
 
 def test_time_is_encoded_in_the_oracle_format() -> None:

@@ -40,7 +40,7 @@ TIME = RubyScalar("time", "2016-01-31T10:00:00.5+02:00")
         ),
     ],
 )
-def test_json_form_and_marks(value: Any, json_value: Any, marks: Any) -> None:
+def test_ruby_value_converts_to_json_with_marks_and_back(value: Any, json_value: Any, marks: Any) -> None:
     assert to_json(value) == (json_value, marks)
     assert restore_types(json_value, marks) == value
     assert json.loads(json.dumps(marks)) == marks
@@ -132,6 +132,6 @@ TREES = st.recursive(
 
 
 @given(TREES)
-def test_every_tree_round_trips(tree: Any) -> None:
+def test_every_ruby_value_round_trips_through_json(tree: Any) -> None:
     json_value, marks = to_json(tree)
     assert restore_types(json.loads(json.dumps(json_value)), json.loads(json.dumps(marks))) == tree

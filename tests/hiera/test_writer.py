@@ -86,14 +86,14 @@ def test_comments_between_keys_stay_and_inner_comments_are_saved() -> None:
     assert get_original_texts(rewrite) == {"b": "b:\n    x: [1, 2]   # kept as it is\n    list:\n      - p\n      - q"}
 
 
-def test_new_keys_are_appended_and_removed() -> None:
+def test_new_keys_are_appended_and_can_be_removed_separately() -> None:
     rewrite = rewrite_and_check(FILE, {"new": 1, "other": {"x": 2}})
     assert rewrite.raw == FILE + b"new: 1\nother:\n    x: 2\n"
     assert get_original_texts(rewrite) == {"new": "", "other": ""}
-    second = rewrite_document(
+    second_rewrite = rewrite_document(
         HieraReader().read(rewrite.raw), {**HieraReader().read(FILE).values, "other": {"x": 2}}, rewrite.original_texts
     )
-    assert (second.raw, get_original_texts(second)) == (FILE + b"other:\n    x: 2\n", {"other": ""})
+    assert (second_rewrite.raw, get_original_texts(second_rewrite)) == (FILE + b"other:\n    x: 2\n", {"other": ""})
 
 
 @pytest.mark.parametrize(
@@ -122,11 +122,15 @@ def test_any_file_ending_is_restored(raw: bytes) -> None:
     rewrite_and_check(raw, {"n": 1, "m": {"x": [1]}})
     rewrite_and_check(raw, {"a": {"x": 1}})
     rewrite_and_check(raw, {"a": {"x": 1}, "n": 1})
-    first = rewrite_and_check(raw, {"a": [1], "n": 1})
+    first_rewrite = rewrite_and_check(raw, {"a": [1], "n": 1})
     values = HieraReader().read(raw).values
-    second = rewrite_document(HieraReader().read(first.raw), {**values, "n": 1}, first.original_texts)
-    assert is_json_equal(dict(HieraReader().read(second.raw).values), {**values, "n": 1})
-    assert rewrite_document(HieraReader().read(second.raw), values, second.original_texts) == Rewrite(raw, {})
+    second_rewrite = rewrite_document(
+        HieraReader().read(first_rewrite.raw), {**values, "n": 1}, first_rewrite.original_texts
+    )
+    assert is_json_equal(dict(HieraReader().read(second_rewrite.raw).values), {**values, "n": 1})
+    assert rewrite_document(HieraReader().read(second_rewrite.raw), values, second_rewrite.original_texts) == Rewrite(
+        raw, {}
+    )
 
 
 @pytest.mark.parametrize("end", [b"", b"  ", b"\n", b"\n\n    \n", b"\n\n    "])
@@ -135,14 +139,16 @@ def test_blank_lines_after_a_block_scalar_do_not_affect_its_saved_text(end: byte
     """The saved text must still match after a write is lost and the node appends keys."""
     raw = (b"a: |+\n  x\n" + end).replace(b"\n", newline)
     reader = HieraReader()
-    first = rewrite_and_check(raw, {"a": ["p"]})
+    first_rewrite = rewrite_and_check(raw, {"a": ["p"]})
     suffix = newline + b"fresh: 1" + newline
     target = {**reader.read(raw + suffix).values, "a": ["p"]}
-    lost_rewrite = rewrite_document(reader.read(first.raw + suffix), {**target, "fresh": 2}, first.original_texts)
+    lost_rewrite = rewrite_document(
+        reader.read(first_rewrite.raw + suffix), {**target, "fresh": 2}, first_rewrite.original_texts
+    )
     reverted = rewrite_document(
-        reader.read(first.raw + suffix),
+        reader.read(first_rewrite.raw + suffix),
         reader.read(raw + suffix).values,
-        merge_original_texts(first.original_texts, lost_rewrite.original_texts),
+        merge_original_texts(first_rewrite.original_texts, lost_rewrite.original_texts),
     )
     assert reverted == Rewrite(raw + suffix, {})
 
@@ -189,13 +195,13 @@ def test_file_without_separable_keys_is_saved_entirely(raw: bytes) -> None:
     rewrite = rewrite_and_check(raw, {"a": [1]})
     assert get_original_texts(rewrite) in ({ENTIRE_FILE: raw.decode()}, {"a": ""})
     document = HieraReader().read(rewrite.raw)
-    second = rewrite_document(document, {**document.values, "c": 2}, rewrite.original_texts)
-    assert get_original_texts(second) == {
+    second_rewrite = rewrite_document(document, {**document.values, "c": 2}, rewrite.original_texts)
+    assert get_original_texts(second_rewrite) == {
         **get_original_texts(rewrite),
         **({} if ENTIRE_FILE in rewrite.original_texts else {"c": ""}),
     }
     assert rewrite_document(
-        HieraReader().read(second.raw), HieraReader().read(raw).values, second.original_texts
+        HieraReader().read(second_rewrite.raw), HieraReader().read(raw).values, second_rewrite.original_texts
     ) == Rewrite(raw, {})
 
 
@@ -216,26 +222,31 @@ def test_empty_key_is_not_confused_with_the_entire_file() -> None:
 
 
 def test_second_override_keeps_the_original_text() -> None:
-    first = rewrite_and_check(FILE, {"a": 2})
-    second = rewrite_document(
-        HieraReader().read(first.raw), {**HieraReader().read(first.raw).values, "a": 3, "c": 1}, first.original_texts
+    first_write = rewrite_and_check(FILE, {"a": 2})
+    second_write = rewrite_document(
+        HieraReader().read(first_write.raw),
+        {**HieraReader().read(first_write.raw).values, "a": 3, "c": 1},
+        first_write.original_texts,
     )
-    assert get_original_texts(second) == {"a": "a: 1  # one", "c": 'c: "text"'}
-    assert second.raw == FILE.replace(b"a: 1  # one", b"a: 3").replace(b'c: "text"', b"c: 1")
-    target = {**HieraReader().read(second.raw).values, "a": 1}
-    third = rewrite_document(HieraReader().read(second.raw), target, second.original_texts)
-    assert (third.raw, get_original_texts(third)) == (FILE.replace(b'c: "text"', b"c: 1"), {"c": 'c: "text"'})
+    assert get_original_texts(second_write) == {"a": "a: 1  # one", "c": 'c: "text"'}
+    assert second_write.raw == FILE.replace(b"a: 1  # one", b"a: 3").replace(b'c: "text"', b"c: 1")
+    target = {**HieraReader().read(second_write.raw).values, "a": 1}
+    third_write = rewrite_document(HieraReader().read(second_write.raw), target, second_write.original_texts)
+    assert (third_write.raw, get_original_texts(third_write)) == (
+        FILE.replace(b'c: "text"', b"c: 1"),
+        {"c": 'c: "text"'},
+    )
 
 
 def test_key_rewritten_by_the_node_becomes_the_new_original() -> None:
-    first = rewrite_and_check(FILE, {"a": 2, "c": 3, "new": 4})
-    node_raw = first.raw.replace(b"a: 2", b"a: {z: 5} # again").replace(b"new: 4", b"new: 4 # mine")
+    first_write = rewrite_and_check(FILE, {"a": 2, "c": 3, "new": 4})
+    node_raw = first_write.raw.replace(b"a: 2", b"a: {z: 5} # again").replace(b"new: 4", b"new: 4 # mine")
     document = HieraReader().read(node_raw)
     node_values = {**document.values, "c": "text"}
-    second = rewrite_document(document, {**node_values, "a": 6, "c": 4}, first.original_texts)
-    assert get_original_texts(second) == {"a": "a: {z: 5} # again", "c": 'c: "text"'}
-    third = rewrite_document(HieraReader().read(second.raw), node_values, second.original_texts)
-    assert third == Rewrite(node_raw.replace(b"c: 3", b'c: "text"'), {})
+    second_write = rewrite_document(document, {**node_values, "a": 6, "c": 4}, first_write.original_texts)
+    assert get_original_texts(second_write) == {"a": "a: {z: 5} # again", "c": 'c: "text"'}
+    third_write = rewrite_document(HieraReader().read(second_write.raw), node_values, second_write.original_texts)
+    assert third_write == Rewrite(node_raw.replace(b"c: 3", b'c: "text"'), {})
 
 
 def test_file_rewritten_by_the_node_becomes_the_new_original() -> None:
@@ -280,7 +291,7 @@ def test_invalid_original_texts_do_not_affect_values(original_texts: dict[str, s
     assert is_json_equal(dict(HieraReader().read(rewrite.raw).values), target)
 
 
-def test_types_come_from_the_original_text_under_an_override() -> None:
+def test_overridden_key_takes_its_ruby_types_from_the_original_text() -> None:
     raw = b"s: :sym\nt: 2016-01-01\nm:\n  1: :a\n:k: 1\n"
     first = rewrite_and_check(raw, {"s": "plain", "m": {"1": "x"}, ":k": 2})
     assert first.raw == b's: "plain"\nt: 2016-01-01\nm:\n  1: "x"\n:k: 2\n'
@@ -291,7 +302,7 @@ def test_types_come_from_the_original_text_under_an_override() -> None:
     assert second.raw == b's: :other\nt: "x"\nm:\n  1: :b\n  2: ":c"\n:k: 3\n'
 
 
-def test_types_come_from_marks_for_new_keys() -> None:
+def test_new_key_takes_its_ruby_types_from_the_given_marks() -> None:
     marks = HieraReader().read(b"s:\n- :a\n:k: 2016-01-01\n").get_type_marks()
     rewrite = rewrite_and_check(b"a: 1\n", {"s": [":x", ":y"], ":k": "2017-01-01"}, marks=marks)
     assert rewrite.raw == b"a: 1\ns:\n- :x\n- :y\n:k: 2017-01-01\n"
@@ -340,15 +351,15 @@ def test_unsupported_value_is_rejected(value: Any, reason: str) -> None:
 
 
 def test_write_depth_limit_matches_read_limit() -> None:
-    deep: Any = 1
+    nested_list: Any = 1
     for _ in range(199):
-        deep = [deep]
-    assert HieraReader().read(render_new_file({"a": deep})).values == {"a": deep}
+        nested_list = [nested_list]
+    assert HieraReader().read(render_new_file({"a": nested_list})).values == {"a": nested_list}
     with pytest.raises(DocumentError, match="200 levels"):
-        render_new_file({"a": [deep]})
+        render_new_file({"a": [nested_list]})
 
 
-def _simulate_file_history(seed: int, steps: int) -> None:
+def _assert_random_history_is_revertible(seed: int, steps: int) -> None:
     """Randomly add and remove overrides, edit the file as the node, and lose writes. Then revert to the original."""
     rng = random.Random(seed)
     reader = HieraReader()
@@ -409,7 +420,7 @@ def _edit_as_node(
     file_texts = reader.parse_file_text(node_raw), reader.parse_file_text(raw)
     if ENTIRE_FILE in original_texts or None in file_texts:
         return node_raw, raw
-    edit = rng.choice((_restyle_key, _add_comment, _swap_keys, _append_key))
+    edit = rng.choice((_rewrite_random_key, _add_random_comment, _swap_random_keys, _append_random_key))
     seed = rng.random()
     edited_texts = [
         edit(random.Random(seed), file_text, original_texts) for file_text in file_texts if file_text is not None
@@ -427,32 +438,34 @@ def _edit_as_node(
     return (contents[0], contents[1]) if is_consistent else (node_raw, raw)
 
 
-def _list_editable_sections(file_text: FileText, original_texts: Mapping[str, OriginalText]) -> list[int]:
+def _list_editable_section_indexes(file_text: FileText, original_texts: Mapping[str, OriginalText]) -> list[int]:
     """Return the indexes of the sections that we have not replaced, that are unique, and that use no anchors."""
     return [
         index
         for index, section in enumerate(file_text.sections)
-        if section.key not in original_texts and section.key and len(file_text.find_key(section.key)) == 1
+        if section.key not in original_texts and section.key and len(file_text.find_section_indexes(section.key)) == 1
         if "&" not in section.text and "*" not in section.text
     ]
 
 
-def _restyle_key(
+def _rewrite_random_key(
     rng: random.Random, file_text: FileText, original_texts: Mapping[str, OriginalText]
 ) -> FileText | None:
-    indexes = _list_editable_sections(file_text, original_texts)
+    indexes = _list_editable_section_indexes(file_text, original_texts)
     if not indexes:
         return None
     index = rng.choice(indexes)
     style = YamlStyle(rng.choice((1, 2, 3, 4)), rng.choice((0, 2)), file_text.style.newline)
-    text = dump_block(str(file_text.sections[index].key), {"s": rng.randint(0, 9), "l": [1]}, style, file_text.column)
+    text = dump_block(
+        str(file_text.sections[index].key), {"s": rng.randint(0, 9), "l": [1]}, style, file_text.key_column
+    )
     return file_text.replace_sections({index: text})
 
 
-def _add_comment(
+def _add_random_comment(
     rng: random.Random, file_text: FileText, original_texts: Mapping[str, OriginalText]
 ) -> FileText | None:
-    indexes = _list_editable_sections(file_text, original_texts)
+    indexes = _list_editable_section_indexes(file_text, original_texts)
     if not indexes:
         return None
     index = rng.choice(indexes)
@@ -461,8 +474,10 @@ def _add_comment(
     return replace(file_text, sections=tuple(sections))
 
 
-def _swap_keys(rng: random.Random, file_text: FileText, original_texts: Mapping[str, OriginalText]) -> FileText | None:
-    indexes = _list_editable_sections(file_text, original_texts)
+def _swap_random_keys(
+    rng: random.Random, file_text: FileText, original_texts: Mapping[str, OriginalText]
+) -> FileText | None:
+    indexes = _list_editable_section_indexes(file_text, original_texts)
     if len(indexes) < 2:
         return None
     first, second = rng.sample(indexes, 2)
@@ -474,23 +489,23 @@ def _swap_keys(rng: random.Random, file_text: FileText, original_texts: Mapping[
     return replace(file_text, sections=tuple(sections))
 
 
-def _append_key(
+def _append_random_key(
     rng: random.Random, file_text: FileText, _original_texts: Mapping[str, OriginalText]
 ) -> FileText | None:
     key = rng.choice(("fresh", "fresher"))
-    if file_text.find_key(key) or file_text.tail:
+    if file_text.find_section_indexes(key) or file_text.tail:
         return None
     style = YamlStyle(rng.choice((2, 3)), 0, file_text.style.newline)
-    return file_text.append_section(key, dump_block(key, {"s": rng.randint(0, 9)}, style, file_text.column))
+    return file_text.append_section(key, dump_block(key, {"s": rng.randint(0, 9)}, style, file_text.key_column))
 
 
 def test_random_file_history_reverts_to_the_original() -> None:
     for seed in (*range(100), 3640):  # 3640 is kept as a regression case.
-        _simulate_file_history(seed, 12)
+        _assert_random_history_is_revertible(seed, 12)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("start", range(1000, 41_000, 2000))
 def test_many_random_file_histories_revert_to_the_original(start: int) -> None:
     for seed in range(start, start + 2000):
-        _simulate_file_history(seed, 12)
+        _assert_random_history_is_revertible(seed, 12)

@@ -15,11 +15,11 @@ from configdb_sync.hiera.writer import render_new_file, rewrite_document
 from tests.hiera.ruby_oracle import RubyOracle, encode_ruby_value
 
 
-def read(text: str) -> dict[str, Any]:
+def read_values(text: str) -> dict[str, Any]:
     return dict(HieraReader().read(text.encode()).values)
 
 
-def read_error(text: str | bytes) -> UnreadableDocumentError:
+def read_expecting_error(text: str | bytes) -> UnreadableDocumentError:
     with pytest.raises(UnreadableDocumentError) as excinfo:
         HieraReader().read(text.encode() if isinstance(text, str) else text)
     return excinfo.value
@@ -30,18 +30,18 @@ def round_trips_through_ruby(ruby: RubyOracle, values: dict[str, Any]) -> bool:
 
 
 def test_y01_all_digit_mac_address_is_a_string(ruby: RubyOracle) -> None:
-    values = read("mac: 52:54:00:12:34:56\n")
+    values = read_values("mac: 52:54:00:12:34:56\n")
     assert values == {"mac": "52:54:00:12:34:56"}
     assert round_trips_through_ruby(ruby, values)
 
 
 def test_y02_base_60_numbers_match_psych() -> None:
     text = "a: 1:30\nb: 49100:22\nc: 1:30.5\nd: 10:10:10:10:10:10:10:10\n"
-    assert is_json_equal(read(text), {"a": 5400, "b": 176761320, "c": 5430.0, "d": "10:10:10:10:10:10:10:10"})
+    assert is_json_equal(read_values(text), {"a": 5400, "b": 176761320, "c": 5430.0, "d": "10:10:10:10:10:10:10:10"})
 
 
 def test_y03_digits_with_commas_are_an_integer_unless_quoted(ruby: RubyOracle) -> None:
-    assert is_json_equal(read("ports: 6800,8080\n"), {"ports": 68008080})
+    assert is_json_equal(read_values("ports: 6800,8080\n"), {"ports": 68008080})
     assert render_new_file({"a": "1,000"}) == b'---\na: "1,000"\n'
     assert round_trips_through_ruby(ruby, {"a": "1,000"})
 
@@ -75,7 +75,7 @@ def test_y05_symbol_tags_are_accepted_and_other_tags_rejected() -> None:
         ("tag:yaml.org,2002:omap", "[a: 1]"),
         ("tag:yaml.org,2002:python/tuple", "[1]"),
     ):
-        error = read_error(f"a: 1\nc: 2\nd: !<{tag}> {value}\n")
+        error = read_expecting_error(f"a: 1\nc: 2\nd: !<{tag}> {value}\n")
         assert error.line == 3
         assert tag in error.message
         assert "key d" in error.message
@@ -92,11 +92,11 @@ def test_y05_core_tags_match_psych(ruby: RubyOracle) -> None:
 
 
 def test_y06_a_bare_equals_sign_is_a_string(ruby: RubyOracle) -> None:
-    assert read("op: =\n=: 1\n") == {"op": "=", "=": 1}
+    assert read_values("op: =\n=: 1\n") == {"op": "=", "=": 1}
     assert round_trips_through_ruby(ruby, {"op": "=", "=": 1})
 
 
-def test_y07_types_follow_psych_and_unchanged_text_stays() -> None:
+def test_y07_types_follow_psych_and_a_rewrite_keeps_the_text_of_other_keys() -> None:
     raw = b"mode: 0644\nid: 0899\nstrategy: off\nn: y\nk: 1\n"
     document = HieraReader().read(raw)
     assert is_json_equal(dict(document.values), {"mode": 420, "id": "0899", "strategy": False, "n": "y", "k": 1})
@@ -139,20 +139,20 @@ def test_y12_unusual_strings_round_trip(ruby: RubyOracle) -> None:
 
 
 def test_y14_keys_that_collide_in_json_are_rejected() -> None:
-    error = read_error('a: 1\nvlans: {1: a, "1": b}\n')
+    error = read_expecting_error('a: 1\nvlans: {1: a, "1": b}\n')
     assert error.line == 2
     assert "line 2" in error.message
     assert "1" in error.message
-    error = read_error('a: 1\nvlans:\n  1: a\n\n  "1": b\n')
+    error = read_expecting_error('a: 1\nvlans:\n  1: a\n\n  "1": b\n')
     assert error.line == 5
     assert "line 3" in error.message
-    assert read_error("1: a\n'1': b\n").line == 2
-    assert read_error(":a: 1\n':a': 2\n").line == 2
+    assert read_expecting_error("1: a\n'1': b\n").line == 2
+    assert read_expecting_error(":a: 1\n':a': 2\n").line == 2
 
 
 @pytest.mark.parametrize("key", ["true", "~", "1.5", "? [1, 2]\n ", "? {a: 1}\n ", "on"])
 def test_y14_keys_that_json_cannot_represent_are_rejected(key: str) -> None:
-    error = read_error(f"a: 1\nb:\n  c: 2\n  {key}: x\n")
+    error = read_expecting_error(f"a: 1\nb:\n  c: 2\n  {key}: x\n")
     assert error.line == 4
     assert "key b" in error.message
 
@@ -176,13 +176,13 @@ def test_y17_empty_file_has_no_keys_and_keeps_its_comments(text: str) -> None:
     document = HieraReader().read(text.encode())
     assert (document.values, document.to_json_bytes(), document.warnings) == ({}, b"{}", ())
     rewrite = rewrite_document(document, {"b": 1})
-    assert read(rewrite.raw.decode().removeprefix("\ufeff")) == {"b": 1}
+    assert read_values(rewrite.raw.decode().removeprefix("\ufeff")) == {"b": 1}
     assert ("# x" in text) == ("# x" in rewrite.raw.decode())
     assert rewrite_document(HieraReader().read(rewrite.raw), {}, rewrite.original_texts).raw == text.encode()
 
 
 def test_y17_multiple_documents_are_rejected() -> None:
-    error = read_error("a: 1\n---\nb: 2\n")
+    error = read_expecting_error("a: 1\n---\nb: 2\n")
     assert error.line == 2
     assert "second YAML document" in error.message
 
@@ -191,37 +191,37 @@ def test_y17_multiple_documents_are_rejected() -> None:
     ("text", "kind"), [("- a\n", "a list"), ("a\n", "a single value"), ("--- ~\n", "a single value"), ("12", "single")]
 )
 def test_u19_non_mapping_document_is_rejected(text: str, kind: str) -> None:
-    assert kind in read_error("# c\n" + text).message
-    assert read_error("# c\n" + text).line == 2
+    assert kind in read_expecting_error("# c\n" + text).message
+    assert read_expecting_error("# c\n" + text).line == 2
 
 
 @pytest.mark.parametrize("path", ["../astute.yaml", "fuel/cluster/16/astute.yaml", "/etc/astute.yaml", "astute.yaml"])
 def test_symlink_copied_as_text_gets_a_hint(path: str) -> None:
-    assert "symbolic link" in str(read_error(path))
-    assert "symbolic link" not in str(read_error("a b"))
-    assert "symbolic link" not in str(read_error(path + "\n"))
+    assert "symbolic link" in str(read_expecting_error(path))
+    assert "symbolic link" not in str(read_expecting_error("a b"))
+    assert "symbolic link" not in str(read_expecting_error(path + "\n"))
 
 
 def test_y18_nan_and_infinity_are_rejected() -> None:
-    error = read_error("a:\n  b:\n    - 1\n    - ratio: .nan\n")
+    error = read_expecting_error("a:\n  b:\n    - 1\n    - ratio: .nan\n")
     assert error.line == 4
     assert "key a.b.1.ratio" in error.message
-    assert read_error("a: -.inf\n").line == 1
+    assert read_expecting_error("a: -.inf\n").line == 1
 
 
-def test_y19_tabs_newlines_and_encodings(ruby: RubyOracle) -> None:
-    assert read("a:\t1\n") == {"a": 1}
+def test_y19_tabs_and_any_newline_are_accepted_but_only_utf8(ruby: RubyOracle) -> None:
+    assert read_values("a:\t1\n") == {"a": 1}
     crlf = b"a: 1\r\nb:\r\n  c: x\r\n"
     document = HieraReader().read(crlf)
     assert document.values == {"a": 1, "b": {"c": "x"}}
     assert rewrite_document(document, document.values).raw == crlf
     assert rewrite_document(document, {**document.values, "a": {"x": 1}}).raw == b"a:\r\n  x: 1\r\nb:\r\n  c: x\r\n"
-    assert read("a: 1\rb: 2\r") == {"a": 1, "b": 2}
-    error = read_error("a: 1\nb: ü\n".encode("latin-1"))
+    assert read_values("a: 1\rb: 2\r") == {"a": 1, "b": 2}
+    error = read_expecting_error("a: 1\nb: ü\n".encode("latin-1"))
     assert error.line == 2
     assert "offset 8" in error.message
     assert "error" in ruby.read(["b: ü\n".encode("latin-1")])[0]
-    assert read_error("a: 1\n".encode("utf-16")).line == 1
+    assert read_expecting_error("a: 1\n".encode("utf-16")).line == 1
 
 
 def test_y20_errors_do_not_reveal_values() -> None:
@@ -239,17 +239,17 @@ def test_y20_errors_do_not_reveal_values() -> None:
         f"a: |\n   {secret}\n  {secret}\n",
         f"a: {secret}: b\n",
     ):
-        error = read_error(text)
+        error = read_expecting_error(text)
         assert secret not in f"{error!s} {error!r} {error.__cause__} {error.__context__}", text
 
 
 def test_t06_nul_is_rejected() -> None:
-    error = read_error('a: 1\nb:\n  - "x\\0y"\n')
+    error = read_expecting_error('a: 1\nb:\n  - "x\\0y"\n')
     assert error.line == 3
     assert "NUL" in error.message
     assert "key b.0" in error.message
-    assert read_error("a: x\0y\n").line == 1
-    assert read_error('"a\\0": 1\n').line == 1
+    assert read_expecting_error("a: x\0y\n").line == 1
+    assert read_expecting_error('"a\\0": 1\n').line == 1
     with pytest.raises(DocumentError, match="NUL"):
         render_new_file({"a": ["x\0"]})
 
@@ -282,7 +282,7 @@ def test_merge_keys_follow_ruby_precedence(ruby: RubyOracle) -> None:
         "b: &b {x: 1, y: 2}\nc: &c {x: 3, z: 4}\na: {x: 9, <<: *b}\nd: {<<: *b, x: 9}\ne: {<<: [*b, *c], w: 0}\n"
         "f: {<<: 5}\ng: {'<<': {q: 1}}\nh: {!!str <<: {q: 1}}\ni: [<<]\nj: <<\nk: {<<: [1]}\nl: &l [*b]\nm: {<<: *l}\n"
     )
-    values = read(text)
+    values = read_values(text)
     assert ruby.read_one(text.encode()) == encode_ruby_value(values)
     assert values["a"] == {"x": 1, "y": 2}
     assert list(values["e"].items()) == [("x", 1), ("z", 4), ("y", 2), ("w", 0)]
@@ -291,9 +291,9 @@ def test_merge_keys_follow_ruby_precedence(ruby: RubyOracle) -> None:
 
 def test_integers_are_supported_up_to_the_digit_limit(ruby: RubyOracle) -> None:
     largest = int("9" * 4300)
-    assert read(f"a: {largest}\n") == {"a": largest}
+    assert read_values(f"a: {largest}\n") == {"a": largest}
     assert round_trips_through_ruby(ruby, {"a": largest, "b": -largest})
-    assert read_error("a: " + "9" * 4301).line == 1
+    assert read_expecting_error("a: " + "9" * 4301).line == 1
     with pytest.raises(DocumentError, match="digits"):
         render_new_file({"a": 10**4300})
 

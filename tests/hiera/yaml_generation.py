@@ -145,7 +145,7 @@ def generate_plain_scalar(rng: random.Random) -> str:
     if kind == 1:
         return rng.choice(NUMBERS + TIMES + PUNCTUATION)
     if kind == 2:
-        return _mutate(rng, rng.choice(NUMBERS + TIMES + PUNCTUATION + WORDS))
+        return _insert_or_delete_characters(rng, rng.choice(NUMBERS + TIMES + PUNCTUATION + WORDS))
     if kind == 3:
         return _generate_timestamp(rng)
     if kind == 4:
@@ -171,7 +171,7 @@ def _generate_float(rng: random.Random) -> str:
     return text + rng.choice(("", "", f"e+{rng.randint(0, 320)}", f"e-{rng.randint(0, 330)}", "e5"))
 
 
-def _mutate(rng: random.Random, text: str) -> str:
+def _insert_or_delete_characters(rng: random.Random, text: str) -> str:
     letters = list(text)
     for _ in range(rng.randint(1, 3)):
         offset = rng.randint(0, len(letters))
@@ -237,18 +237,18 @@ def generate_yaml_document(parent_rng: random.Random) -> str:
     rng = _DocumentRandom(parent_rng.getrandbits(64))
     rng.edge_case_rate = rng.choice((0.02, 0.02, 0.1, 0.4))
     column = rng.choice((0, 0, 0, 0, 2, 1))
-    lines = _generate_header(rng)
+    lines = _generate_header_lines(rng)
     for _ in range(rng.randint(1, 5)):
-        lines += _generate_pair(rng, column, 3)
-    source = "\n".join(lines) + rng.choice(("\n", "\n", "\n", "", "\n\n", "\n...\n", "\n# end", "\n  # end\n"))
+        lines += _generate_key_value_lines(rng, column, 3)
+    text = "\n".join(lines) + rng.choice(("\n", "\n", "\n", "", "\n\n", "\n...\n", "\n# end", "\n  # end\n"))
     if rng.random() < 0.05:
-        source = source.replace("\n", "\r\n")
+        text = text.replace("\n", "\r\n")
     for _ in range(rng.choice((0, 0, 0, 0, 1, 2))):
-        source = _corrupt(rng, source)
-    return source
+        text = _corrupt(rng, text)
+    return text
 
 
-def _generate_header(rng: _DocumentRandom) -> list[str]:
+def _generate_header_lines(rng: _DocumentRandom) -> list[str]:
     if rng.random() > rng.edge_case_rate * 2:
         return rng.choice(([], [], ["---"], ["# c", "---", ""]))
     return rng.choice(
@@ -367,7 +367,7 @@ def _generate_scalar(rng: _DocumentRandom, column: int) -> str:
     return rng.choice(occasional_scalars if kind > 0.8 else simple_scalars)
 
 
-def _generate_pair(rng: _DocumentRandom, column: int, depth: int) -> list[str]:
+def _generate_key_value_lines(rng: _DocumentRandom, column: int, depth: int) -> list[str]:
     """Generate the lines of a key and its value, nested at most ``depth`` levels."""
     indent = " " * column
     key = _generate_key(rng)
@@ -375,41 +375,47 @@ def _generate_pair(rng: _DocumentRandom, column: int, depth: int) -> list[str]:
     filler_lines = [] if rng.random() < 0.9 else [rng.choice(("", "# c", indent + "# c", "   # c", "\t"))]
     if depth and kind < 0.3:
         child_column = column + rng.choice((1, 2, 2, 2, 4))
-        children = [line for _ in range(rng.randint(1, 4)) for line in _generate_pair(rng, child_column, depth - 1)]
+        children = [
+            line for _ in range(rng.randint(1, 4)) for line in _generate_key_value_lines(rng, child_column, depth - 1)
+        ]
         anchor = rng.choice(("", "", "", "", " &x", " &y", " !!map", " # c"))
         return [f"{indent}{key}:{anchor}", *filler_lines, *children]
     if depth and kind < 0.5:
         child_column = column + rng.choice((0, 0, 2))
-        items = [line for _ in range(rng.randint(1, 4)) for line in _generate_item(rng, child_column, depth - 1)]
+        items = [
+            line for _ in range(rng.randint(1, 4)) for line in _generate_list_item_lines(rng, child_column, depth - 1)
+        ]
         return [f"{indent}{key}:{rng.choice(('', '', '', ' &x'))}", *filler_lines, *items]
     return [*filler_lines, *f"{indent}{key}: {_generate_scalar(rng, column)}".split("\n")]
 
 
-def _generate_item(rng: _DocumentRandom, column: int, depth: int) -> list[str]:
+def _generate_list_item_lines(rng: _DocumentRandom, column: int, depth: int) -> list[str]:
     """Generate the lines of a list item, nested at most ``depth`` levels."""
     indent = " " * column
     if depth and rng.random() < 0.4:
-        lines = [line for _ in range(rng.randint(1, 3)) for line in _generate_pair(rng, column + 2, depth - 1)]
+        lines = [
+            line for _ in range(rng.randint(1, 3)) for line in _generate_key_value_lines(rng, column + 2, depth - 1)
+        ]
         lines[0] = indent + "- " + lines[0][column + 2 :]
         return lines
     return f"{indent}- {_generate_scalar(rng, column)}".split("\n")
 
 
-def _corrupt(rng: _DocumentRandom, source: str) -> str:
+def _corrupt(rng: _DocumentRandom, text: str) -> str:
     """Delete a few characters, duplicate or delete a line, or insert a piece of YAML syntax."""
-    offset = rng.randint(0, len(source))
+    offset = rng.randint(0, len(text))
     kind = rng.randrange(4)
     if kind == 0:
-        return source[:offset] + source[offset + rng.randint(1, 3) :]
+        return text[:offset] + text[offset + rng.randint(1, 3) :]
     if kind == 1:
-        lines = source.split("\n")
-        line = rng.randrange(len(lines))
-        return "\n".join([*lines[:line], rng.choice(lines), *lines[line:]])
+        lines = text.split("\n")
+        line_index = rng.randrange(len(lines))
+        return "\n".join([*lines[:line_index], rng.choice(lines), *lines[line_index:]])
     if kind == 2:
-        lines = source.split("\n")
+        lines = text.split("\n")
         del lines[rng.randrange(len(lines))]
         return "\n".join(lines)
     fragment = rng.choice(
         ('"', "'", "[", "{", "}", "]", ":", "\n", "\n\n", "- ", "? ", "#", "|", "&x ", "*x", "\r", "\t", "%")
     )
-    return source[:offset] + fragment + source[offset:]
+    return text[:offset] + fragment + text[offset:]

@@ -221,7 +221,7 @@ def test_ignored_backend_is_reported(cli: CommandLine, nodes_dir: Path) -> None:
     for options in ((), ("--from", nodes_dir)):
         result = cli("lookup", "debug", "--env", 5, "--node", 2, *options)
         assert result.out == "true\n"
-        assert "hiera.yaml of node 2: the backend eyaml is ignored" in result.err
+        assert "hiera.yaml of node 2: the backend 'eyaml' is ignored" in result.err
 
 
 @pytest.mark.parametrize(
