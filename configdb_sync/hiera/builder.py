@@ -136,8 +136,8 @@ class _ValueBuilder:
         value = MERGE.text if self.children[0] is MERGE else self.children[0]
         is_empty = (
             isinstance(first_event, SCALAR)
-            and first_event.implicit[0]
             and first_event.implicit[0]  # The scalar is unquoted.
+            and first_event.tag is None
             and not first_event.value
         )
         return ParsedYaml(
