@@ -24,10 +24,10 @@ from configdb_sync.overrides.file import (
     FileContent,
     OverridesFile,
     Reference,
+    add_location_to_errors,
     check_name,
     decode_value,
     format_file,
-    locate_errors,
     parse_file,
 )
 from configdb_sync.overrides.file_edit import FileEdit
@@ -63,8 +63,10 @@ def export_overrides_file(manager: OverrideManager, name: str | None, *, with_se
     rule_set = manager.read_rules()
     rules = rule_set.rules
     nodes = list(manager.read_nodes(manager.inventory.nodes, {rule.key[0] for rule in rules}))
-    variables_by_rule = {} if with_secrets else export.assign_variables(rules, rule_set.extend_masker(manager.masker))
-    proposals = [export.propose_unchanged(rule, rules, nodes, manager.now) for rule in rules]
+    variables_by_rule = (
+        {} if with_secrets else export.assign_secret_variables(rules, rule_set.extend_masker(manager.masker))
+    )
+    proposals = [export.build_proposal_to_recreate(rule, rules, nodes, manager.now) for rule in rules]
     entries = tuple(export.build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)
     content = FileContent(version=2, name=name, environment=manager.storage.environment_id, overrides=entries)
     overrides = [status.override for status in manager.list_overrides()]
@@ -102,7 +104,7 @@ def _build_file_edit(
     """Resolve node names and references. Return the edit, and the keys of the entries that have expired."""
     proposals, expiry_by_rule_id, expired_keys = [], {}, []
     for index, entry in enumerate(file.content.overrides):
-        with locate_errors(file.path, index):
+        with add_location_to_errors(file.path, index):
             key = parse_key(entry.key)
             expires_at = None if entry.until is None else parse_expiry(entry.until)
             if expires_at and expires_at <= manager.now:

@@ -17,7 +17,7 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
 from configdb_sync.errors import SettingsError, UnknownNameError
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, build_request
+from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, build_history_only_request
 from configdb_sync.overrides.results import OverrideStatus
 from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.overrides.storage import OverrideStorage
@@ -111,7 +111,7 @@ class ServiceApi:
                 return _select_raw_blocks(overrides, effective, masked_document, rendered=rendered_blocks)
 
             write_result = documents.write(
-                [RawEdit(address, OVERRIDES, build_raw_overrides)], build_request("tenant API PUT", None)
+                [RawEdit(address, OVERRIDES, build_raw_overrides)], build_history_only_request("tenant API PUT", None)
             )
         for error in write_result.errors:
             _LOG.warning("environment %d: rendering is left to the next sync: %s", address.env, error)

@@ -73,10 +73,10 @@ def list_data_sources(layout: Layout, facts: Mapping[str, Json], entries: Sequen
             f"the setting {'.'.join(PLUGIN_ENTRIES_KEY)!r} must be a list, not {type(plugin_entries).__name__}",
             hint="correct the plugin's settings in Fuel",
         )
-    return parse_entries(entries, parse_entries(plugin_entries, DEFAULT_DATA_SOURCES[layout]))
+    return apply_entries(entries, apply_entries(plugin_entries, DEFAULT_DATA_SOURCES[layout]))
 
 
-def parse_entries(entries: Sequence[Json], base_sources: Sequence[DataSource]) -> tuple[DataSource, ...]:
+def apply_entries(entries: Sequence[Json], base_sources: Sequence[DataSource]) -> tuple[DataSource, ...]:
     """Apply ``entries``, in order, to the data sources of ``base_sources``.
 
     A bare name is also the path. An existing name keeps its position and gets the new path. ``-name`` removes a data

@@ -148,7 +148,9 @@ class NodeMap:
         return name
 
 
-def map_node(sources: Sequence[DataSource], facts: Mapping[str, Json], file_paths: Collection[str]) -> NodeMap:
+def map_data_sources_to_files(
+    sources: Sequence[DataSource], facts: Mapping[str, Json], file_paths: Collection[str]
+) -> NodeMap:
     """Map data sources to the files of a node.
 
     If two declared data sources expand to the same path, the more specific one gets the file: fewer placeholders win,

@@ -184,7 +184,7 @@ def _get_key_kind(entry: KeyEntry) -> Json:
     return (entry.marks or {}).get("key")
 
 
-def wrap_values(values: Mapping[str, Json]) -> HieraDocument:
+def build_document_from_values(values: Mapping[str, Json]) -> HieraDocument:
     """Wrap JSON values that do not come from a file. The document has no type marks and cannot be rewritten."""
     return HieraDocument(
         b"", {key: KeyEntry.from_value(key, value) for key, value in values.items()}, (), HieraReader()

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from configdb_sync.common.jsonvalues import Document, Json
 from configdb_sync.common.names import LevelPath
 from configdb_sync.hiera.data_source_config import list_data_sources
-from configdb_sync.hiera.data_sources import SUFFIX, DataSource, NodeMap, map_node
+from configdb_sync.hiera.data_sources import SUFFIX, DataSource, NodeMap, map_data_sources_to_files
 from configdb_sync.hiera.hierarchy import Hierarchy
 from configdb_sync.hiera.layouts import Layout, NodeFacts, detect_layout, extract_facts
 from configdb_sync.hiera.lookup import Layer
@@ -140,7 +140,7 @@ class LayerBuilder:
         """
         layout, facts = identify_node(documents)
         sources = list_data_sources(layout, facts.scope, self.data_sources)
-        node_map = map_node(sources, facts.scope, [name + SUFFIX for name in documents])
+        node_map = map_data_sources_to_files(sources, facts.scope, [name + SUFFIX for name in documents])
         hierarchy = self.hierarchy or node_hierarchy
         if hierarchy is None:
             names = list(self._iter_default_order(sources, node_map))
@@ -159,7 +159,9 @@ class LayerBuilder:
         """Build a node's layers from its files, keyed by path relative to ``/etc/hiera``. Raises ``NodeError``."""
         layout = detect_layout(files)
         facts = extract_facts(layout, {path: files[path] for path in layout.base_files if path in files})
-        node_map = map_node(list_data_sources(layout, facts.scope, self.data_sources), facts.scope, files)
+        node_map = map_data_sources_to_files(
+            list_data_sources(layout, facts.scope, self.data_sources), facts.scope, files
+        )
         documents = {node_map.files[path]: files[path] for path in files if path in node_map.files}
         return self.build(node_id, (), documents, node_hierarchy)
 

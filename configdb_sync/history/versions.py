@@ -10,7 +10,13 @@ from configdb_sync.configdb.model import OVERRIDES, DocumentAddress, DocumentEdi
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.history.undo import NoSuchEntryError, UndoConflictError, restore_blocks
-from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawResult, build_request, describe_blocks
+from configdb_sync.overrides.raw_documents import (
+    RawDocuments,
+    RawEdit,
+    RawResult,
+    build_history_only_request,
+    list_block_changes,
+)
 from configdb_sync.overrides.rules import BlockChange, RuleSet
 from configdb_sync.overrides.storage import RENDER_COMMENT
 from configdb_sync.sync import diff
@@ -62,7 +68,7 @@ class DocumentVersions:
     def restore(self, number: int, *, reason: str | None, dry_run: bool) -> RawResult:
         """Store an earlier version's content as a new version. Blocks that came from override rules are left out."""
         content = self._read_without_rendered_blocks(number)
-        request = build_request("restore", reason or f"revert to version {number}")
+        request = build_history_only_request("restore", reason or f"revert to version {number}")
         result = self.documents.write([RawEdit(self.address, self.kind, lambda _: content)], request, dry_run=dry_run)
         notes = [
             f"{format_key([key])} is not restored: override rules manage it."
@@ -76,7 +82,7 @@ class DocumentVersions:
         version = self._find_version(number)
         before = self._read_without_rendered_blocks(version.number - 1)
         after = self._read_without_rendered_blocks(version.number)
-        blocks = describe_blocks(DocumentEdit(self.address, self.kind, before, after))
+        blocks = list_block_changes(DocumentEdit(self.address, self.kind, before, after))
         if version.comment == RENDER_COMMENT or not blocks:
             raise SettingsError(
                 f"version {version.number} changed only keys that are managed by override rules",
@@ -84,7 +90,7 @@ class DocumentVersions:
             )
         original_values = {block.key: before.get(block.key, ABSENT) for block in blocks}
         update = partial(restore_blocks, blocks, original_values, partial(self._build_conflict_error, version.number))
-        request = build_request("restore", reason or f"undo version {version.number}")
+        request = build_history_only_request("restore", reason or f"undo version {version.number}")
         return self.documents.write([RawEdit(self.address, self.kind, update)], request, dry_run=dry_run)
 
     def _find_version(self, number: int | None) -> DocumentVersion:

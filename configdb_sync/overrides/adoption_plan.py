@@ -16,10 +16,10 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves
 from configdb_sync.overrides.ledger import compute_digest
-from configdb_sync.overrides.legacy import Entry, Note, StandingOverride
+from configdb_sync.overrides.legacy import LegacyEntry, Note, StandingOverride
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import Blocks, apply_rules, find_base_block, get_block_value, get_blocks, render
-from configdb_sync.overrides.rules import ALL_NODES, Rule, Scope, select_rules
+from configdb_sync.overrides.rules import ALL_NODES, Rule, Scope, select_active_rules
 
 
 @dataclass(eq=False)
@@ -59,7 +59,7 @@ class BlockPlanner:
     key: str
     overrides: Sequence[RawOverride]
     rules: Sequence[Rule]
-    legacy: Sequence[Entry] = field(repr=False)
+    legacy: Sequence[LegacyEntry] = field(repr=False)
     nodes: Sequence[NodeData]
     is_whole_environment: bool
     create_rule: Callable[[Scope, str, KeyPath, JsonOrAbsent], Rule]
@@ -70,11 +70,11 @@ class BlockPlanner:
         obstacle = "it applies to all nodes; adopt it without selecting nodes or roles"
         if self.is_whole_environment:
             try:
-                return self._plan_environment()
+                return self._plan_for_all_nodes()
             except SettingsError as error:
                 obstacle = error.message
         skipped = {override.address: obstacle for override in self.overrides if not override.address.levels}
-        return self._plan_nodes(
+        return self._add_node_rules(
             BlockPlan(skipped=skipped, standing_obstacle=obstacle if self._standing_overrides else None), []
         )
 
@@ -82,27 +82,33 @@ class BlockPlanner:
     def _standing_overrides(self) -> list[StandingOverride]:
         return [entry for entry in self.legacy if isinstance(entry, StandingOverride)]
 
-    def _plan_environment(self) -> BlockPlan:
+    def _plan_for_all_nodes(self) -> BlockPlan:
         """Plan rules for all nodes, then for single nodes. Raises ``SettingsError`` if the former are impossible."""
-        plan, rules = BlockPlan(), []
-        for entry in self._standing_overrides:
-            blocks = [get_value(data.values, (entry.data_source, self.key)) for data in self.nodes]
-            if all(_truncate_at_list(block, entry.key) == entry.key for block in blocks):
-                rules.append(self.create_rule(ALL_NODES, entry.data_source, entry.key, entry.value))
+        plan, shared_rules = BlockPlan(), []
+        for standing_override in self._standing_overrides:
+            blocks = [get_value(data.values, (standing_override.data_source, self.key)) for data in self.nodes]
+            if all(_truncate_at_list(block, standing_override.key) == standing_override.key for block in blocks):
+                shared_rules.append(
+                    self.create_rule(
+                        ALL_NODES, standing_override.data_source, standing_override.key, standing_override.value
+                    )
+                )
             else:
                 plan.notices.append(
-                    f"{format_key(entry.key)} is inside a list, so nodes that are added later will not get it"
+                    f"{format_key(standing_override.key)} is inside a list, so nodes added later will not get it"
                 )
         for override in self.overrides:
             if not override.address.levels:
-                readers = [(data, raw) for data in self.nodes for raw in data.raw if raw.address == override.address]
-                if not readers:
-                    raise _NotAdoptableError(f"no known node reads {override.address.data_source}")
-                keys = {key for data, raw in readers for key in _find_differences(data, raw)}
-                stale_keys = {key for data, raw in readers for key in _find_held_back(data, raw)}
-                rules += self._create_rules(ALL_NODES, override, keys, stale_keys)
-        plan.rules += self._reconcile(rules)
-        self._plan_nodes(plan, rules)
+                nodes_and_overrides = [
+                    (data, raw) for data in self.nodes for raw in data.raw if raw.address == override.address
+                ]
+                if not nodes_and_overrides:
+                    raise _NotAdoptableError(f"no known node reads the data source {override.address.data_source!r}")
+                changed_keys = {key for data, raw in nodes_and_overrides for key in _find_changed_leaves(data, raw)}
+                stale_keys = {key for data, raw in nodes_and_overrides for key in _find_outdated_keys(data, raw)}
+                shared_rules += self._create_rules(ALL_NODES, override, changed_keys, stale_keys)
+        plan.rules += self._drop_existing_rules(shared_rules)
+        self._add_node_rules(plan, shared_rules)
         for data in self.nodes:
             active_addresses = [
                 raw.address for raw in data.raw if raw.address.key == self.key and raw.hidden_by is None
@@ -113,7 +119,7 @@ class BlockPlanner:
                 raise _NotAdoptableError(f"another raw override on node {data.node.id} would block its rules")
         return plan
 
-    def _plan_nodes(self, plan: BlockPlan, shared_rules: Sequence[Rule]) -> BlockPlan:
+    def _add_node_rules(self, plan: BlockPlan, shared_rules: Sequence[Rule]) -> BlockPlan:
         """Add each node's rules to ``plan`` and return it. ``shared_rules`` are the new rules for all nodes."""
         known_levels = {(), *(data.node.levels for data in self.nodes)}
         for override in self.overrides:
@@ -126,13 +132,13 @@ class BlockPlanner:
             ]
             if overrides:
                 try:
-                    self._check_dependencies(data, plan)
-                    plan.rules += self._plan_node(data, overrides, shared_rules, other_rules)
+                    self._check_no_skipped_override_blocks(data, plan)
+                    plan.rules += self._build_node_rules(data, overrides, shared_rules, other_rules)
                 except SettingsError as error:
                     plan.skipped |= {override.address: error.message for override in overrides}
         return plan
 
-    def _check_dependencies(self, data: NodeData, plan: BlockPlan) -> None:
+    def _check_no_skipped_override_blocks(self, data: NodeData, plan: BlockPlan) -> None:
         """Raise ``SettingsError`` if a node's rules depend on an override that the plan leaves unadopted."""
         for raw in data.raw:
             if raw.address in plan.skipped and not raw.is_hidden_by_values:
@@ -140,7 +146,7 @@ class BlockPlanner:
             if plan.standing_obstacle and any(entry.matches(raw) for entry in self._standing_overrides):
                 raise _NotAdoptableError(plan.standing_obstacle)
 
-    def _plan_node(
+    def _build_node_rules(
         self,
         data: NodeData,
         overrides: Sequence[RawOverride],
@@ -148,69 +154,73 @@ class BlockPlanner:
         other_rules: Sequence[Rule],
     ) -> list[Rule]:
         """Return the rules that replace one node's raw overrides. Raises ``SettingsError`` if there can be none."""
-        permanent_rules = [rule for rule in select_rules(other_rules, data.node, self.now) if not rule.expires_at]
+        permanent_rules = [
+            rule for rule in select_active_rules(other_rules, data.node, self.now) if not rule.expires_at
+        ]
         blocks, _ = apply_rules(data, self.key, permanent_rules)
         scope = Scope("node", data.node.id)
         rules: list[Rule] = []
-        ranks = {source: rank for rank, source in enumerate(data.hierarchy)}
-        for override in sorted(overrides, key=lambda raw: ranks.get(raw.address.data_source, -1), reverse=True):
+        ranks_by_source = {source: rank for rank, source in enumerate(data.hierarchy)}
+        for override in sorted(
+            overrides, key=lambda raw: ranks_by_source.get(raw.address.data_source, -1), reverse=True
+        ):
             # Repeating Fuel's value also needs a rule if it overrules an all-nodes rule or a lower data source.
-            keys = {*_find_differences(data, override), *_find_keys_set_by_both(override, shared_rules)}
+            keys = {*_find_changed_leaves(data, override), *_find_keys_set_by_both(override, shared_rules)}
             keys = {key for key in keys if not _is_value_redundant(data, blocks, override, key)}
             keys |= _find_keys_set_by_both(override, rules)
-            rules += self._create_rules(scope, override, keys, set(_find_held_back(data, override)))
-        rules = self._reconcile(rules)
-        blocked = render(replace(data, raw=(), keys={self.key}), [*other_rules, *rules], self.now).blocked
+            rules += self._create_rules(scope, override, keys, set(_find_outdated_keys(data, override)))
+        rules = self._drop_existing_rules(rules)
+        block_reasons = render(replace(data, raw=(), keys={self.key}), [*other_rules, *rules], self.now).blocked
         for rule in rules:
-            if rule in blocked:
-                raise _NotAdoptableError(f"{rule} would be blocked by {blocked[rule]}")
+            if rule in block_reasons:
+                raise _NotAdoptableError(f"{rule} would be blocked by {block_reasons[rule]}")
         return rules
 
     def _create_rules(
         self, scope: Scope, override: RawOverride, changed_keys: set[KeyPath], stale_keys: set[KeyPath]
     ) -> Iterator[Rule]:
         """Yield a rule for each key that the override's author meant to change."""
-        keys = {key for key in changed_keys if not any(is_prefix(stale, key) for stale in stale_keys)}
-        entries = [entry for entry in self.legacy if entry.is_about(override.address)]
-        matching_entries = [entry for entry in entries if entry.matches(override)]
-        notes = {
+        keys = {key for key in changed_keys if not any(is_prefix(stale_key, key) for stale_key in stale_keys)}
+        legacy_entries = [entry for entry in self.legacy if entry.refers_to_block(override.address)]
+        matching_entries = [entry for entry in legacy_entries if entry.matches(override)]
+        notes_by_key = {
             _truncate_at_list(override.value, entry.key): entry for entry in matching_entries if isinstance(entry, Note)
         }
         if matching_entries:
             # The earlier version copied the rest of the block, which differs only because Fuel has changed since.
-            named_keys = [entry.key for entry in entries if isinstance(entry, Note) or entry in matching_entries]
+            named_keys = [entry.key for entry in legacy_entries if isinstance(entry, Note) or entry in matching_entries]
             keys = {key for key in keys if any(is_overlapping(key, named_key) for named_key in named_keys)}
-            keys |= {key for key in notes if not isinstance(get_block_value(override.value, key), dict)}
+            keys |= {key for key in notes_by_key if not isinstance(get_block_value(override.value, key), dict)}
         for key in sorted(keys):
             rule = self.create_rule(scope, override.address.data_source, key, get_block_value(override.value, key))
             if covering_notes := [
-                notes[noted_key] for noted_key in sorted(notes, key=len) if is_prefix(noted_key, key)
+                notes_by_key[noted_key] for noted_key in sorted(notes_by_key, key=len) if is_prefix(noted_key, key)
             ]:
                 note = covering_notes[-1]
                 rule = replace(rule, reason=note.reason or rule.reason, author=note.author, created_at=note.time)
                 rule = replace(rule, expires_at=note.until, manager=note.file)
             yield rule
 
-    def _reconcile(self, rules: Sequence[Rule]) -> list[Rule]:
-        """Return the rules, all of one scope, that do not exist yet. Raises ``SettingsError`` for a conflict."""
+    def _drop_existing_rules(self, rules: Sequence[Rule]) -> list[Rule]:
+        """Return those of ``rules``, all of one scope, that do not exist yet. Raises ``SettingsError`` on conflict."""
         if len({rule.data_source for rule in rules}) > 1:
             # A scope has only one rule per key, which must then serve all data sources.
             rules = [replace(rule, data_source=None) for rule in rules]
-        other_rules = [old for old in self.rules if not any(_is_equivalent(old, rule) for rule in rules)]
+        other_rules = [old_rule for old_rule in self.rules if not any(_is_equivalent(old_rule, rule) for rule in rules)]
         new_rules: list[Rule] = []
         for rule in rules:
-            if any(_is_equivalent(old, rule) for old in (*self.rules, *new_rules)):
+            if any(_is_equivalent(old_rule, rule) for old_rule in (*self.rules, *new_rules)):
                 continue
             if any(other.key == rule.key for other in new_rules):
-                raise _NotAdoptableError(f"{format_key(rule.key)} is overridden in several places, and they disagree")
-            for old in other_rules:
-                if old.scope == rule.scope and is_overlapping(old.key, rule.key):
-                    raise _NotAdoptableError(f"it conflicts with {old}")
+                raise _NotAdoptableError(f"{format_key(rule.key)} has several overrides with different values")
+            for old_rule in other_rules:
+                if old_rule.scope == rule.scope and is_overlapping(old_rule.key, rule.key):
+                    raise _NotAdoptableError(f"it conflicts with {old_rule}")
             new_rules.append(rule)
         return new_rules
 
 
-def _find_differences(data: NodeData, override: RawOverride) -> Iterator[KeyPath]:
+def _find_changed_leaves(data: NodeData, override: RawOverride) -> Iterator[KeyPath]:
     """Yield the leaves that a raw override sets or removes, compared with a node's own values."""
     source, _, top_key = override.address
     blocks = get_blocks(data.values, top_key)
@@ -227,7 +237,7 @@ def _find_differences(data: NodeData, override: RawOverride) -> Iterator[KeyPath
             yield key
 
 
-def _find_held_back(data: NodeData, override: RawOverride) -> Iterator[KeyPath]:
+def _find_outdated_keys(data: NodeData, override: RawOverride) -> Iterator[KeyPath]:
     """Yield the keys at which a raw override only repeats a value that Fuel has changed since."""
     for source, key, digest in data.ledger.held_back:
         is_in_block = (source, key[0]) == (override.address.data_source, override.address.key)

@@ -43,50 +43,56 @@ DERIVED_KEYS: Mapping[str, tuple[str, ...]] = {
 }
 """The task's inputs in fuel-library 9.0 to 10, with patterns for the differently named keys derived from each."""
 
-_MIN_SUBSTRING = 4
+_MIN_SUBSTRING_LENGTH = 4
 """Shorter strings occur in other values by chance."""
 
 
-def is_input_source(source: str) -> bool:
+def is_read_by_globals_task(source: str) -> bool:
     """Return whether the task may read a data source. It reads the ``override/`` files only before Fuel 9.2."""
     return source in BASE_SOURCES or source.startswith("override/")
 
 
-def find_copies(
-    source: str, key: KeyPath, value: JsonOrAbsent, before: Document, after: Document
+def find_values_copied_to_globals(
+    source: str, key: KeyPath, value: JsonOrAbsent, globals_before: Document, globals_after: Document
 ) -> Iterator[CopiedValue]:
     """Yield the values that a run of the task took from an override.
 
     Args:
         source, key, value: The overridden leaf of a file that the task reads.
-        before, after: The node's own values of ``globals`` before and after the task ran.
+        globals_before, globals_after: The node's own values of ``globals`` before and after the task ran.
     """
     patterns = DERIVED_KEYS.get(key[0], ())
-    for name, block in after.items():
-        is_derived = any(fnmatchcase(name, pattern) for pattern in patterns)
-        if name != key[0] and not is_derived:
+    for globals_key, block in globals_after.items():
+        is_derived = any(fnmatchcase(globals_key, pattern) for pattern in patterns)
+        if globals_key != key[0] and not is_derived:
             continue
-        paths = {path for path, leaf in iter_leaves(block, (name,)) if is_derived and _contains_substring(leaf, value)}
-        same_path = (name, *key[1:])
-        if isinstance(get_value(after, same_path[:-1]), Mapping) and is_json_equal(get_value(after, same_path), value):
+        paths = {
+            path for path, leaf in iter_leaves(block, (globals_key,)) if is_derived and _contains_substring(leaf, value)
+        }
+        same_path = (globals_key, *key[1:])
+        if isinstance(get_value(globals_after, same_path[:-1]), Mapping) and is_json_equal(
+            get_value(globals_after, same_path), value
+        ):
             paths.add(same_path)
         # A scalar input leaves no recognizable copy, as with the log levels that follow from `debug`.
-        if is_derived and len(key) == 1 and name in before:
-            paths.add((name,))
+        if is_derived and len(key) == 1 and globals_key in globals_before:
+            paths.add((globals_key,))
         for path in paths:
-            copy = get_value(after, path)
+            copy = get_value(globals_after, path)
             is_new = (
-                not is_json_equal(get_value(before, path), copy) if before else copy is not ABSENT or not is_derived
+                not is_json_equal(get_value(globals_before, path), copy)
+                if globals_before
+                else copy is not ABSENT or not is_derived
             )
             if is_new:
                 yield CopiedValue(path, compute_digest(copy), source, key, compute_digest(value))
 
 
 def _contains_substring(leaf: Json, value: JsonOrAbsent) -> bool:
-    return isinstance(leaf, str) and isinstance(value, str) and len(value) >= _MIN_SUBSTRING and value in leaf
+    return isinstance(leaf, str) and isinstance(value, str) and len(value) >= _MIN_SUBSTRING_LENGTH and value in leaf
 
 
-def is_present(copy: CopiedValue, values: Documents) -> bool:
+def is_still_in_globals(copy: CopiedValue, values: Documents) -> bool:
     """Return whether a node's ``globals`` still has the value that the task copied from an override."""
     return compute_digest(get_value(values, (GLOBALS, *copy.key))) == copy.digest
 
@@ -96,6 +102,6 @@ def find_stale_copies(copies: Iterable[CopiedValue], effective: Documents) -> li
     return [
         copy
         for copy in sorted(copies)
-        if is_present(copy, effective)
+        if is_still_in_globals(copy, effective)
         and compute_digest(get_value(effective, (copy.input_source, *copy.input_key))) != copy.input_digest
     ]

@@ -34,16 +34,19 @@ def move_rules(current: RuleSet, old_scope: Scope, new_scope: Scope) -> list[Rul
     moved_rules = [replace(rule, scope=new_scope) for rule in current.rules if rule.scope == old_scope]
     if not moved_rules:
         raise NoSuchRuleError(f"{old_scope} has no rules to move", hint="see `configdb-sync override list`")
-    rules = {rule.id: rule for rule in current.rules if rule.scope != old_scope}
+    rules_by_id = {rule.id: rule for rule in current.rules if rule.scope != old_scope}
     for rule in moved_rules:
-        existing_rule = rules.setdefault(rule.id, rule)
-        has_same_terms = (existing_rule.data_source, existing_rule.expires_at) == (rule.data_source, rule.expires_at)
-        if not has_same_terms or not is_json_equal(existing_rule.target, rule.target):
+        existing_rule = rules_by_id.setdefault(rule.id, rule)
+        has_same_source_and_expiry = (existing_rule.data_source, existing_rule.expires_at) == (
+            rule.data_source,
+            rule.expires_at,
+        )
+        if not has_same_source_and_expiry or not is_json_equal(existing_rule.target, rule.target):
             raise RuleConflictError(
                 f"{existing_rule} differs from the rule for {old_scope}",
                 hint="remove one of the two rules, for example with `configdb-sync override unset KEY --node NODE`",
             )
-    return list(rules.values())
+    return list(rules_by_id.values())
 
 
 def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[KeyPath]) -> list[Rule]:
@@ -51,12 +54,14 @@ def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[Ke
     existing_keys = {rule.key for rule in current.rules if rule.scope in scopes}
     for key in keys:
         if key not in existing_keys:
-            related = format_names(str(rule) for rule in current.rules if is_overlapping(rule.key, key))
-            hint = (
-                f"there is {related}; " if related else suggest_names(format_key(key), map(format_key, existing_keys))
+            overlapping_rules = format_names(str(rule) for rule in current.rules if is_overlapping(rule.key, key))
+            hint_prefix = (
+                f"there is {overlapping_rules}; "
+                if overlapping_rules
+                else suggest_names(format_key(key), map(format_key, existing_keys))
             )
             raise NoSuchRuleError(
                 f"there is no rule on {format_key(key)} for {format_names(map(str, scopes))}",
-                hint=f"{hint}`configdb-sync override list` shows rules and raw overrides",
+                hint=f"{hint_prefix}`configdb-sync override list` shows rules and raw overrides",
             )
     return [rule for rule in current.rules if rule.scope not in scopes or rule.key not in keys]

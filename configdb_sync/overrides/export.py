@@ -19,10 +19,10 @@ from configdb_sync.inventory.keys import parse_key
 from configdb_sync.overrides.file import Entry, Reference, encode_value
 from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.rules import Rule
-from configdb_sync.overrides.validation import InvalidRuleError, Proposal, find_parents, fit_to_nodes
+from configdb_sync.overrides.validation import InvalidRuleError, Proposal, find_parent_rules, validate_and_convert_value
 
 
-def propose_unchanged(rule: Rule, rules: Sequence[Rule], nodes: Iterable[NodeData], now: datetime) -> Proposal:
+def build_proposal_to_recreate(rule: Rule, rules: Sequence[Rule], nodes: Iterable[NodeData], now: datetime) -> Proposal:
     """Return a proposal that recreates one of ``rules`` on these nodes if they have no overrides yet.
 
     It disables as few checks as possible, so that mistakes in later edits of the file are still caught.
@@ -32,21 +32,26 @@ def propose_unchanged(rule: Rule, rules: Sequence[Rule], nodes: Iterable[NodeDat
         for new_key, change_type in ((False, False), (True, False), (False, True)):
             proposal = Proposal(rule, new_key=new_key, change_type=change_type)
             with suppress(InvalidRuleError):
-                if fit_to_nodes(proposal, nodes_in_scope, find_parents(rule, rules), now, ()) == rule:
+                if (
+                    validate_and_convert_value(proposal, nodes_in_scope, find_parent_rules(rule, rules), now, ())
+                    == rule
+                ):
                     return proposal
     return Proposal(rule, new_key=True, new_node=not nodes_in_scope, change_type=True)
 
 
-def assign_variables(rules: Iterable[Rule], masker: Masker) -> dict[Rule, str]:
+def assign_secret_variables(rules: Iterable[Rule], masker: Masker) -> dict[Rule, str]:
     """Return the name of an environment variable for each rule whose value contains a secret."""
-    names = {
-        rule: _name_variable(rule) for rule in rules if not is_json_equal(masker.mask(rule.key, rule.value), rule.value)
+    names_by_rule = {
+        rule: _build_variable_name(rule)
+        for rule in rules
+        if not is_json_equal(masker.mask(rule.key, rule.value), rule.value)
     }
-    counts = Counter(names.values())
+    name_counts = Counter(names_by_rule.values())
     # Use a hash: a serial number could refer to a different rule's secret in the next export.
     return {
-        rule: name if counts[name] == 1 else f"{name}_{hash_value([str(rule.scope), *rule.key])[-8:].upper()}"
-        for rule, name in names.items()
+        rule: name if name_counts[name] == 1 else f"{name}_{hash_value([str(rule.scope), *rule.key])[-8:].upper()}"
+        for rule, name in names_by_rule.items()
     }
 
 
@@ -71,7 +76,7 @@ def build_entry(proposal: Proposal, variable: str | None = None) -> Entry:
     )
 
 
-def _name_variable(rule: Rule) -> str:
+def _build_variable_name(rule: Rule) -> str:
     words = ("override", "temporary" if rule.expires_at else "", rule.scope.kind, rule.scope.name, *rule.key)
     return re.sub("[^A-Z0-9]+", "_", "_".join(words).upper()).strip("_")
 

@@ -91,12 +91,12 @@ class OverridesFile:
         if self.content.environment not in {None, environment_id}:
             raise SettingsError(
                 f"the overrides file is for environment {self.content.environment}, not {environment_id}",
-                hint="select that environment, or change the environment field in the file",
+                hint="select that environment, or change the 'environment' field in the file",
             )
 
 
 @contextmanager
-def locate_errors(path: Path | None, index: int | None = None) -> Iterator[None]:
+def add_location_to_errors(path: Path | None, index: int | None = None) -> Iterator[None]:
     """Add the file, and the entry with this index, to a ``SettingsError``."""
     try:
         yield
@@ -107,20 +107,20 @@ def locate_errors(path: Path | None, index: int | None = None) -> Iterator[None]
 
 def parse_file(text: str, path: Path | None = None) -> OverridesFile:
     """Parse an overrides file. Raises ``InvalidFileError``, which never shows a rule's value."""
-    with locate_errors(path):
+    with add_location_to_errors(path):
         try:
             document = typed.load_yaml(text)
-            _check_size(document, len(text) + _MAX_ALIASED_VALUES)
+            _check_alias_expansion(document, len(text) + _MAX_ALIASED_VALUES)
             if isinstance(document, dict):
                 _reject_old_format(document)
-                _convert_dates(document.get("overrides"))
+                _convert_until_dates_to_text(document.get("overrides"))
             content = msgspec.convert(document, FileContent)
         except (ValueError, msgspec.ValidationError) as error:
             # Backticks mark parameter names in our messages, but msgspec puts them around the file's field names.
             reason = str(error).replace("`", "'")
             raise InvalidFileError(f"the overrides file is invalid: {reason}") from None
         check_name(content.name)
-    return OverridesFile(content, path, dict(_iter_spellings(text)))
+    return OverridesFile(content, path, dict(_iter_values_as_written(text)))
 
 
 def format_file(content: FileContent) -> str:
@@ -147,27 +147,33 @@ def decode_value(encoded_value: Json) -> Json | Reference:
                 f"the reference is invalid: {error}",
                 hint="write {env: NAME} or {file: PATH}, or {literal: ...} for an ordinary mapping",
             ) from None
-    return encoded_value["literal"] if _is_escaped(encoded_value) else encoded_value
+    return encoded_value["literal"] if _is_literal_wrapper(encoded_value) else encoded_value
 
 
 def encode_value(value: Json | Reference) -> Json:
     """Return an entry's ``value``; the inverse of ``decode_value``."""
     if isinstance(value, Reference):
         return msgspec.to_builtins(value)
-    return {"literal": value} if _is_reference(value) or _is_escaped(value) else value
+    return {"literal": value} if _is_reference(value) or _is_literal_wrapper(value) else value
 
 
 def build_schema() -> dict[str, Json]:
     """Return the content of ``overrides.schema.json``, which is provided for editors."""
 
-    def require(name: str, constraint: Json) -> Json:
+    def required_property(name: str, constraint: Json) -> Json:
         return {"required": [name], "properties": {name: constraint}}
 
     schema = msgspec.json.schema(FileContent)
     is_true, not_null = {"const": True}, {"not": {"type": "null"}}
     schema["$defs"]["Entry"]["allOf"] = [
-        {"oneOf": [require("all", is_true), require("role", not_null), require("node", not_null)]},
-        {"oneOf": [{"required": ["value"]}, require("remove", is_true)]},
+        {
+            "oneOf": [
+                required_property("all", is_true),
+                required_property("role", not_null),
+                required_property("node", not_null),
+            ]
+        },
+        {"oneOf": [{"required": ["value"]}, required_property("remove", is_true)]},
     ]
     return {"$schema": "https://json-schema.org/draft/2020-12/schema", **schema}
 
@@ -176,37 +182,37 @@ def _is_reference(value: Json) -> bool:
     return isinstance(value, dict) and value.keys() - {"type"} in ({"file"}, {"env"})
 
 
-def _is_escaped(value: Json) -> bool:
+def _is_literal_wrapper(value: Json) -> bool:
     return isinstance(value, dict) and value.keys() == {"literal"}
 
 
-def _check_size(document: Json, max_values: int) -> None:
+def _check_alias_expansion(document: Json, max_values: int) -> None:
     """Raise ``ValueError`` if YAML aliases make the document recursive or huge."""
-    values = [document]
-    for value in values:
+    all_values = [document]
+    for value in all_values:
         if isinstance(value, (dict, list)):
-            values.extend(value.values() if isinstance(value, dict) else value)
-        if len(values) > max_values:
+            all_values.extend(value.values() if isinstance(value, dict) else value)
+        if len(all_values) > max_values:
             raise ValueError("its aliases expand to too many values")
 
 
 def _reject_old_format(document: Mapping[str, Json]) -> None:
     if document.get("version") == 1:
         raise InvalidFileError(
-            "the overrides file has the old format, version 1",
+            "the overrides file uses format version 1, which is no longer supported",
             hint="turn the file's overrides into rules with `configdb-sync override adopt`,"
             " then write a new file with `configdb-sync override export`",
         )
 
 
-def _convert_dates(entries: Json) -> None:
+def _convert_until_dates_to_text(entries: Json) -> None:
     """Turn each unquoted ``until`` back into text."""
     for entry in entries if isinstance(entries, list) else ():
         if isinstance(entry, dict) and isinstance(entry.get("until"), date):
             entry["until"] = entry["until"].isoformat()
 
 
-def _iter_spellings(text: str) -> Iterator[tuple[int, Json]]:
+def _iter_values_as_written(text: str) -> Iterator[tuple[int, Json]]:
     """Yield each entry's index and its value with the scalars as written. References are skipped."""
     for index, entry in enumerate(typed.load_yaml_as_strings(text)["overrides"]):
         if not _is_reference(value := entry.get("value")):

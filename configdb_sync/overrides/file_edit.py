@@ -46,7 +46,10 @@ class FileEdit:
         dropped_ids = {proposal.rule.id for proposal in self.proposals}
         if prune:
             dropped_ids |= {rule.id for rule in self.find_undeclared(current)}
-        return [*(self._update_expiry(rule) for rule in current.rules if rule.id not in dropped_ids), *self.proposals]
+        return [
+            *(self._expire_if_entry_expired(rule) for rule in current.rules if rule.id not in dropped_ids),
+            *self.proposals,
+        ]
 
     def find_undeclared(self, current: RuleSet) -> tuple[Rule, ...]:
         """Return the rules that the file manages but no longer has an entry for."""
@@ -72,7 +75,7 @@ class FileEdit:
                 hint="use `force` to replace the existing rules, and `dry_run` to preview the change",
             )
 
-    def _update_expiry(self, rule: Rule) -> Rule:
+    def _expire_if_entry_expired(self, rule: Rule) -> Rule:
         """Expire one of the file's rules if its ``until`` was moved into the past."""
         if rule.manager == self.name and rule.id in self.expired and not rule.is_expired(self.now):
             return replace(rule, expires_at=self.expired[rule.id])

@@ -95,12 +95,12 @@ class Ledger:
         """All blocks that count as rendered."""
         return self.rendered | self.pending
 
-    def release(self, data_source: str, keys: Collection[str]) -> Ledger:
+    def without_blocks(self, data_source: str, keys: Collection[str]) -> Ledger:
         """Return the ledger without these blocks, so that they count as raw overrides regardless of their values."""
-        released = {entry for entry in self.blocks if entry.data_source == data_source and entry.key in keys}
-        return replace(self, rendered=self.rendered - released, pending=self.pending - released)
+        released_blocks = {block for block in self.blocks if block.data_source == data_source and block.key in keys}
+        return replace(self, rendered=self.rendered - released_blocks, pending=self.pending - released_blocks)
 
-    def owns(self, data_source: str, key: str, block: Json) -> bool:
+    def is_rendered(self, data_source: str, key: str, block: Json) -> bool:
         """Return whether a block at the node's level was rendered from rules."""
-        entry = BlockDigest(data_source, key, compute_digest(block))
-        return entry in self.rendered or entry in self.pending
+        block_digest = BlockDigest(data_source, key, compute_digest(block))
+        return block_digest in self.rendered or block_digest in self.pending

@@ -52,7 +52,7 @@ class Note(msgspec.Struct, frozen=True, rename={"level": "place"}):
     until: _Time | None = None
     file: str | None = None
 
-    def is_about(self, address: RawAddress) -> bool:
+    def refers_to_block(self, address: RawAddress) -> bool:
         """Return whether the note names a key of the block at this address."""
         return (self.data_source, self.level, self.key[0]) == (
             address.data_source,
@@ -62,7 +62,7 @@ class Note(msgspec.Struct, frozen=True, rename={"level": "place"}):
 
     def matches(self, override: RawOverride) -> bool:
         """Return whether a raw override still has the value that the note was made for."""
-        value = _look_up(override, self.key) if self.is_about(override.address) else ABSENT
+        value = _get_override_value(override, self.key) if self.refers_to_block(override.address) else ABSENT
         return value is not ABSENT and hash_value(value) == self.digest
 
 
@@ -73,17 +73,19 @@ class StandingOverride(msgspec.Struct, frozen=True, rename={"key": "path"}):
     key: _Key
     value: Json
 
-    def is_about(self, address: RawAddress) -> bool:
+    def refers_to_block(self, address: RawAddress) -> bool:
         """Return whether this override would have been copied to the block at ``address``."""
         return bool(address.levels) and (self.data_source, self.key[0]) == (address.data_source, address.key)
 
     def matches(self, override: RawOverride) -> bool:
         """Return whether a raw override is a copy with this value."""
-        return self.is_about(override.address) and is_json_equal(_look_up(override, self.key), self.value)
+        return self.refers_to_block(override.address) and is_json_equal(
+            _get_override_value(override, self.key), self.value
+        )
 
 
-Entry: TypeAlias = Note | StandingOverride
-_FIELDS: dict[str, type[Entry]] = {"notes": Note, "orders": StandingOverride}
+LegacyEntry: TypeAlias = Note | StandingOverride
+_ENTRY_TYPES: dict[str, type[LegacyEntry]] = {"notes": Note, "orders": StandingOverride}
 
 
 @dataclass(frozen=True)
@@ -93,13 +95,18 @@ class LegacyStore:
     storage: OverrideStorage
     database: Database
 
-    def read(self, records: Document | None = None) -> list[Entry]:
+    def read(self, records: Document | None = None) -> list[LegacyEntry]:
         """Return all entries. Passing the environment's ``records`` saves a request."""
         storage = self.storage
         if records is None and RECORDS_DATA_SOURCE in storage.definitions:
             records = storage.client.get_values(storage.environment_id, (), storage.definitions[RECORDS_DATA_SOURCE])
-        documents = (self.database.read(self._read_row), records or {})
-        return [entry for document in documents for name in _FIELDS for entry, _ in _parse(document, name)]
+        documents = (self.database.read(self._read_local_document), records or {})
+        return [
+            entry
+            for document in documents
+            for field_name in _ENTRY_TYPES
+            for entry, _ in _parse_entries(document, field_name)
+        ]
 
     def find_warnings(self, records: Document | None = None) -> tuple[OverrideWarning, ...]:
         """Return a warning if there are expiry times or standing overrides, which are no longer enforced.
@@ -113,18 +120,20 @@ class LegacyStore:
         )
         return (OverrideWarning(WarningKind.LEGACY, min(keys), message),) if keys else ()
 
-    def delete(self, is_obsolete: Callable[[Entry], bool]) -> None:
+    def delete(self, is_obsolete: Callable[[LegacyEntry], bool]) -> None:
         """Delete the obsolete entries. The caller must hold the environment's lock."""
 
-        def prune(document: Document) -> dict[str, Json]:
-            pruned = {name: value for name, value in document.items() if name not in _FIELDS}
-            for name in _FIELDS:
-                if items := [item for entry, item in _parse(document, name) if not is_obsolete(entry)]:
-                    pruned[name] = items
-            return pruned
+        def without_obsolete_entries(document: Document) -> dict[str, Json]:
+            new_document = {
+                field_name: value for field_name, value in document.items() if field_name not in _ENTRY_TYPES
+            }
+            for field_name in _ENTRY_TYPES:
+                if items := [item for entry, item in _parse_entries(document, field_name) if not is_obsolete(entry)]:
+                    new_document[field_name] = items
+            return new_document
 
-        def prune_row(connection: sa.Connection) -> None:
-            document = prune(self._read_row(connection))
+        def delete_from_local_database(connection: sa.Connection) -> None:
+            document = without_obsolete_entries(self._read_local_document(connection))
             statement = (
                 OVERRIDE_NOTES.update().values(body=compress_json(document)) if document else OVERRIDE_NOTES.delete()
             )
@@ -132,28 +141,30 @@ class LegacyStore:
 
         client = self.storage.client
         changes.update_document(
-            client, changes.resolve_address(client, self.storage.environment_id, (), RECORDS_DATA_SOURCE), prune
+            client,
+            changes.resolve_address(client, self.storage.environment_id, (), RECORDS_DATA_SOURCE),
+            without_obsolete_entries,
         )
-        self.database.write(prune_row)
+        self.database.write(delete_from_local_database)
 
     @property
     def _row_filter(self) -> sa.ColumnElement[bool]:
         columns = OVERRIDE_NOTES.c
         return (columns.server == self.storage.client.base_url) & (columns.environment == self.storage.environment_id)
 
-    def _read_row(self, connection: sa.Connection) -> Document:
+    def _read_local_document(self, connection: sa.Connection) -> Document:
         body = connection.scalar(sa.select(OVERRIDE_NOTES.c.body).where(self._row_filter))
         return {} if body is None else decompress_json(body)
 
 
-def _parse(document: Document, name: str) -> Iterator[tuple[Entry, Json]]:
-    """Yield each valid entry in the list ``document[name]``, with its stored JSON."""
-    items = document.get(name)
+def _parse_entries(document: Document, field_name: str) -> Iterator[tuple[LegacyEntry, Json]]:
+    """Yield each valid entry in the list ``document[field_name]``, with its stored JSON."""
+    items = document.get(field_name)
     for item in items if isinstance(items, list) else ():
         with suppress(msgspec.ValidationError):
-            yield msgspec.convert(item, _FIELDS[name]), item
+            yield msgspec.convert(item, _ENTRY_TYPES[field_name]), item
 
 
-def _look_up(override: RawOverride, key: KeyPath) -> JsonOrAbsent:
+def _get_override_value(override: RawOverride, key: KeyPath) -> JsonOrAbsent:
     """Return a value of a raw override. Unlike the keys of rules, these keys may contain list indexes."""
     return edits.get_value(override.value, key[1:]) if edits.has_key(override.value, key[1:]) else ABSENT

@@ -81,12 +81,12 @@ class NodeData:
         values: dict[str, dict[str, Json]] = {source: {} for source in documents}
         rendered: dict[str, dict[str, Json]] = {}
         raw_overrides = []
-        for source, stack in documents.items():
+        for source, level_documents in documents.items():
             deepest_levels: dict[str, LevelPath] = {}
-            for levels_above_node, (level_values, level_overrides) in enumerate(reversed(stack)):
+            for levels_above_node, (level_values, level_overrides) in enumerate(reversed(level_documents)):
                 levels = node.levels[: len(node.levels) - levels_above_node]
-                for key, block in _restrict(level_overrides, keys).items():
-                    if levels_above_node == 0 and ledger.owns(source, key, block):
+                for key, block in _filter_keys(level_overrides, keys).items():
+                    if levels_above_node == 0 and ledger.is_rendered(source, key, block):
                         rendered.setdefault(source, {})[key] = block
                     else:
                         address = RawAddress(source, levels, key)
@@ -94,7 +94,7 @@ class NodeData:
                             RawOverride(address, block, deepest_levels.get(key), key in values[source])
                         )
                         deepest_levels.setdefault(key, levels)
-                for key, block in _restrict(level_values, keys).items():
+                for key, block in _filter_keys(level_values, keys).items():
                     values[source].setdefault(key, block)
                     deepest_levels.setdefault(key, levels)
         if keys is not None:
@@ -106,7 +106,7 @@ class NodeData:
             )
         return cls(node, tuple(hierarchy), values, rendered, tuple(raw_overrides), ledger, keys)
 
-    def merge(self, rendered: Documents) -> Documents:
+    def compute_effective(self, rendered: Documents) -> Documents:
         """Return the node's effective data with these rendered blocks. Empty data sources are omitted."""
         effective = {source: {**values, **rendered.get(source, {})} for source, values in self.values.items()}
         for override in self.raw:
@@ -114,7 +114,7 @@ class NodeData:
                 effective[override.address.data_source][override.address.key] = override.value
         return {source: document for source, document in effective.items() if document}
 
-    def adopt(self, addresses: Collection[RawAddress]) -> NodeData:
+    def with_adopted(self, addresses: Collection[RawAddress]) -> NodeData:
         """Return the data without these raw overrides. Those at the node's level count as rendered instead."""
         rendered = dict(self.rendered)
         for override in self.raw:
@@ -125,5 +125,5 @@ class NodeData:
         return replace(self, rendered=rendered, raw=raw)
 
 
-def _restrict(document: Document, keys: Collection[str] | None) -> Document:
+def _filter_keys(document: Document, keys: Collection[str] | None) -> Document:
     return document if keys is None else {key: value for key, value in document.items() if key in keys}

@@ -42,7 +42,9 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
         current = NO_RULES
     # The sensitive keys stay, because the nodes' files hold their values until the next sync.
     new_rule_set = (
-        replace(current, rules=(), history=()) if purges_all_sources else _remove_rules(storage, current, sources)
+        replace(current, rules=(), history=())
+        if purges_all_sources
+        else _without_rules_of_sources(storage, current, sources)
     )
     # Write even if no rule is affected: older versions of the document may have rules that the history has dropped.
     change = Change(revision=current.revision + 1, action=_ACTION, author="configdb-sync", time=now)
@@ -53,10 +55,10 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
     return len(current.rules) - len(new_rule_set.rules)
 
 
-def _remove_rules(storage: OverrideStorage, rule_set: RuleSet, sources: AbstractSet[str]) -> RuleSet:
+def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sources: AbstractSet[str]) -> RuleSet:
     """Return the rule set without the rules and history records that concern only ``sources``."""
     rules = {*rule_set.rules, *(rule for change in rule_set.history for rule in (*change.removed, *change.added))}
-    purged_rules = {rule for rule, targets in _find_targets(storage, rules).items() if targets <= sources}
+    purged_rules = {rule for rule, targets in _find_sources_by_rule(storage, rules).items() if targets <= sources}
 
     def drop_purged(candidates: tuple[Rule, ...]) -> tuple[Rule, ...]:
         return tuple(rule for rule in candidates if rule not in purged_rules)
@@ -64,16 +66,18 @@ def _remove_rules(storage: OverrideStorage, rule_set: RuleSet, sources: Abstract
     history = []
     for change in rule_set.history:
         blocks = tuple(block for block in change.blocks if block.data_source not in sources)
-        remainder = replace(change, removed=drop_purged(change.removed), added=drop_purged(change.added), blocks=blocks)
-        if remainder.removed or remainder.added or blocks or remainder == change:
-            history.append(remainder)
+        stripped_change = replace(
+            change, removed=drop_purged(change.removed), added=drop_purged(change.added), blocks=blocks
+        )
+        if stripped_change.removed or stripped_change.added or blocks or stripped_change == change:
+            history.append(stripped_change)
     return replace(rule_set, rules=drop_purged(rule_set.rules), history=tuple(history))
 
 
-def _find_targets(storage: OverrideStorage, rules: set[Rule]) -> dict[Rule, set[str]]:
+def _find_sources_by_rule(storage: OverrideStorage, rules: set[Rule]) -> dict[Rule, set[str]]:
     """Return the data sources of each rule. A rule that names none and reaches no node is omitted."""
-    targets = defaultdict(set, {rule: {rule.data_source} for rule in rules if rule.data_source})
-    if rules_without_source := rules - targets.keys():
+    sources_by_rule = defaultdict(set, {rule: {rule.data_source} for rule in rules if rule.data_source})
+    if rules_without_source := rules - sources_by_rule.keys():
         # Rules exist only after a sync, which has recorded the real settings.
         inventory = load_inventory(
             storage.client, storage.environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={}
@@ -81,5 +85,5 @@ def _find_targets(storage: OverrideStorage, rules: set[Rule]) -> dict[Rule, set[
         for data in storage.read_nodes(inventory.nodes, LayerBuilder(inventory.data_sources)):
             for rule in rules_without_source:
                 if rule.scope.matches(data.node):
-                    targets[rule].update(find_target_sources(data, rule))
-    return targets
+                    sources_by_rule[rule].update(find_target_sources(data, rule))
+    return sources_by_rule

@@ -86,10 +86,12 @@ class RawDocuments:
         except UnknownNodeError:
             node_level = inventory.addresses.node_level
             vacant_levels = {path[-1] for path in inventory.vacant_levels}
-            is_complete = len(levels) == len(self._environment.levels)
+            has_all_levels = len(levels) == len(self._environment.levels)
             is_created_by_other_tool = RECORDS_DATA_SOURCE not in self._definitions
-            name = dict(levels)[node_level]
-            if is_complete and ((node_level, name) in vacant_levels or inventory.addresses.matches_node_template(name)):
+            node_name = dict(levels)[node_level]
+            if has_all_levels and (
+                (node_level, node_name) in vacant_levels or inventory.addresses.matches_node_template(node_name)
+            ):
                 resolved_levels = levels
             else:
                 resolved_levels = inventory.resolve_levels(levels, allow_new=True)
@@ -115,7 +117,9 @@ class RawDocuments:
 
     def read(self, address: DocumentAddress, kind: str) -> tuple[dict[str, Json], dict[str, Json]]:
         """Return the raw blocks and the rendered blocks of a document."""
-        return self._split(address, kind, changes.read_document(self.manager.storage.client, address, kind))
+        return self._split_raw_and_rendered(
+            address, kind, changes.read_document(self.manager.storage.client, address, kind)
+        )
 
     def write(self, edits: Sequence[RawEdit], request: ChangeRequest, *, dry_run: bool = False) -> RawResult:
         """Change documents, at most one edit each, and the rules in ``request``, in one history entry.
@@ -139,11 +143,13 @@ class RawDocuments:
                 written_edits.append(self._write_document(edit, request.reason))  # noqa: PERF401  # needed after a failure
         except ConfigDBSyncError:
             if written_edits:
-                self._record(written_edits, build_request(f"{request.action} (incomplete)", request.reason))
+                self._change_rules_and_log_edits(
+                    written_edits, build_history_only_request(f"{request.action} (incomplete)", request.reason)
+                )
             raise
-        recorded_result = self._record(written_edits, request)
+        recorded_result = self._change_rules_and_log_edits(written_edits, request)
         nodes = self.find_nodes(edit.address.levels for edit in edits)
-        errors = manager.render_nodes(nodes, _collect_keys(edits, written_edits))
+        errors = manager.render_nodes(nodes, _collect_top_level_keys(edits, written_edits))
         return replace(
             result,
             change=recorded_result.change,
@@ -151,74 +157,83 @@ class RawDocuments:
             errors=(*recorded_result.errors, *errors),
         )
 
-    def _split(
+    def _split_raw_and_rendered(
         self, address: DocumentAddress, kind: str, document: dict[str, Json]
     ) -> tuple[dict[str, Json], dict[str, Json]]:
         """Split a document into its raw blocks and its rendered blocks."""
         ledger = self._read_ledger(address, kind) if document else Ledger()
-        rendered = {key: block for key, block in document.items() if ledger.owns(address.data_source, key, block)}
+        rendered = {
+            key: block for key, block in document.items() if ledger.is_rendered(address.data_source, key, block)
+        }
         return {key: block for key, block in document.items() if key not in rendered}, rendered
 
     def _read_ledger(self, address: DocumentAddress, kind: str) -> Ledger:
         return self.manager.storage.read_ledger(address.levels) if kind == OVERRIDES else Ledger()
 
     def _write_document(self, edit: RawEdit, reason: str | None) -> DocumentEdit:
+        """Store one edit, and remove the blocks that it writes from the node's ledger, so that they count as raw."""
         storage, address = self.manager.storage, edit.address
-        attempts = []
+        attempted_edits = []
 
         def update(document: dict[str, Json]) -> dict[str, Json]:
-            raw, rendered = self._split(address, edit.kind, document)
-            attempts.append(_apply(edit, raw))
-            return rendered | attempts[-1].after
+            raw_blocks, rendered_blocks = self._split_raw_and_rendered(address, edit.kind, document)
+            attempted_edits.append(_compute_document_edit(edit, raw_blocks))
+            return rendered_blocks | attempted_edits[-1].after
 
         changes.update_document(storage.client, address, update, kind=edit.kind, reason=reason)
         # A raw block may equal the rendered one that it replaces, and must not be mistaken for it.
-        final_edit = attempts[-1]
+        final_edit = attempted_edits[-1]
         ledger, keys = self._read_ledger(address, edit.kind), final_edit.after
-        if ledger.release(address.data_source, keys) != ledger:
-            storage.update_ledger(address.levels, lambda old: old.release(address.data_source, keys))
+        if ledger.without_blocks(address.data_source, keys) != ledger:
+            storage.update_ledger(
+                address.levels, lambda old_ledger: old_ledger.without_blocks(address.data_source, keys)
+            )
         return final_edit
 
-    def _record(
-        self, documents: Iterable[DocumentEdit], request: ChangeRequest, *, dry_run: bool = False
+    def _change_rules_and_log_edits(
+        self, document_edits: Iterable[DocumentEdit], request: ChangeRequest, *, dry_run: bool = False
     ) -> ChangeResult:
         """Apply ``request`` with the edited blocks in its history entry, if the environment can hold a history."""
         if RECORDS_DATA_SOURCE not in self._definitions:
             return ChangeResult(None, (), (), {}, self.manager.masker)
         blocks = [
             block
-            for document in documents
-            for block in describe_blocks(document)
+            for document_edit in document_edits
+            for block in list_block_changes(document_edit)
             if block.data_source != RECORDS_DATA_SOURCE
         ]
         return self.manager.change(replace(request, blocks=(*request.blocks, *blocks)), dry_run=dry_run)
 
-    def _simulate(self, edits: Iterable[RawEdit]) -> tuple[list[DocumentEdit], OverrideManager]:
+    def _simulate_edits(self, edits: Iterable[RawEdit]) -> tuple[list[DocumentEdit], OverrideManager]:
         """Return the results of the edits without storing them, and a manager that sees those results."""
-        documents = []
-        stored: dict[str, dict[DocumentAddress, dict[str, Json]]] = {VALUES: {}, OVERRIDES: {}}
+        document_edits = []
+        new_documents: dict[str, dict[DocumentAddress, dict[str, Json]]] = {VALUES: {}, OVERRIDES: {}}
         ledgers: dict[LevelPath, Ledger] = {}
         for edit in edits:
             address = edit.address
-            raw, rendered = self.read(address, edit.kind)
-            document = _apply(edit, raw)
-            documents.append(document)
-            stored[edit.kind][address] = rendered | document.after
-            if rendered:
+            raw_blocks, rendered_blocks = self.read(address, edit.kind)
+            document_edit = _compute_document_edit(edit, raw_blocks)
+            document_edits.append(document_edit)
+            new_documents[edit.kind][address] = rendered_blocks | document_edit.after
+            if rendered_blocks:
                 ledger = ledgers.get(address.levels) or self._read_ledger(address, edit.kind)
-                ledgers[address.levels] = ledger.release(address.data_source, document.after)
-        stored[OVERRIDES] |= {
+                ledgers[address.levels] = ledger.without_blocks(address.data_source, document_edit.after)
+        new_documents[OVERRIDES] |= {
             self.locate(levels, RECORDS_DATA_SOURCE): ledger.to_document() for levels, ledger in ledgers.items()
         }
-        client = PreviewClient(self.manager.storage.client, stored[OVERRIDES], stored[VALUES])
-        return documents, replace(self.manager, storage=replace(self.manager.storage, client=client))
+        client = PreviewClient(self.manager.storage.client, new_documents[OVERRIDES], new_documents[VALUES])
+        return document_edits, replace(self.manager, storage=replace(self.manager.storage, client=client))
 
     def _preview(self, edits: Sequence[RawEdit], request: ChangeRequest) -> RawResult:
+        """Return the result that ``write`` would have, without storing anything."""
         manager = self.manager
-        documents, simulated_manager = self._simulate(edits)
-        change = self._record(documents, request, dry_run=True).change
+        document_edits, simulated_manager = self._simulate_edits(edits)
+        change = self._change_rules_and_log_edits(document_edits, request, dry_run=True).change
         rule_set = manager.storage.read_rules()
-        keys, nodes = _collect_keys(edits, documents), self.find_nodes(edit.address.levels for edit in edits)
+        keys, nodes = (
+            _collect_top_level_keys(edits, document_edits),
+            self.find_nodes(edit.address.levels for edit in edits),
+        )
         added_rules = set(change.added if change else ())
         if change:
             rule_set = rule_set.apply(change, manager.max_history)
@@ -230,16 +245,20 @@ class RawDocuments:
                 for node in manager.inventory.nodes
                 if node in edited_nodes or any(scope.matches(node) for scope in scopes)
             ]
-        overrides = [
+        raw_overrides = [
             RawOverride(RawAddress(edit.address.data_source, edit.address.levels, key), document.after[key])
-            for edit, document in zip(edits, documents, strict=True)
-            for key in sorted(_collect_keys([edit], [document]))
+            for edit, document in zip(edits, document_edits, strict=True)
+            for key in sorted(_collect_top_level_keys([edit], [document]))
             if edit.kind == OVERRIDES and key in document.after
         ]
         # A node is missing before or after the edit if the edit restores or removes the facts that identify it.
-        before = {data.node.levels: data for data in manager.read_nodes(nodes, keys)}
-        pairs = ((before.get(data.node.levels, data), data) for data in simulated_manager.read_nodes(nodes, keys))
-        result = manager.preview(rule_set, {rule for rule in rule_set.rules if rule.key[0] in keys}, pairs, overrides)
+        old_data_by_levels = {data.node.levels: data for data in manager.read_nodes(nodes, keys)}
+        old_and_new_data = (
+            (old_data_by_levels.get(data.node.levels, data), data) for data in simulated_manager.read_nodes(nodes, keys)
+        )
+        result = manager.preview(
+            rule_set, {rule for rule in rule_set.rules if rule.key[0] in keys}, old_and_new_data, raw_overrides
+        )
         statuses = tuple(
             status
             for status in result.statuses
@@ -248,7 +267,7 @@ class RawDocuments:
             or any(node_state.state is State.BLOCKED for node_state in status.nodes.values())
         )
         notes = []
-        if overrides and not nodes and not all(edit.address.innermost for edit in edits):
+        if raw_overrides and not nodes and not all(edit.address.innermost for edit in edits):
             notes.append("A value or override of the same key at a deeper level takes precedence.")
         if any(edit.kind == VALUES and edit.address.innermost for edit in edits):
             notes.append(
@@ -262,12 +281,12 @@ class RawDocuments:
             result.warnings,
             result.masker,
             covered=result.covered,
-            documents=tuple(documents),
+            documents=tuple(document_edits),
             notes=tuple(notes),
         )
 
 
-def build_request(action: str, reason: str | None) -> ChangeRequest:
+def build_history_only_request(action: str, reason: str | None) -> ChangeRequest:
     """Return the request for a history entry that changes no rule."""
     return ChangeRequest(action, lambda current: current.rules, reason)
 
@@ -276,12 +295,12 @@ def check_not_records(data_source: str | None) -> None:
     """Raise ``SettingsError`` for the data source that holds the rules, ledgers and sync records."""
     if data_source == RECORDS_DATA_SOURCE:
         raise SettingsError(
-            f"{RECORDS_DATA_SOURCE} is reserved for override rules and sync records",
+            f"the data source {RECORDS_DATA_SOURCE!r} is reserved for override rules and sync records",
             hint="see the rules with `configdb-sync override list`, their changes with `configdb-sync history list`",
         )
 
 
-def describe_blocks(edit: DocumentEdit) -> list[BlockChange]:
+def list_block_changes(edit: DocumentEdit) -> list[BlockChange]:
     """Return the history records of the top-level keys that an edit changes."""
     source, levels = edit.address.data_source, edit.address.levels
     return [
@@ -291,15 +310,15 @@ def describe_blocks(edit: DocumentEdit) -> list[BlockChange]:
     ]
 
 
-def _apply(edit: RawEdit, document: dict[str, Json]) -> DocumentEdit:
+def _compute_document_edit(edit: RawEdit, document: dict[str, Json]) -> DocumentEdit:
     try:
         return DocumentEdit(edit.address, edit.kind, document, edit.update(document))
     except SettingsError as error:
         raise changes.add_location_to_error(error, edit.address) from None
 
 
-def _collect_keys(edits: Iterable[RawEdit], documents: Iterable[DocumentEdit]) -> set[str]:
+def _collect_top_level_keys(edits: Iterable[RawEdit], document_edits: Iterable[DocumentEdit]) -> set[str]:
     """Return the top-level keys that the edits name or change."""
     return {key for edit in edits for key in edit.keys} | {
-        leaf[0] for document in documents for leaf in document.changed_keys
+        leaf[0] for document_edit in document_edits for leaf in document_edit.changed_keys
     }

@@ -19,7 +19,13 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import is_overlapping, suggest_keys
 from configdb_sync.overrides.node_data import NodeData
-from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawResult, build_request, check_not_records
+from configdb_sync.overrides.raw_documents import (
+    RawDocuments,
+    RawEdit,
+    RawResult,
+    build_history_only_request,
+    check_not_records,
+)
 from configdb_sync.overrides.rendering import find_base_block, get_blocks
 from configdb_sync.overrides.validation import TypeMismatchError, UnknownKeyError, convert_value
 
@@ -57,12 +63,14 @@ def replace_documents(
         )
 
     def update(address: DocumentAddress, _: Document) -> dict[str, Json]:
-        _, rendered = documents.read(address, kind) if kind == OVERRIDES else ({}, {})
-        return {key: block for key, block in content.items() if not is_json_equal(block, rendered.get(key, ABSENT))}
+        _, rendered_blocks = documents.read(address, kind) if kind == OVERRIDES else ({}, {})
+        return {
+            key: block for key, block in content.items() if not is_json_equal(block, rendered_blocks.get(key, ABSENT))
+        }
 
     addresses = [documents.locate(levels, data_source) for levels in level_paths]
     raw_edits = [RawEdit(address, kind, partial(update, address), tuple(content)) for address in addresses]
-    result = documents.write(raw_edits, build_request(_SET_ACTIONS[kind], reason), dry_run=dry_run)
+    result = documents.write(raw_edits, build_history_only_request(_SET_ACTIONS[kind], reason), dry_run=dry_run)
     skipped_keys = [key for key in content if any(key not in document.after for document in result.documents)]
     notes = [
         f"{format_key([key])} equals the value that a rule rendered, so it keeps following that rule."
@@ -89,13 +97,13 @@ def set_keys(
     """
     check_not_records(data_source)
     keys = [assignment.key for assignment in assignments]
-    _check_distinct(keys)
+    _check_keys_do_not_overlap(keys)
     node_data = list(documents.manager.read_nodes(documents.find_nodes(level_paths), {key[0] for key in keys}))
-    values: dict[DocumentAddress, dict[KeyPath, Json]] = defaultdict(dict)
+    new_values: dict[DocumentAddress, dict[KeyPath, Json]] = defaultdict(dict)
     notes = []
     for assignment in assignments:
         key = assignment.key
-        source = _choose_source(documents, node_data, key) if data_source is None else data_source
+        source = _find_common_source(documents, node_data, key) if data_source is None else data_source
         if data_source is None:
             notes.append(f"Puppet reads {format_key(key)} from {source}.")
         if kind == OVERRIDES and len(key) > 1:
@@ -112,17 +120,20 @@ def set_keys(
                     f"no node at {format_level_path(levels)} has the key {format_key(key)} in {source}",
                     hint=f"{_format_suggestions(documents, nodes_below, key)}use `new_key` to add it",
                 )
-            values[address][key] = assignment.value if change_type else _convert_assignment(assignment, replaced_values)
+            new_values[address][key] = (
+                assignment.value if change_type else _convert_assignment(assignment, replaced_values)
+            )
 
     def update(address: DocumentAddress, document: dict[str, Json]) -> dict[str, Json]:
-        for key, value in values[address].items():
-            document = edits.set_value(document, _read_base(documents, address, key), key, value)
+        for key, value in new_values[address].items():
+            document = edits.set_value(document, _read_base_document(documents, address, key), key, value)
         return document
 
     raw_edits = [
-        RawEdit(address, kind, partial(update, address), {key[0] for key in values[address]}) for address in values
+        RawEdit(address, kind, partial(update, address), {key[0] for key in new_values[address]})
+        for address in new_values
     ]
-    result = documents.write(raw_edits, build_request(_SET_ACTIONS[kind], reason), dry_run=dry_run)
+    result = documents.write(raw_edits, build_history_only_request(_SET_ACTIONS[kind], reason), dry_run=dry_run)
     return replace(result, notes=(*dict.fromkeys(notes), *result.notes))
 
 
@@ -136,7 +147,7 @@ def delete_value(
 ) -> RawResult:
     """Delete a key from a level's values, or all of them for None. Raises ``NoSuchKeyError``."""
     edit = RawEdit(address, VALUES, lambda document: {} if key is None else edits.remove_key(document, key))
-    return documents.write([edit], build_request("config del", reason), dry_run=dry_run)
+    return documents.write([edit], build_history_only_request("config del", reason), dry_run=dry_run)
 
 
 def remove_overrides(
@@ -153,59 +164,66 @@ def remove_overrides(
     Raises ``NotOverriddenError`` for a key that none has, and ``SettingsError`` if the data source is ambiguous.
     """
     check_not_records(data_source)
-    _check_distinct(keys)
+    _check_keys_do_not_overlap(keys)
     sources = sorted(documents.manager.storage.data_sources) if data_source is None else [data_source]
     addresses = [documents.locate(levels, source) for source in sources for levels in level_paths]
-    stored = {address: documents.read(address, OVERRIDES) for address in addresses}
-    removals: dict[DocumentAddress, list[KeyPath]] = defaultdict(list)
+    stored_blocks = {address: documents.read(address, OVERRIDES) for address in addresses}
+    keys_by_address: dict[DocumentAddress, list[KeyPath]] = defaultdict(list)
     for key in keys:
-        for address in _find_overridden(documents, stored, key):
-            removals[address].append(key)
+        for address in _find_overriding_documents(documents, stored_blocks, key):
+            keys_by_address[address].append(key)
 
     def update(address: DocumentAddress, document: dict[str, Json]) -> dict[str, Json]:
-        for key in removals[address]:
-            document = _remove_override(documents, address, document, key)
+        for key in keys_by_address[address]:
+            document = _without_override(documents, address, document, key)
         return document
 
-    raw_edits = [RawEdit(address, OVERRIDES, partial(update, address)) for address in removals]
-    return documents.write(raw_edits, build_request("config rm-override", reason), dry_run=dry_run)
+    raw_edits = [RawEdit(address, OVERRIDES, partial(update, address)) for address in keys_by_address]
+    return documents.write(raw_edits, build_history_only_request("config rm-override", reason), dry_run=dry_run)
 
 
-def _find_overridden(
-    documents: RawDocuments, stored: Mapping[DocumentAddress, tuple[Document, Document]], key: KeyPath
+def _find_overriding_documents(
+    documents: RawDocuments, stored_blocks: Mapping[DocumentAddress, tuple[Document, Document]], key: KeyPath
 ) -> list[DocumentAddress]:
-    """Return the documents that have a raw override of ``key``. ``stored`` has their raw and rendered blocks."""
+    """Return the documents that have a raw override of ``key``. ``stored_blocks`` has their raw and rendered blocks."""
     addresses, errors = [], []
-    for address, (raw, _) in stored.items():
+    for address, (raw_blocks, _) in stored_blocks.items():
         try:
-            _remove_override(documents, address, raw, key)
+            _without_override(documents, address, raw_blocks, key)
             addresses.append(address)
         except edits.NotOverriddenError as error:
             errors.append(changes.add_location_to_error(error, address))
-    name, sources = format_key(key), sorted({address.data_source for address in addresses})
+    key_text, sources = format_key(key), sorted({address.data_source for address in addresses})
     if len(sources) > 1:
-        raise SettingsError(f"{name} is overridden in {' and '.join(sources)}", hint="choose one with `data_source`")
+        raise SettingsError(
+            f"{key_text} is overridden in {' and '.join(sources)}", hint="choose one with `data_source`"
+        )
     if addresses:
         return addresses
-    if any(rendered and edits.has_key(rendered, key[:1]) for _, rendered in stored.values()):
+    if any(rendered and edits.has_key(rendered, key[:1]) for _, rendered in stored_blocks.values()):
         raise edits.NotOverriddenError(
             f"{format_key(key[:1]) or 'the data source'} is overridden by a rule, not by a raw override",
             hint="remove the rule, for example with `configdb-sync override unset KEY --node NODE`",
         )
-    if len({address.data_source for address in stored}) == 1:
+    if len({address.data_source for address in stored_blocks}) == 1:
         raise errors[0]
-    raise edits.NotOverriddenError(f"{name} has no raw override at that level", hint=edits.LIST_OVERRIDES_HINT)
+    raise edits.NotOverriddenError(f"{key_text} has no raw override at that level", hint=edits.LIST_OVERRIDES_HINT)
 
 
-def _remove_override(documents: RawDocuments, address: DocumentAddress, raw: Document, key: KeyPath) -> dict[str, Json]:
+def _without_override(
+    documents: RawDocuments, address: DocumentAddress, raw_blocks: Document, key: KeyPath
+) -> dict[str, Json]:
+    """Return ``raw_blocks`` without the override of ``key``. Raises ``NotOverriddenError`` if there is none."""
     if key:
-        return edits.remove_override(raw, _read_base(documents, address, key) if key[0] in raw else {}, key)
-    if not raw:
+        return edits.remove_override(
+            raw_blocks, _read_base_document(documents, address, key) if key[0] in raw_blocks else {}, key
+        )
+    if not raw_blocks:
         raise edits.NotOverriddenError("there are no raw overrides at that level", hint=edits.LIST_OVERRIDES_HINT)
     return {}
 
 
-def _read_base(documents: RawDocuments, address: DocumentAddress, key: KeyPath) -> Document:
+def _read_base_document(documents: RawDocuments, address: DocumentAddress, key: KeyPath) -> Document:
     """Return the data that supplies the rest of a nested key's block. It includes nothing that a rule rendered."""
     if len(key) == 1:
         return {}
@@ -213,7 +231,7 @@ def _read_base(documents: RawDocuments, address: DocumentAddress, key: KeyPath) 
     if key[0] not in base and address.innermost:
         # A partial mapping must not hide the complete one of another data source.
         for data in documents.manager.read_nodes(documents.find_nodes([address.levels]), key[:1]):
-            blocks = get_blocks(data.merge({}), key[0])
+            blocks = get_blocks(data.compute_effective({}), key[0])
             blocks.pop(address.data_source, None)
             block = find_base_block(data, blocks, address.data_source)
             if block is not ABSENT:
@@ -221,7 +239,7 @@ def _read_base(documents: RawDocuments, address: DocumentAddress, key: KeyPath) 
     return base
 
 
-def _check_distinct(keys: Iterable[KeyPath]) -> None:
+def _check_keys_do_not_overlap(keys: Iterable[KeyPath]) -> None:
     for first, second in combinations(keys, 2):
         if is_overlapping(first, second):
             raise SettingsError(
@@ -229,57 +247,58 @@ def _check_distinct(keys: Iterable[KeyPath]) -> None:
             )
 
 
-def _find_values(data: NodeData, key: KeyPath) -> dict[str, Json]:
+def _find_values_by_source(data: NodeData, key: KeyPath) -> dict[str, Json]:
     """Return a node's values for a key by data source, in lookup order. Fuel's values precede overridden ones."""
-    values: dict[str, Json] = {}
-    layers = (data.values, data.merge(data.rendered))
+    values_by_source: dict[str, Json] = {}
+    layers = (data.values, data.compute_effective(data.rendered))
     for source in (*data.hierarchy, *data.values):
         for layer in layers:
             if edits.has_key(layer.get(source, {}), key):
-                values.setdefault(source, edits.get_value(layer[source], key))
-    return values
+                values_by_source.setdefault(source, edits.get_value(layer[source], key))
+    return values_by_source
 
 
 def _iter_replaced_values(node_data: Iterable[NodeData], source: str, key: KeyPath) -> Iterator[Json]:
     """Yield, for each node that has one, the value that setting ``key`` in ``source`` would replace or hide."""
     for data in node_data:
-        values = _find_values(data, key)
+        values = _find_values_by_source(data, key)
         if source in values:
             yield values[source]
         elif values and source.startswith("override/"):  # These exist to cover the keys of other data sources.
             yield next(iter(values.values()))
 
 
-def _choose_source(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPath) -> str:
+def _find_common_source(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPath) -> str:
     """Return the data source from which all the nodes read ``key``. Raises ``SettingsError`` if there is none."""
-    node_ids = defaultdict(list)
+    node_ids_by_source = defaultdict(list)
     for data in node_data:
-        if sources := [source for source in _find_values(data, key) if source in data.hierarchy]:
-            node_ids[sources[0]].append(data.node.id)
-    if not node_ids:
+        if sources := [source for source in _find_values_by_source(data, key) if source in data.hierarchy]:
+            node_ids_by_source[sources[0]].append(data.node.id)
+    if not node_ids_by_source:
         raise UnknownKeyError(
             f"no node at that level has the key {format_key(key)}",
             hint=f"{_format_suggestions(documents, node_data, key)}to add a new key, pass `data_source`",
         )
-    if len(node_ids) > 1:
-        listing = "; ".join(f"{source} on {format_names(ids)}" for source, ids in node_ids.items())
+    if len(node_ids_by_source) > 1:
+        listing = "; ".join(f"{source} on {format_names(ids)}" for source, ids in node_ids_by_source.items())
         raise SettingsError(
             f"the nodes read {format_key(key)} from different data sources: {listing}",
             hint="choose one with `data_source`",
         )
-    return next(iter(node_ids))
+    return next(iter(node_ids_by_source))
 
 
 def _format_suggestions(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPath) -> str:
     """Return the start of a hint that names another data source with the key, or similar keys."""
-    if source := next((source for data in node_data for source in _find_values(data, key)), None):
-        return f"{source} has the key; "
+    if source := next((source for data in node_data for source in _find_values_by_source(data, key)), None):
+        return f"the data source {source!r} has the key; "
     samples = documents.manager.read_nodes({data.node.roles: data.node for data in node_data}.values())
     suggestions = suggest_keys((document for data in samples for document in data.values.values()), key)
     return f"did you mean {' or '.join(suggestions)}? " if suggestions else ""
 
 
 def _convert_assignment(assignment: Assignment, replaced_values: Sequence[Json]) -> Json:
+    """Return the assigned value with the type of the values it replaces. Raises ``TypeMismatchError``."""
     value = convert_value(assignment.key, assignment.value, replaced_values, assignment.spelling)
     if assignment.spelling is None and not is_json_equal(value, assignment.value):
         raise TypeMismatchError(

@@ -21,7 +21,7 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import is_caller_specific
 from configdb_sync.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
 from configdb_sync.overrides.node_data import Documents, NodeData
-from configdb_sync.overrides.rules import Rule, select_rules
+from configdb_sync.overrides.rules import Rule, select_active_rules
 
 NEW_KEY_SOURCE = "override/node"
 """The data source for a top-level key that the node does not have."""
@@ -48,12 +48,12 @@ class Rendering:
     @cached_property
     def effective(self) -> Documents:
         """The data that the node's files should contain."""
-        return self.data.merge(self.overrides)
+        return self.data.compute_effective(self.overrides)
 
     @cached_property
     def applied(self) -> Mapping[str, Sequence[Rule]]:
         """The rules that are not blocked, by top-level key."""
-        return _group_by_block(rule for rule in self.rules if rule not in self.blocked)
+        return _group_by_top_level_key(rule for rule in self.rules if rule not in self.blocked)
 
     def is_changed(self, source: str) -> bool:
         """Return whether a data source's rendered blocks differ from the stored ones."""
@@ -64,41 +64,48 @@ class Rendering:
 
         Raises ``ConflictError`` if someone else has changed one of these blocks since the node's data was read.
         """
-        old, new = self.data.rendered.get(source, {}), self.overrides.get(source, {})
-        for key in {**old, **new}:
-            if not any(is_json_equal(document.get(key, ABSENT), expected.get(key, ABSENT)) for expected in (old, new)):
+        old_blocks, new_blocks = self.data.rendered.get(source, {}), self.overrides.get(source, {})
+        for key in {**old_blocks, **new_blocks}:
+            if not any(
+                is_json_equal(document.get(key, ABSENT), expected.get(key, ABSENT))
+                for expected in (old_blocks, new_blocks)
+            ):
                 raise ConcurrentChangeError(
                     f"someone else changed the override of {format_key([key])} at the same time",
                     hint="run `configdb-sync sync` again",
                 )
-        return {key: block for key, block in {**document, **new}.items() if key in new or key not in old}
+        return {
+            key: block
+            for key, block in {**document, **new_blocks}.items()
+            if key in new_blocks or key not in old_blocks
+        }
 
 
 def render(data: NodeData, rules: Iterable[Rule], now: datetime) -> Rendering:
     """Apply the rules that are in force at ``now`` to a node's own values."""
-    active_rules = select_rules(
+    active_rules = select_active_rules(
         (rule for rule in rules if data.keys is None or rule.key[0] in data.keys), data.node, now
     )
     raw_addresses = {override.address.key: override.address for override in data.raw if override.hidden_by is None}
     overrides: dict[str, dict[str, Json]] = defaultdict(dict)
-    blocked: dict[Rule, str] = {}
-    for key, block_rules in _group_by_block(active_rules).items():
+    block_reasons: dict[Rule, str] = {}
+    for key, block_rules in _group_by_top_level_key(active_rules).items():
         if address := raw_addresses.get(key):
-            blocked |= dict.fromkeys(block_rules, f"the raw override of {format_key([key])} {address.location}")
+            block_reasons |= dict.fromkeys(block_rules, f"the raw override of {format_key([key])} {address.location}")
             continue
         suspended_rules = set()
         for first, second in find_conflicts(block_rules):
-            for rule, rival in ((first, second), (second, first)):
-                blocked[rule] = f"a conflict with {rival}"
+            for rule, other_rule in ((first, second), (second, first)):
+                block_reasons[rule] = f"a conflict with {other_rule}"
                 # A conflict must leave the key unchanged, so the rule that the node already follows stays applied.
-                if not _is_rendered(data, rule, second.key):
+                if not _is_already_rendered(data, rule, second.key):
                     suspended_rules.add(rule)
         blocks, failures = apply_rules(data, key, [rule for rule in block_rules if rule not in suspended_rules])
-        blocked |= failures
+        block_reasons |= failures
         for source, block in blocks.items():
             if not is_json_equal(block, data.values[source].get(key, ABSENT)):
                 overrides[source][key] = block
-    return Rendering(data, tuple(active_rules), dict(overrides), blocked)
+    return Rendering(data, tuple(active_rules), dict(overrides), block_reasons)
 
 
 def get_blocks(documents: Documents, key: str) -> Blocks:
@@ -164,7 +171,7 @@ def find_base_source(data: NodeData, blocks: Blocks, source: str) -> str:
     if source in blocks:
         return source
     position = data.hierarchy.index(source) if source in data.hierarchy else 0
-    return next((lower for lower in data.hierarchy[position:] if lower in blocks), source)
+    return next((lower_source for lower_source in data.hierarchy[position:] if lower_source in blocks), source)
 
 
 def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
@@ -182,14 +189,14 @@ def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
         if any(is_prefix(key, second.key) for key in node_keys):
             continue
         values = [
-            _compute_value([rule for rule in role_rules if rule.scope == scope], second.key)
+            _compute_value_from_rules([rule for rule in role_rules if rule.scope == scope], second.key)
             for scope in (first.scope, second.scope)
         ]
         if not is_json_equal(*values):
             yield first, second
 
 
-def _compute_value(rules: Iterable[Rule], key: KeyPath) -> JsonOrAbsent:
+def _compute_value_from_rules(rules: Iterable[Rule], key: KeyPath) -> JsonOrAbsent:
     """Return the value that ``key`` gets if only these rules are applied, in order, to an empty document."""
     document: JsonOrAbsent = {}
     for rule in rules:
@@ -198,7 +205,7 @@ def _compute_value(rules: Iterable[Rule], key: KeyPath) -> JsonOrAbsent:
     return get_value(document, key)
 
 
-def _is_rendered(data: NodeData, rule: Rule, key: KeyPath) -> bool:
+def _is_already_rendered(data: NodeData, rule: Rule, key: KeyPath) -> bool:
     """Return whether the node's stored blocks already give ``key`` the value that the rule asks for."""
     value = get_value(rule.target, key[len(rule.key) :])
     blocks = get_blocks(data.values, key[0]) | get_blocks(data.rendered, key[0])
@@ -206,7 +213,7 @@ def _is_rendered(data: NodeData, rule: Rule, key: KeyPath) -> bool:
     return all(is_json_equal(get_block_value(blocks.get(source, ABSENT), key), value) for source in sources)
 
 
-def _group_by_block(rules: Iterable[Rule]) -> dict[str, list[Rule]]:
+def _group_by_top_level_key(rules: Iterable[Rule]) -> dict[str, list[Rule]]:
     groups: dict[str, list[Rule]] = {}
     for rule in rules:
         groups.setdefault(rule.key[0], []).append(rule)

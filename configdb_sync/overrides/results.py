@@ -85,10 +85,10 @@ class OverrideStatus:
 
     def group_nodes(self) -> dict[NodeState, list[str]]:
         """Return the node IDs for each state."""
-        groups: dict[NodeState, list[str]] = {}
+        node_ids_by_state: dict[NodeState, list[str]] = {}
         for node_id, state in self.nodes.items():
-            groups.setdefault(state, []).append(node_id)
-        return groups
+            node_ids_by_state.setdefault(state, []).append(node_id)
+        return node_ids_by_state
 
     def to_record(self) -> OverrideRecord:
         """Return the status as it appears in JSON output."""

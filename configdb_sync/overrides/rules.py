@@ -148,10 +148,10 @@ class Rule:
         return self.id == other.id or (self.expires_at is None and (self.scope, self.key) == (other.scope, other.key))
 
 
-def select_rules(rules: Iterable[Rule], node: Node, now: datetime) -> list[Rule]:
+def select_active_rules(rules: Iterable[Rule], node: Node, now: datetime) -> list[Rule]:
     """Return the rules that are in force on a node, in the order in which they are applied."""
-    in_force = [rule for rule in rules if rule.scope.matches(node) and not rule.is_expired(now)]
-    return sorted(in_force, key=lambda rule: rule.precedence)
+    active_rules = [rule for rule in rules if rule.scope.matches(node) and not rule.is_expired(now)]
+    return sorted(active_rules, key=lambda rule: rule.precedence)
 
 
 @dataclass(frozen=True)
@@ -258,20 +258,22 @@ def mask_records(data: Json, masker: Masker) -> Json:
 
     Values there are not stored under their usual keys, so each is masked entirely if its top-level key has a secret.
     """
-    secret_blocks = {key[0] for key in masker.secret_keys}
+    secret_top_level_keys = {key[0] for key in masker.secret_keys}
 
-    def mask(item: Json) -> Json:
+    def mask_recursively(item: Json) -> Json:
         if isinstance(item, list):
-            return [mask(child) for child in item]
+            return [mask_recursively(child) for child in item]
         if not isinstance(item, dict):
             return item
         key = item.get("key")
-        is_secret_rule = item.get("sensitive") or (isinstance(key, list) and key and str(key[0]) in secret_blocks)
+        is_secret_rule = item.get("sensitive") or (
+            isinstance(key, list) and key and str(key[0]) in secret_top_level_keys
+        )
         return {
             name: masker.format_placeholder(child)
-            if name in secret_blocks or (name == "value" and is_secret_rule)
-            else mask(child)
+            if name in secret_top_level_keys or (name == "value" and is_secret_rule)
+            else mask_recursively(child)
             for name, child in item.items()
         }
 
-    return masker.mask((), mask(data))
+    return masker.mask((), mask_recursively(data))

@@ -71,19 +71,19 @@ def compute_state(rendering: Rendering, override: Rule | RawOverride, missing_id
     if rendering.data.node.id in missing_ids:
         return NodeState(State.MISSING)
     if isinstance(override, Rule):
-        key, obstacle = override.key, _find_rule_obstacle(rendering, override)
+        key, blocked_or_shadowed = override.key, _get_blocked_or_shadowed_state(rendering, override)
     else:
-        key, obstacle = (override.address.key,), _find_raw_obstacle(rendering, override)
-    return obstacle or (_SYNCED if _is_synced(rendering, key) else _PENDING)
+        key, blocked_or_shadowed = (override.address.key,), _get_raw_shadowed_state(rendering, override)
+    return blocked_or_shadowed or (_SYNCED if _is_synced(rendering, key) else _PENDING)
 
 
-def digest_files(rendering: Rendering, files: Documents) -> frozenset[KeyDigest]:
+def digest_overridden_keys(rendering: Rendering, files: Documents) -> frozenset[KeyDigest]:
     """Return the digest of each overridden key in a node's files, for ``Ledger.synced``."""
     raw_keys = [(override.address.key,) for override in rendering.data.raw if override.hidden_by is None]
-    return frozenset(_digest_key(files, key) for key in {*raw_keys, *(rule.key for rule in rendering.rules)})
+    return frozenset(_digest_key_values(files, key) for key in {*raw_keys, *(rule.key for rule in rendering.rules)})
 
 
-def _digest_key(documents: Documents, key: KeyPath) -> KeyDigest:
+def _digest_key_values(documents: Documents, key: KeyPath) -> KeyDigest:
     return KeyDigest(key, compute_digest(_get_values_by_source(get_blocks(documents, key[0]), key)))
 
 
@@ -93,21 +93,21 @@ def _get_values_by_source(blocks: Blocks, key: KeyPath) -> dict[str, Json]:
 
 def _is_synced(rendering: Rendering, key: KeyPath) -> bool:
     """Return whether the last sync left ``key`` in the node's files with its current effective values."""
-    expected_digest, synced_digests = _digest_key(rendering.effective, key), rendering.data.ledger.synced
+    expected_digest, synced_digests = _digest_key_values(rendering.effective, key), rendering.data.ledger.synced
     if expected_digest in synced_digests:
         return True
     # The key may have been synced as part of a larger override, such as the raw one that its rule was adopted from.
     if any(
-        is_prefix(entry.key, key[:-1]) and entry == _digest_key(rendering.effective, entry.key)
-        for entry in synced_digests
+        is_prefix(synced_key.key, key[:-1]) and synced_key == _digest_key_values(rendering.effective, synced_key.key)
+        for synced_key in synced_digests
     ):
         return True
     # Where nothing was overridden at the last sync, the files hold the node's own values.
-    is_own_value = expected_digest == _digest_key(rendering.data.values, key)
-    return is_own_value and not any(is_overlapping(entry.key, key) for entry in synced_digests)
+    is_own_value = expected_digest == _digest_key_values(rendering.data.values, key)
+    return is_own_value and not any(is_overlapping(synced_key.key, key) for synced_key in synced_digests)
 
 
-def _find_rule_obstacle(rendering: Rendering, rule: Rule) -> NodeState | None:
+def _get_blocked_or_shadowed_state(rendering: Rendering, rule: Rule) -> NodeState | None:
     """Return the blocked or shadowed state of a rule, or None if the rule takes effect."""
     if rule in rendering.blocked:
         return NodeState(State.BLOCKED, rendering.blocked[rule])
@@ -116,16 +116,18 @@ def _find_rule_obstacle(rendering: Rendering, rule: Rule) -> NodeState | None:
     later_rules = [other for other in rules[rules.index(rule) + 1 :] if is_overlapping(other.key, rule.key)]
     if later_rules:
         blocks_without_rule, _ = apply_rules(data, top_key, [other for other in rules if other != rule])
-        lookup_results = _look_up(data, blocks, rule.key)
+        lookup_results = _look_up_first_and_merged(data, blocks, rule.key)
         first_match_value, _ = lookup_results
         covering_rules = [other for other in later_rules if is_prefix(other.key, rule.key)]
         is_overruled = covering_rules or not is_json_equal(first_match_value, rule.target)
-        if is_overruled and is_json_equal(lookup_results, _look_up(data, blocks_without_rule, rule.key)):
+        if is_overruled and is_json_equal(
+            lookup_results, _look_up_first_and_merged(data, blocks_without_rule, rule.key)
+        ):
             winner = (covering_rules or later_rules)[-1]
             return NodeState(State.SHADOWED, str(winner), winner)
     if rule.data_source is None:
         return None
-    first_match_winner, merge_winner = _find_winning_sources(data, blocks, rule.data_source, rule.key)
+    first_match_winner, merge_winner = _find_hiding_sources(data, blocks, rule.data_source, rule.key)
     if first_match_winner:
         return NodeState(
             State.SHADOWED, first_match_winner if merge_winner else f"{first_match_winner} in first-match lookups"
@@ -133,7 +135,7 @@ def _find_rule_obstacle(rendering: Rendering, rule: Rule) -> NodeState | None:
     return NodeState(State.SHADOWED, f"{merge_winner} in merging lookups") if merge_winner else None
 
 
-def _find_raw_obstacle(rendering: Rendering, override: RawOverride) -> NodeState | None:
+def _get_raw_shadowed_state(rendering: Rendering, override: RawOverride) -> NodeState | None:
     """Return the shadowed state of a raw override, or None if the override takes effect."""
     data, (source, _, top_key) = rendering.data, override.address
     if override.hidden_by is not None:
@@ -141,29 +143,31 @@ def _find_raw_obstacle(rendering: Rendering, override: RawOverride) -> NodeState
         return NodeState(State.SHADOWED, OWN_LEVEL if is_node_level else format_level_path(override.hidden_by))
     blocks = get_blocks(rendering.effective, top_key)
     keys = find_changed_paths(data.values[source].get(top_key, {}), override.value, (top_key,))
-    winners = [_find_winning_sources(data, blocks, source, key) for key in keys]
+    hiding_sources = [_find_hiding_sources(data, blocks, source, key) for key in keys]
     # A raw override counts as shadowed only if neither kind of lookup sees any part of it.
-    if winners and all(first_match_winner and merge_winner for first_match_winner, merge_winner in winners):
-        first_match_winner, _ = winners[0]
+    if hiding_sources and all(
+        first_match_winner and merge_winner for first_match_winner, merge_winner in hiding_sources
+    ):
+        first_match_winner, _ = hiding_sources[0]
         return NodeState(State.SHADOWED, first_match_winner)
     return None
 
 
-def _look_up(data: NodeData, blocks: Blocks, key: KeyPath) -> list[JsonOrAbsent]:
+def _look_up_first_and_merged(data: NodeData, blocks: Blocks, key: KeyPath) -> list[JsonOrAbsent]:
     """Return the results of a first-match lookup and of a deep merge, without interpolation."""
     values = [get_block_value(blocks[source], key) for source in data.hierarchy if source in blocks]
     existing_values = [value for value in values if value is not ABSENT]
     return [values[0], reduce(deep_merge, existing_values)] if existing_values else [ABSENT, ABSENT]
 
 
-def _find_winning_sources(data: NodeData, blocks: Blocks, source: str, key: KeyPath) -> tuple[str | None, str | None]:
+def _find_hiding_sources(data: NodeData, blocks: Blocks, source: str, key: KeyPath) -> tuple[str | None, str | None]:
     """Return the causes that hide the value in ``source`` from a first-match lookup and from a merging lookup."""
     if source not in data.hierarchy:
         cause = None if is_caller_specific(source) else f"hiera.yaml, which does not list {source}"
         return cause, cause
     values = _get_values_by_source(blocks, key)
     expected_value = values.get(source, ABSENT)
-    first_match, merged_value = _look_up(data, blocks, key)
+    first_match, merged_value = _look_up_first_and_merged(data, blocks, key)
     other_sources = [name for name in data.hierarchy if name in blocks and name != source]
     differing_sources = (
         name for name in other_sources if name in values and not is_json_equal(values[name], expected_value)

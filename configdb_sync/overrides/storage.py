@@ -127,7 +127,7 @@ class OverrideStorage:
 
     def update_ledger(self, levels: LevelPath, update: Callable[[Ledger], Ledger]) -> None:
         """Change a node's ledger. ``update`` is called again if another writer intervenes."""
-        self._rewrite(
+        self._update_overrides_document(
             levels, RECORDS_DATA_SOURCE, lambda document: update(Ledger.from_document(document)).to_document()
         )
 
@@ -145,25 +145,27 @@ class OverrideStorage:
             for key, block in rendering.overrides.get(source, {}).items()
         )
         added_blocks = new_blocks - ledger.rendered
-        obsolete_blocks = {entry for entry in ledger.rendered - new_blocks if entry.data_source in sources}
-        settled_blocks = added_blocks | {entry for entry in ledger.pending if entry.data_source in sources}
+        obsolete_blocks = {block for block in ledger.rendered - new_blocks if block.data_source in sources}
+        finished_blocks = added_blocks | {block for block in ledger.pending if block.data_source in sources}
         if added_blocks:
-            self.update_ledger(levels, lambda old: replace(old, revision=revision, pending=old.pending | added_blocks))
+            self.update_ledger(
+                levels, lambda stored: replace(stored, revision=revision, pending=stored.pending | added_blocks)
+            )
             failpoints.hit("render-announced")
         changed_sources = [source for source in sources if rendering.is_changed(source)]
         for source in changed_sources:
-            self._rewrite(levels, source, partial(rendering.update_document, source))
+            self._update_overrides_document(levels, source, partial(rendering.update_document, source))
             failpoints.hit("render-written")
 
-        def confirm(old: Ledger) -> Ledger:
+        def record_written_blocks(ledger: Ledger) -> Ledger:
             # Apply only the difference, and keep what is still stored: another master may have rendered it meanwhile.
-            stored_blocks = self._filter_stored(levels, (obsolete_blocks | settled_blocks) - new_blocks)
-            rendered = (old.rendered - obsolete_blocks) | added_blocks | stored_blocks
-            return replace(old, revision=revision, rendered=rendered, pending=old.pending - settled_blocks)
+            stored_blocks = self._select_stored_blocks(levels, (obsolete_blocks | finished_blocks) - new_blocks)
+            rendered = (ledger.rendered - obsolete_blocks) | added_blocks | stored_blocks
+            return replace(ledger, revision=revision, rendered=rendered, pending=ledger.pending - finished_blocks)
 
-        if obsolete_blocks or settled_blocks:
-            self.update_ledger(levels, confirm)
-        return bool(changed_sources or obsolete_blocks or settled_blocks)
+        if obsolete_blocks or finished_blocks:
+            self.update_ledger(levels, record_written_blocks)
+        return bool(changed_sources or obsolete_blocks or finished_blocks)
 
     def check_unchanged(self, data: NodeData) -> None:
         """Raise ``ConflictError`` if someone else has rendered a node since its data was read."""
@@ -175,7 +177,7 @@ class OverrideStorage:
             for raw in data.raw
             if raw.address.levels == levels
         }
-        if blocks != data.ledger.blocks or self._filter_stored(levels, raw_blocks) != raw_blocks:
+        if blocks != data.ledger.blocks or self._select_stored_blocks(levels, raw_blocks) != raw_blocks:
             raise ConcurrentChangeError(
                 "someone else rendered the node's overrides at the same time", hint="run `configdb-sync sync`"
             )
@@ -192,26 +194,32 @@ class OverrideStorage:
         def read_level(levels: LevelPath) -> dict[str, tuple[Document, Document]]:
             etags = self.client.get_etags(self.environment_id, levels)
             return {
-                name: (documents.read(levels, id_, "values", etags), documents.read(levels, id_, "overrides", etags))
-                for name, id_ in self.definitions.items()
+                name: (
+                    documents.read(levels, definition_id, "values", etags),
+                    documents.read(levels, definition_id, "overrides", etags),
+                )
+                for name, definition_id in self.definitions.items()
                 if name != RECORDS_DATA_SOURCE or levels
             }
 
         read_outer_level = cache(read_level)
         for node in nodes:
             node_documents = read_level(node.levels)
-            records, ledger = node_documents.pop(RECORDS_DATA_SOURCE, ({}, {}))
+            records, ledger_document = node_documents.pop(RECORDS_DATA_SOURCE, ({}, {}))
             values = {name: level_values for name, (level_values, _) in node_documents.items()}
             try:
                 source_order = layer_builder.order_sources(values, hierarchy.from_json(records.get(HIERARCHY_KEY)))
             except NodeError:
                 continue
-            stack = [*(read_outer_level(node.levels[:depth]) for depth in range(len(node.levels))), node_documents]
+            documents_by_depth = [
+                *(read_outer_level(node.levels[:depth]) for depth in range(len(node.levels))),
+                node_documents,
+            ]
             yield NodeData.from_documents(
                 Node.from_facts(source_order.facts, node.levels),
                 source_order.hierarchy,
-                {name: [level[name] for level in stack] for name in source_order.data_sources},
-                Ledger.from_document(ledger),
+                {name: [level[name] for level in documents_by_depth] for name in source_order.data_sources},
+                Ledger.from_document(ledger_document),
                 keys,
             )
 
@@ -228,42 +236,42 @@ class OverrideStorage:
         return [
             RawOverride(RawAddress(source, levels, key), block)
             for source, key, block in blocks
-            if not ledger.owns(source, key, block)
+            if not ledger.is_rendered(source, key, block)
         ]
 
-    def _rewrite(self, levels: LevelPath, source: str, update: changes.Transform) -> None:
-        address, reader = self._locate(levels, source), self._readers.setdefault(source, ObjectReader())
+    def _update_overrides_document(self, levels: LevelPath, source: str, update: changes.Transform) -> None:
+        address, reader = self._build_address(levels, source), self._readers.setdefault(source, ObjectReader())
         changes.update_document(self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, parse=reader.loads)
 
     def list_raw_addresses(self, inventory: Inventory) -> list[RawAddress]:
         """Return the addresses of all raw overrides, without reading any node's values."""
         paths = [(), *inventory.vacant_levels, *(node.levels for node in inventory.nodes)]
         # ConfigDB identifies a document by its innermost level, so keep one path for each innermost level.
-        by_level = {path[:depth][-1:]: path[:depth] for path in paths for depth in range(len(path) + 1)}
+        paths_by_level = {path[:depth][-1:]: path[:depth] for path in paths for depth in range(len(path) + 1)}
         if self.client.keeps_versions:
             used_levels = {
                 parse_level_path(document.level_path)[-1:]
                 for document in self.client.list_overrides(self.environment_id)
             }
-            by_level = {level: path for level, path in by_level.items() if level in used_levels}
-        return [override.address for path in by_level.values() for override in self.read_raw_overrides(path)]
+            paths_by_level = {level: path for level, path in paths_by_level.items() if level in used_levels}
+        return [override.address for path in paths_by_level.values() for override in self.read_raw_overrides(path)]
 
-    def _filter_stored(self, levels: LevelPath, entries: Collection[BlockDigest]) -> set[BlockDigest]:
-        """Return the entries whose blocks are in the node's override documents now."""
+    def _select_stored_blocks(self, levels: LevelPath, blocks: Collection[BlockDigest]) -> set[BlockDigest]:
+        """Return those of ``blocks`` that are in the node's override documents now."""
         documents = {}
-        for source in {entry.data_source for entry in entries} & self.definitions.keys():
+        for source in {block.data_source for block in blocks} & self.definitions.keys():
             reader = self._readers.setdefault(source, ObjectReader())
             definition = self.definitions[source]
             documents[source], _ = self.client.get_with_etag(
                 self.environment_id, levels, definition, OVERRIDES, reader.loads
             )
         return {
-            entry
-            for entry in entries
-            if compute_digest(get_value(documents, (entry.data_source, entry.key))) == entry.digest
+            block
+            for block in blocks
+            if compute_digest(get_value(documents, (block.data_source, block.key))) == block.digest
         }
 
-    def _locate(self, levels: LevelPath, source: str) -> DocumentAddress:
+    def _build_address(self, levels: LevelPath, source: str) -> DocumentAddress:
         if source not in self.definitions:
-            raise UnknownNameError(f"environment {self.environment_id} has no data source {source}")
+            raise UnknownNameError(f"environment {self.environment_id} has no data source {source!r}")
         return DocumentAddress(self.environment_id, levels, source, self.definitions[source], innermost=True)

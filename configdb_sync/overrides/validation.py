@@ -19,7 +19,7 @@ from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix, s
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.rendering import apply_rules, find_conflicts, get_block_value, get_blocks
-from configdb_sync.overrides.rules import Rule, select_rules
+from configdb_sync.overrides.rules import Rule, select_active_rules
 
 _IDENTITY_FACTS = ("uid", "deployment_id", "fqdn", "hostname")
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?P<fraction>\.[0-9]+)?")
@@ -111,23 +111,24 @@ class Proposal:
 
 
 def check_value(key: KeyPath, value: Json, *, sensitive: bool = False) -> None:
-    """Raise ``SettingsError`` for a value that is not JSON, contains a mask, or is an empty secret."""
-    name = format_key(key)
+    """Raise ``SettingsError`` for a value that is not JSON, contains a masked placeholder, or is an empty secret."""
+    key_text = format_key(key)
     try:
         typed.check_json(value)
     except ValueError as error:
-        raise InvalidRuleError(f"the value of {name} is invalid: {error}", hint="use JSON types only") from None
+        raise InvalidRuleError(f"the value of {key_text} is invalid: {error}", hint="use JSON types only") from None
     typed.check_storable_strings(value)
     # The rules document nests values further, and must stay readable.
     if _measure_depth(value) > _MAX_DEPTH:
-        raise InvalidRuleError(f"the value of {name} is nested too deeply", hint=f"use at most {_MAX_DEPTH} levels")
+        raise InvalidRuleError(f"the value of {key_text} is nested too deeply", hint=f"use at most {_MAX_DEPTH} levels")
     if contains_mask(dumps(value)):
         raise InvalidRuleError(
-            f"the value of {name} contains a mask instead of a secret", hint="pass the actual secret"
+            f"the value of {key_text} contains a masked placeholder copied from output",
+            hint="replace it with the real secret",
         )
     if (sensitive or is_secret_path(key)) and isinstance(value, str) and not value.strip():
         raise InvalidRuleError(
-            f"the secret value of {name} is empty", hint="check the file or variable that provides it"
+            f"the secret value of {key_text} is empty", hint="check the file or variable that provides it"
         )
 
 
@@ -149,62 +150,72 @@ def check_reason(reason: object) -> None:
 def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Collection[str]) -> None:
     """Run the checks that need no node's values. Raises ``SettingsError``."""
     rule = proposal.rule
-    name = format_key(rule.key)
+    key_text = format_key(rule.key)
     if rule.remove and len(rule.key) == 1:
-        raise InvalidRuleError(f"ConfigDB cannot remove the top-level key {name}", hint="set the key to null instead")
+        raise InvalidRuleError(
+            f"ConfigDB cannot remove the top-level key {key_text}", hint="set the key to null instead"
+        )
     level_facts = [fact for _, template in inventory.addresses.levels for fact in path_template.parse(template).facts]
     if rule.key[0] in {*_IDENTITY_FACTS, *level_facts} or is_overlapping(rule.key, PLUGIN_ENTRIES_KEY):
-        raise InvalidRuleError(f"{name} identifies the node and cannot be overridden", hint="change the value in Fuel")
+        raise InvalidRuleError(
+            f"{key_text} identifies the node and cannot be overridden", hint="change the value in Fuel"
+        )
     if rule.data_source is not None and rule.data_source not in data_sources:
         raise InvalidRuleError(
             f"there is no data source {rule.data_source!r}",
             hint=f"{suggest_names(rule.data_source, data_sources)}available: {', '.join(sorted(data_sources))}",
         )
     if rule.scope.kind != "all" and not proposal.new_node:
-        find = inventory.find_by_role if rule.scope.kind == "role" else inventory.resolve
+        find_nodes = inventory.find_by_role if rule.scope.kind == "role" else inventory.resolve
         try:
-            find(rule.scope.name)
+            find_nodes(rule.scope.name)
         except UnknownNodeError as error:
             raise replace(error, hint=f"{error.hint}; use `new_node` if the node will be added later") from None
 
 
-def find_parents(rule: Rule, rules: Iterable[Rule]) -> list[Rule]:
+def find_parent_rules(rule: Rule, rules: Iterable[Rule]) -> list[Rule]:
     """Return the rules on the keys that contain the key of ``rule``."""
     return [other for other in rules if is_prefix(other.key, rule.key[:-1])]
 
 
-def fit_to_nodes(
-    proposal: Proposal, nodes: Sequence[NodeData], rules: Iterable[Rule], now: datetime, samples: Iterable[Document]
+def validate_and_convert_value(
+    proposal: Proposal,
+    nodes: Sequence[NodeData],
+    rules: Iterable[Rule],
+    now: datetime,
+    sample_documents: Iterable[Document],
 ) -> Rule:
     """Check a proposal against the nodes in its scope, and return its rule with the type of the value it replaces.
 
     Args:
         rules: The current rules. A key that one of them added exists, too.
-        samples: Documents in which to find similar keys. Read only if the key is unknown.
+        sample_documents: Documents in which to find similar keys. Read only if the key is unknown.
 
     Raises ``InvalidRuleError``.
     """
     rule = proposal.rule
-    name, top_key = format_key(rule.key), rule.key[0]
+    key_text, top_key = format_key(rule.key), rule.key[0]
     related_rules = [other for other in rules if other.key[0] == top_key]
-    replaced_values, failures = [], []
+    replaced_values, failure_reasons = [], []
     for data in nodes:
-        active_rules = select_rules(related_rules, data.node, now)
+        active_rules = select_active_rules(related_rules, data.node, now)
         earlier_rules = [other for other in active_rules if other.precedence < rule.precedence]
         _, failures_by_rule = apply_rules(data, top_key, [*earlier_rules, rule])
-        failures.append(failures_by_rule.get(rule))
+        failure_reasons.append(failures_by_rule.get(rule))
         replaced_value = next(_iter_replaced_values(data, rule, active_rules), ABSENT)
         if replaced_value is not ABSENT:
             replaced_values.append(replaced_value)
-    if failures and all(failures):
+    if failure_reasons and all(failure_reasons):
         raise InvalidRuleError(
-            f"{name} cannot be overridden because of {failures[0]}",
+            f"{key_text} cannot be overridden because of {failure_reasons[0]}",
             hint="check the key with `configdb-sync find KEY`; a list can only be replaced entirely",
         )
     if nodes and not replaced_values and not proposal.new_key:
-        suggestions = " or ".join(suggest_keys(samples, rule.key))
-        hint = f"did you mean {suggestions}? " if suggestions else ""
-        raise UnknownKeyError(f"the key {name} does not exist for {rule.scope}", hint=f"{hint}use `new_key` to add it")
+        suggestions = " or ".join(suggest_keys(sample_documents, rule.key))
+        hint_prefix = f"did you mean {suggestions}? " if suggestions else ""
+        raise UnknownKeyError(
+            f"the key {key_text} does not exist for {rule.scope}", hint=f"{hint_prefix}use `new_key` to add it"
+        )
     if proposal.change_type:
         return rule
     return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.spelling))
@@ -226,34 +237,41 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], sp
 
     ``spelling`` is as in ``Proposal``. Raises ``TypeMismatchError`` unless the conversion is unambiguous.
     """
-    types = {_TYPE_NAMES[type(old)] for old in replaced_values if old is not None and old is not ABSENT}
-    if value is None or not types:
+    type_names = {
+        _TYPE_NAMES[type(old_value)]
+        for old_value in replaced_values
+        if old_value is not None and old_value is not ABSENT
+    }
+    if value is None or not type_names:
         return value
-    if _TYPE_NAMES[type(value)] in types:
+    if _TYPE_NAMES[type(value)] in type_names:
         if isinstance(value, list):
-            return _convert_items(value, replaced_values, spelling)
+            return _convert_list_items(value, replaced_values, spelling)
         if not isinstance(value, dict):
             return value
         return {
             name: convert_value(
-                (*key, name), child, [get_value(old, (name,)) for old in replaced_values], get_value(spelling, (name,))
+                (*key, name),
+                child,
+                [get_value(old_value, (name,)) for old_value in replaced_values],
+                get_value(spelling, (name,)),
             )
             for name, child in value.items()
         }
-    if types == {"string"} and isinstance(value, (bool, int, float)):
+    if type_names == {"string"} and isinstance(value, (bool, int, float)):
         return _format_scalar(value, spelling)
-    if isinstance(value, str) and types == {_TYPE_NAMES[type(scalar := _parse_scalar(value))]}:
+    if isinstance(value, str) and type_names == {_TYPE_NAMES[type(scalar := _parse_scalar(value))]}:
         return scalar
-    expected = " or ".join(sorted(types))
+    expected_type = " or ".join(sorted(type_names))
     raise TypeMismatchError(
-        f"{format_key(key)} is a {expected}, but the new value is a {_TYPE_NAMES[type(value)]}",
-        hint=f"pass a {expected}, or use `change_type`",
+        f"{format_key(key)} is a {expected_type}, but the new value is a {_TYPE_NAMES[type(value)]}",
+        hint=f"pass a {expected_type}, or use `change_type`",
     )
 
 
-def _convert_items(items: list[Json], replaced_values: Sequence[Json], spelling: Json) -> list[Json]:
+def _convert_list_items(items: list[Json], replaced_values: Sequence[Json], spelling: Json) -> list[Json]:
     """Turn numbers and booleans into strings if the replaced lists hold only strings."""
-    if {type(item) for old in replaced_values if isinstance(old, list) for item in old} != {str}:
+    if {type(item) for old_value in replaced_values if isinstance(old_value, list) for item in old_value} != {str}:
         return items
     spellings = spelling if isinstance(spelling, list) else [None] * len(items)
     return [
@@ -263,24 +281,26 @@ def _convert_items(items: list[Json], replaced_values: Sequence[Json], spelling:
 
 
 def _format_scalar(value: Json, spelling: Json) -> str:
+    """Return a number or boolean as a string, spelled as the user wrote it if that is known."""
     return spelling if isinstance(spelling, str) else dumps(value)
 
 
 def _parse_scalar(text: str) -> Json:
+    """Return the number or boolean that ``text`` spells, or else ``text`` itself."""
     if match := _NUMBER.fullmatch(text):
         return float(text) if match["fraction"] else int(text)
     return _BOOLEANS.get(text.lower(), text)
 
 
-def check_conflicts(rules: Sequence[Rule], added: Collection[Rule], nodes: Iterable[Node], now: datetime) -> None:
+def check_conflicts(rules: Sequence[Rule], added_rules: Collection[Rule], nodes: Iterable[Node], now: datetime) -> None:
     """Raise ``RuleConflictError`` if an added rule conflicts with another on a node, now or after a rule expires."""
-    top_keys = {rule.key[0] for rule in added if rule.scope.kind == "role"}
+    top_keys = {rule.key[0] for rule in added_rules if rule.scope.kind == "role"}
     related_rules = [rule for rule in rules if rule.key[0] in top_keys]
-    sample_nodes_by_rules = {tuple(select_rules(related_rules, node, now)): node for node in nodes}
+    sample_nodes_by_rules = {tuple(select_active_rules(related_rules, node, now)): node for node in nodes}
     for active_rules, node in sample_nodes_by_rules.items():
         for check_time in sorted({now, *(rule.expires_at for rule in active_rules if rule.expires_at)}):
-            for first, second in find_conflicts(select_rules(active_rules, node, check_time)):
-                if first in added or second in added:
+            for first, second in find_conflicts(select_active_rules(active_rules, node, check_time)):
+                if first in added_rules or second in added_rules:
                     raise RuleConflictError(
                         f"{first} conflicts with {second} on node {node.id}",
                         hint="give both roles the same value, or first set the key for the nodes that have both",

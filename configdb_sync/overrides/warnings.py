@@ -12,7 +12,7 @@ from configdb_sync.common.names import LevelPath
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import get_value
-from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_stale_copies, is_input_source
+from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS, find_stale_copies, is_read_by_globals_task
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.ledger import CopiedValue, HeldBackValue, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
@@ -50,7 +50,7 @@ class OverrideWarning:
     data_source: str | None = None
 
 
-def check_states(
+def find_state_warnings(
     rendering: Rendering, overrides: Iterable[Rule | RawOverride] | None = None
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for each of ``overrides``, by default all of the node's, that has no effect.
@@ -73,7 +73,7 @@ def check_states(
             yield OverrideWarning(kind, (key,), f"{subject} is {node_state}", levels, source)
 
 
-def check_expiry(
+def find_expiry_warnings(
     rendering: Rendering, rules: Iterable[Rule], files: Documents, now: datetime
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for each expired rule whose key is about to change in the node's files (U27)."""
@@ -91,18 +91,22 @@ def check_expiry(
                 break
 
 
-def check_globals_inputs(
+def find_globals_input_warnings(
     before: Documents, after: Documents, copies: Iterable[CopiedValue] = ()
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for each input of Fuel's ``globals`` task that differs between two versions of a node's data.
 
     The inputs are those of ``DERIVED_KEYS``, and the keys that the task is known to have made ``copies`` of.
     """
-    inputs = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(DERIVED_KEYS)
-    sources = list(filter(is_input_source, {**before, **after}))
-    for key, derived_keys in inputs.items():
+    derived_keys_by_input = {copy.input_key[0]: (f"{copy.key[0]} in {GLOBALS}",) for copy in sorted(copies)} | dict(
+        DERIVED_KEYS
+    )
+    sources = list(filter(is_read_by_globals_task, {**before, **after}))
+    for key, derived_keys in derived_keys_by_input.items():
         changed_sources = {
-            name for name in sources if not is_json_equal(get_value(before, (name, key)), get_value(after, (name, key)))
+            source
+            for source in sources
+            if not is_json_equal(get_value(before, (source, key)), get_value(after, (source, key)))
         }
         if changed_sources:
             message = f"Fuel's globals task must run: it computes {', '.join(derived_keys)} from {key}"
@@ -114,12 +118,12 @@ def check_globals_inputs(
             yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message)
 
 
-def check_stale_values(rendering: Rendering) -> Iterator[OverrideWarning]:
+def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
     """Yield a warning for each outdated value that a raw override, or the ``globals`` task, keeps on the node."""
     ledger = rendering.data.ledger
     for source, key, _ in sorted(ledger.held_back):
         message = (
-            f"a raw override in {source} holds back Fuel's change to {format_key(key)};"
+            f"a raw override in {source} still has the old value of {format_key(key)}, which Fuel has changed;"
             " `configdb-sync override adopt` turns the override into rules"
         )
         yield OverrideWarning(WarningKind.HELD_BACK, key, message, data_source=source)
@@ -131,7 +135,7 @@ def check_stale_values(rendering: Rendering) -> Iterator[OverrideWarning]:
         yield OverrideWarning(WarningKind.GLOBALS_STALE, copy.key, message)
 
 
-def find_held_back(data: NodeData, override: RawOverride, previous_values: Document) -> Iterator[HeldBackValue]:
+def find_held_back_values(data: NodeData, override: RawOverride, previous_values: Document) -> Iterator[HeldBackValue]:
     """Yield the leaves of a raw override that repeated Fuel's value until Fuel changed it.
 
     ``previous_values`` are the node's values of the data source as last uploaded.

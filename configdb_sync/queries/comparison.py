@@ -90,22 +90,22 @@ def has_mixed_layouts(*environments: Mapping[str, NodeDocuments]) -> bool:
 def convert_to_fuel9_layout(nodes: Mapping[str, NodeDocuments]) -> dict[str, NodeDocuments]:
     """Merge each Fuel 10 node's ``node`` over its ``cluster``, which gives what Fuel 9 keeps in ``astute``."""
 
-    def convert(documents: NodeDocuments) -> NodeDocuments:
+    def convert_node(documents: NodeDocuments) -> NodeDocuments:
         if "astute" in documents:
             return documents
         other_documents = dict(documents)
-        base_document = _merge(other_documents.pop("node", {}), other_documents.pop("cluster", {}))
+        base_document = _merge_recursively(other_documents.pop("node", {}), other_documents.pop("cluster", {}))
         return {**other_documents, "astute": base_document}
 
-    return {node_id: convert(documents) for node_id, documents in nodes.items()}
+    return {node_id: convert_node(documents) for node_id, documents in nodes.items()}
 
 
-def _merge(upper: Document, lower: Document) -> Document:
+def _merge_recursively(upper: Document, lower: Document) -> Document:
     """Merge mappings recursively. Unlike in Hiera's deep merge, any other value of ``upper`` wins unchanged."""
     document = dict(lower)
     for key, value in upper.items():
         are_mappings = isinstance(value, Mapping) and isinstance(lower.get(key), Mapping)
-        document[key] = _merge(value, lower[key]) if are_mappings else value
+        document[key] = _merge_recursively(value, lower[key]) if are_mappings else value
     return document
 
 
@@ -113,15 +113,17 @@ def _list_data_sources(nodes: Mapping[str, NodeDocuments]) -> list[str]:
     return list(dict.fromkeys(source for documents in nodes.values() for source in documents))
 
 
-def _find_differences(source: str, path: KeyPath, values: Mapping[str, JsonOrAbsent]) -> Iterator[Difference]:
-    first_value, *other_values = values.values()
+def _find_differences(
+    source: str, path: KeyPath, values_by_node_id: Mapping[str, JsonOrAbsent]
+) -> Iterator[Difference]:
+    first_value, *other_values = values_by_node_id.values()
     if all(is_json_equal(first_value, value) for value in other_values):
         return
-    if not all(isinstance(value, Mapping) for value in values.values()):
-        yield Difference(source, path, group_by_value(values.items()))
+    if not all(isinstance(value, Mapping) for value in values_by_node_id.values()):
+        yield Difference(source, path, group_by_value(values_by_node_id.items()))
         return
-    for key in dict.fromkeys(key for value in values.values() for key in value):
-        children = {node_id: value.get(key, ABSENT) for node_id, value in values.items()}
+    for key in dict.fromkeys(key for value in values_by_node_id.values() for key in value):
+        children = {node_id: value.get(key, ABSENT) for node_id, value in values_by_node_id.items()}
         yield from _find_differences(source, (*path, key), children)
 
 

@@ -91,7 +91,7 @@ def explain(
         if client is None or environment is None:
             documents: Iterator[tuple[str, str, Document]] = iter([("/", "file", layer.document)])
         else:
-            documents = _read_documents(client, environment.id, settings.levels, definitions[layer.name].id)
+            documents = _iter_documents_by_priority(client, environment.id, settings.levels, definitions[layer.name].id)
         outcome = LayerOutcome.MERGED if is_merged else LayerOutcome.WINS if rank == 0 else LayerOutcome.HIDDEN
         for level, kind, document in documents:
             if path[0] not in document:
@@ -113,7 +113,7 @@ def explain(
     )
 
 
-def _read_documents(
+def _iter_documents_by_priority(
     client: ConfigDBClient, environment_id: int, node_levels: LevelPath, definition_id: int
 ) -> Iterator[tuple[str, str, Document]]:
     """Yield the level, kind and content of a data source's documents, the highest priority first."""

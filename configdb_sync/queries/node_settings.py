@@ -28,18 +28,22 @@ def read_node_settings(
     ``node_levels`` has the level path by node ID. Only a few nodes are in memory at a time. Raises ``ConfigDBError``.
     """
     definitions = client.get_definitions(environment)
-    records = definitions.get(RECORDS_DATA_SOURCE) if layer_builder.hierarchy is None else None
+    records_definition = definitions.get(RECORDS_DATA_SOURCE) if layer_builder.hierarchy is None else None
     definitions = {name: definition for name, definition in definitions.items() if name != RECORDS_DATA_SOURCE}
 
     cache = DocumentCache(client, environment.id)
 
-    def read(node_id: str) -> NodeSettings | NodeError:
+    def read_node(node_id: str) -> NodeSettings | NodeError:
         etags = client.get_etags(environment.id, node_levels[node_id])
         documents = {
-            name: cache.read(node_levels[node_id], source.id, "effective", etags)
-            for name, source in definitions.items()
+            name: cache.read(node_levels[node_id], definition.id, "effective", etags)
+            for name, definition in definitions.items()
         }
-        node_records = {} if records is None else cache.read(node_levels[node_id], records.id, "values", etags)
+        node_records = (
+            {}
+            if records_definition is None
+            else cache.read(node_levels[node_id], records_definition.id, "values", etags)
+        )
         try:
             return layer_builder.build(
                 node_id, node_levels[node_id], documents, from_json(node_records.get(HIERARCHY_KEY))
@@ -50,4 +54,4 @@ def read_node_settings(
     with ThreadPoolExecutor(max_workers=max(1, parallel)) as pool:
         remaining_ids = iter(node_levels)
         while batch := list(islice(remaining_ids, max(1, parallel))):
-            yield from zip(batch, pool.map(read, batch), strict=True)
+            yield from zip(batch, pool.map(read_node, batch), strict=True)

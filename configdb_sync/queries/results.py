@@ -69,11 +69,12 @@ class KeyCounts(NamedTuple):
 
     @classmethod
     def from_keys(cls, keys: Sequence[tuple[Difference, ...]]) -> KeyCounts:
-        """Count entries of ``Comparison.keys``. Each has one ``Difference`` per environment, empty if the key is
-        absent.
+        """Count the entries of ``Comparison.keys``.
+
+        Each entry has one ``Difference`` per environment, which has no groups if the environment lacks the key.
         """
-        only_in_first = sum(not sides[-1].groups for sides in keys)
-        only_in_second = sum(not sides[0].groups for sides in keys)
+        only_in_first = sum(not differences[-1].groups for differences in keys)
+        only_in_second = sum(not differences[0].groups for differences in keys)
         return cls(len(keys) - only_in_first - only_in_second, only_in_first, only_in_second)
 
 
@@ -97,7 +98,7 @@ class Comparison:
     @property
     def has_differences(self) -> bool:
         """Whether any key differs. ``keys`` may also hold a key that was requested by name and is equal everywhere."""
-        return any(len(sides) > 1 or len(sides[0].groups) > 1 for sides in self.keys)
+        return any(len(differences) > 1 or len(differences[0].groups) > 1 for differences in self.keys)
 
     def count_by_block(self) -> dict[tuple[str, KeyPath], KeyCounts]:
         """Count the differences in each block, starting with the block that has the most.
@@ -105,8 +106,8 @@ class Comparison:
         A block is a data source with a top-level key or, if ``key`` is set, with a direct subkey of it.
         """
         depth = len(self.key or ()) + 1
-        blocks = defaultdict(list)
-        for sides in self.keys:
-            blocks[sides[0].data_source, sides[0].path[:depth]].append(sides)
-        counts = {block: KeyCounts.from_keys(keys) for block, keys in blocks.items()}
-        return dict(sorted(counts.items(), key=lambda entry: sum(entry[1]), reverse=True))
+        keys_by_block = defaultdict(list)
+        for differences in self.keys:
+            keys_by_block[differences[0].data_source, differences[0].path[:depth]].append(differences)
+        counts_by_block = {block: KeyCounts.from_keys(keys) for block, keys in keys_by_block.items()}
+        return dict(sorted(counts_by_block.items(), key=lambda entry: sum(entry[1]), reverse=True))

@@ -67,7 +67,7 @@ def parse_pattern(key: str | Sequence[str], value: str | None = None, *, exact: 
 
     With ``exact``, these characters are literal in ``value``. Raises ``SettingsError`` for a malformed key.
     """
-    return Pattern(parse_key(key), value, ABSENT if value is None else _parse_json(value), exact)
+    return Pattern(parse_key(key), value, ABSENT if value is None else _parse_json_or_absent(value), exact)
 
 
 class Search:
@@ -76,44 +76,48 @@ class Search:
     def __init__(self, pattern: Pattern, masker: Masker) -> None:
         self._pattern = pattern
         self._masker = masker
-        self._name_matches: dict[str, bool] = {}
-        self._block_matches: dict[tuple[str, str], tuple[Json, list[tuple[KeyPath, Json]]]] = {}
+        self._is_match_by_segment: dict[str, bool] = {}
+        self._matches_by_block: dict[tuple[str, str], tuple[Json, list[tuple[KeyPath, Json]]]] = {}
 
     def find_matches(self, data_source: str, document: Mapping[str, Json]) -> Iterator[tuple[KeyPath, Json]]:
         """Yield each matching key of a document with its value. A match does not include its subkeys."""
         for key, block in document.items():
-            cached_block, matches = self._block_matches.get((data_source, key), (ABSENT, []))
+            cached_block, matches = self._matches_by_block.get((data_source, key), (ABSENT, []))
             if cached_block is not block:
-                matches = list(self._walk((), [(key, block)]))
-                self._block_matches[data_source, key] = block, matches
+                matches = list(self._find_matches_recursively((), [(key, block)]))
+                self._matches_by_block[data_source, key] = block, matches
             yield from matches
 
-    def _walk(self, parent: KeyPath, members: Iterable[tuple[str, Json]]) -> Iterator[tuple[KeyPath, Json]]:
+    def _find_matches_recursively(
+        self, parent_path: KeyPath, children: Iterable[tuple[str, Json]]
+    ) -> Iterator[tuple[KeyPath, Json]]:
         # Most keys do not match, so the last segment is checked first, and that check is cached.
-        for key, value in members:
-            is_candidate = self._name_matches.get(key)
+        for key, value in children:
+            is_candidate = self._is_match_by_segment.get(key)
             if is_candidate is None:
                 is_candidate = _compile_glob(self._pattern.parts[-1]).fullmatch(key) is not None
-                self._name_matches[key] = is_candidate
+                self._is_match_by_segment[key] = is_candidate
             if is_candidate:
-                path = (*parent, key)
+                path = (*parent_path, key)
                 if self._pattern.matches_key(path) and self._pattern.matches_value(path, value, self._masker):
                     yield path, value
             if type(value) is dict:
-                yield from self._walk((*parent, key), value.items())
+                yield from self._find_matches_recursively((*parent_path, key), value.items())
             elif type(value) is list:
-                yield from self._walk((*parent, key), ((str(index), child) for index, child in enumerate(value)))
+                yield from self._find_matches_recursively(
+                    (*parent_path, key), ((str(index), child) for index, child in enumerate(value))
+                )
 
 
 def group_matches(matches: Iterable[tuple[str, str, KeyPath, Json]]) -> list[KeyMatch]:
     """Group (node ID, data source, key, value) tuples by key and value. A key's rarest value comes first."""
-    node_values = defaultdict(list)
+    node_values_by_key = defaultdict(list)
     for node_id, data_source, path, value in matches:
-        node_values[data_source, path].append((node_id, value))
+        node_values_by_key[data_source, path].append((node_id, value))
     return [
         KeyMatch(data_source, path, group.value, group.nodes)
-        for (data_source, path), pairs in node_values.items()
-        for group in group_by_value(pairs)
+        for (data_source, path), node_values in node_values_by_key.items()
+        for group in group_by_value(node_values)
     ]
 
 
@@ -122,7 +126,7 @@ def _compile_glob(text: str) -> re.Pattern[str]:
     return re.compile(fnmatch.translate(text))
 
 
-def _parse_json(text: str) -> JsonOrAbsent:
+def _parse_json_or_absent(text: str) -> JsonOrAbsent:
     try:
         return loads(text)
     except ValueError:

@@ -60,10 +60,10 @@ def find_stored_keys(
         ]
 
     with ThreadPoolExecutor(max_workers=max(1, parallel)) as pool:
-        return _merge_levels(chain.from_iterable(pool.map(search_level, level_paths)))
+        return _group_equal_values_by_depth(chain.from_iterable(pool.map(search_level, level_paths)))
 
 
-def _merge_levels(stored_keys: Iterable[StoredKey]) -> list[StoredKey]:
+def _group_equal_values_by_depth(stored_keys: Iterable[StoredKey]) -> list[StoredKey]:
     """Combine entries that have the same key, kind and value at different levels of the same depth."""
     groups: dict[tuple[str, KeyPath, int, bool, str], list[StoredKey]] = {}
     for stored_key in stored_keys:

@@ -19,7 +19,7 @@ from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, Doc
 from configdb_sync.errors import AmbiguousError, ConfigDBSyncError, NodeFileError, UnexpectedResponseError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.ledger import Ledger
-from configdb_sync.overrides.states import digest_files
+from configdb_sync.overrides.states import digest_overridden_keys
 from configdb_sync.store.records import Record
 from configdb_sync.sync.decision import Decision, FileAction
 from configdb_sync.sync.digest_records import RecordWriter
@@ -143,7 +143,7 @@ class _NodeApplier:
                 document.decision.target if document.data_source in self.written_sources else original_values
             )
         try:
-            self._update_ledger(partial(replace, synced=digest_files(rendering, file_values_by_source)))
+            self._update_ledger(partial(replace, synced=digest_overridden_keys(rendering, file_values_by_source)))
         except ConfigDBSyncError as error:
             self._fail_documents(error, [])
 

@@ -15,7 +15,7 @@ from functools import cached_property
 from configdb_sync.common import jsonvalues
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, is_json_equal
 from configdb_sync.errors import DocumentError, NodeError
-from configdb_sync.hiera.documents import HieraDocument, wrap_values
+from configdb_sync.hiera.documents import HieraDocument, build_document_from_values
 from configdb_sync.hiera.layouts import Layout, extract_facts
 from configdb_sync.nodes.nailgun import ASTUTE_FILE, NailgunNodes, build_document_file
 from configdb_sync.nodes.node_files import NodeFile, NodeSnapshot
@@ -64,7 +64,7 @@ class NailgunSource:
         data = jsonvalues.loads(file.content)
         if not isinstance(data, dict):
             raise DocumentError("Nailgun's data for this node is not a mapping", file=file.path)
-        return wrap_values(data)
+        return build_document_from_values(data)
 
     def derive_values(
         self, source: SourceDocument, remote: RemoteNode, context: RunContext

@@ -13,13 +13,18 @@ from configdb_sync.common.names import format_level_path, format_names
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node, get_innermost_value
-from configdb_sync.overrides.derived_values import GLOBALS, find_copies, is_input_source, is_present
+from configdb_sync.overrides.derived_values import (
+    GLOBALS,
+    find_values_copied_to_globals,
+    is_read_by_globals_task,
+    is_still_in_globals,
+)
 from configdb_sync.overrides.ledger import HeldBackValue, Ledger
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rendering import Rendering, render
-from configdb_sync.overrides.rules import RuleSet, select_rules
+from configdb_sync.overrides.rules import RuleSet, select_active_rules
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
-from configdb_sync.overrides.warnings import OverrideWarning, WarningKind, find_held_back
+from configdb_sync.overrides.warnings import OverrideWarning, WarningKind, find_held_back_values
 from configdb_sync.store.records import Record
 
 
@@ -71,7 +76,7 @@ class RunRules:
 
     def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
         """Return a digest of the rules that apply to a node, for its fingerprint."""
-        rules = select_rules((rule_set or self.rule_set).rules, node, self.now)
+        rules = select_active_rules((rule_set or self.rule_set).rules, node, self.now)
         return hash_value([rule.effect_digest for rule in rules])
 
 
@@ -89,15 +94,21 @@ def add_stale_values_to_ledger(data: NodeData, stored_values: Documents, records
     for override in data.raw:
         data_source = override.address.data_source
         if override.hidden_by is None:
-            held_back.update(find_held_back(data, override, stored_values.get(data_source, data.values[data_source])))
-    copies = {copy for copy in data.ledger.copied if is_present(copy, data.values)}
-    input_sources = filter(is_input_source, records) if GLOBALS in stored_values else ()
+            held_back.update(
+                find_held_back_values(data, override, stored_values.get(data_source, data.values[data_source]))
+            )
+    copies = {copy for copy in data.ledger.copied if is_still_in_globals(copy, data.values)}
+    input_sources = filter(is_read_by_globals_task, records) if GLOBALS in stored_values else ()
     for data_source in input_sources:
         for top_key, overridden_key in records[data_source].overridden.items():
             for block in overridden_key.written_values:
                 for key in find_changed_paths(overridden_key.node_value, block, (top_key,)):
                     value = get_value(block, key[1:])  # The block is the value of the key's first segment.
-                    copies.update(find_copies(data_source, key, value, stored_values[GLOBALS], data.values[GLOBALS]))
+                    copies.update(
+                        find_values_copied_to_globals(
+                            data_source, key, value, stored_values[GLOBALS], data.values[GLOBALS]
+                        )
+                    )
     return replace(data.ledger, held_back=frozenset(held_back), copied=frozenset(copies))
 
 

@@ -12,7 +12,7 @@ from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json
 from configdb_sync.common.names import LevelPath
 from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError
 from configdb_sync.hiera import hierarchy
-from configdb_sync.hiera.data_sources import SUFFIX, NodeMap, map_node
+from configdb_sync.hiera.data_sources import SUFFIX, NodeMap, map_data_sources_to_files
 from configdb_sync.hiera.documents import HieraDocument
 from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.hiera.layouts import NodeFacts, detect_layout, extract_facts
@@ -22,13 +22,13 @@ from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.rendering import Rendering, find_base_source, get_blocks, render
-from configdb_sync.overrides.rules import RuleSet, select_rules
+from configdb_sync.overrides.rules import RuleSet, select_active_rules
 from configdb_sync.overrides.warnings import (
     OverrideWarning,
-    check_expiry,
-    check_globals_inputs,
-    check_stale_values,
-    check_states,
+    find_expiry_warnings,
+    find_globals_input_warnings,
+    find_stale_value_warnings,
+    find_state_warnings,
 )
 from configdb_sync.sync.decision import (
     Decision,
@@ -156,7 +156,7 @@ class NodePlanner:
         facts = extract_facts(layout, base_values)
         self._identifier.check(snapshot, facts, layout)
         data_sources = self._identifier.list_data_sources(layout, facts.scope)
-        node_map = map_node(data_sources, facts.scope, paths)
+        node_map = map_data_sources_to_files(data_sources, facts.scope, paths)
         levels = options.addresses.resolve_facts(facts.scope)
         context.remote.claim_level(levels, node_id)
         if remote is None or remote.levels != levels:
@@ -292,7 +292,11 @@ class NodePlanner:
         )
         ledger = remote.ledger if has_overrides or rules.rule_set.revision or remote.has_etags else Ledger()
         rule_set = rules.get_current_rules(ledger)
-        if not has_overrides and ledger == Ledger() and not select_rules(rule_set.rules, inventory_node, rules.now):
+        if (
+            not has_overrides
+            and ledger == Ledger()
+            and not select_active_rules(rule_set.rules, inventory_node, rules.now)
+        ):
             return rule_set, None
         # A document that this run cannot read still decides where rules go, so its stored values are used instead.
         values = {
@@ -319,12 +323,14 @@ class NodePlanner:
     ) -> Iterator[OverrideWarning]:
         """Yield warnings about overrides that are expired, have no effect, or leave stale values on the node."""
         file_values = {work.data_source: work.document.values for work in documents if work.document}
-        yield from check_expiry(rendering, rule_set.rules, file_values, self._context.rules.now)
-        yield from check_states(rendering)
-        yield from check_stale_values(rendering)
+        yield from find_expiry_warnings(rendering, rule_set.rules, file_values, self._context.rules.now)
+        yield from find_state_warnings(rendering)
+        yield from find_stale_value_warnings(rendering)
         # In the pre stage, Fuel's globals task has not run yet.
         if GLOBALS in file_values and self._context.options.stage is not Stage.PRE:
-            yield from check_globals_inputs(file_values, {work.data_source: work.decision.target for work in documents})
+            yield from find_globals_input_warnings(
+                file_values, {work.data_source: work.decision.target for work in documents}
+            )
 
     def _map_sources_to_paths(self, node: _NodeInputs, node_map: NodeMap) -> dict[str, str]:
         """Return the path of each of the node's data sources, including files that an override may create."""

@@ -25,7 +25,7 @@ from rich.text import Text
 from configdb_sync.errors import ConfigDBSyncError, NodeError
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
-from configdb_sync.hiera.data_sources import map_node
+from configdb_sync.hiera.data_sources import map_data_sources_to_files
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.layouts import NodeFacts, detect_layout, extract_facts
 from configdb_sync.nodes.directory import DirectoryNodes
@@ -267,7 +267,9 @@ def prepare_hiera(directory: Path, node: NodeSnapshot, facts: NodeFacts) -> None
         (datadir / path).parent.mkdir(parents=True, exist_ok=True)
         (datadir / path).write_bytes(file.content)
     if node.hiera_yaml is None:
-        paths = map_node(DEFAULT_DATA_SOURCES[detect_layout(node.files)], facts.scope, node.files).sources.values()
+        paths = map_data_sources_to_files(
+            DEFAULT_DATA_SOURCES[detect_layout(node.files)], facts.scope, node.files
+        ).sources.values()
         levels = tuple(path.removesuffix(".yaml") for path in paths)
     else:
         levels = hierarchy.parse(node.hiera_yaml).levels

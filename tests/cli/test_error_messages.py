@@ -447,7 +447,7 @@ def test_rejected_login_suggests_checking_the_token(
 LIKELY_TYPOS = [
     ("--level nodes=2 -r globals -k debgu", "--new-key", "key debgu in globals", "did you mean debug?"),
     ("--level nodes=2 -r astute -k keystone.admin_tokn", "--new-key", "keystone.admin_tokn", "keystone.admin_token"),
-    ("--level nodes=2 -r globals -k libvirt_type", "--new-key", "libvirt_type", "astute has the key"),
+    ("--level nodes=2 -r globals -k libvirt_type", "--new-key", "libvirt_type", "'astute' has the key"),
     ("--level nodes=2 -r globals -k max_pool_size", "--change-type", "number", "boolean"),
     ("--level nodes=2 -r globals -k cinder_rate_limits", "--change-type", "mapping", "boolean"),
     ("-r globals -k apache_ports", "--change-type", "list", "boolean"),

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES, parse_entries
+from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES, apply_entries
 from configdb_sync.hiera.data_sources import DataSource, find_name_problem, find_path_problem
 from configdb_sync.hiera.layouts import Layout
 
@@ -26,11 +26,11 @@ def list_names(sources: Sequence[DataSource]) -> list[str]:
 
 
 def test_empty_setting_leaves_the_defaults_unchanged() -> None:
-    assert parse_entries([], BASE) == BASE
+    assert apply_entries([], BASE) == BASE
 
 
 def test_each_entry_format_adds_to_the_defaults() -> None:
-    sources = parse_entries(
+    sources = apply_entries(
         [
             "extra",
             "mine=override/mine/%{::uid}",
@@ -53,25 +53,25 @@ def test_each_entry_format_adds_to_the_defaults() -> None:
 
 
 def test_minus_removes_a_data_source_or_family() -> None:
-    assert list_names(parse_entries(["-globals", "-plugins/*"], BASE)) == ["override/node"]
+    assert list_names(apply_entries(["-globals", "-plugins/*"], BASE)) == ["override/node"]
 
 
 def test_removing_a_default_of_the_other_layout_is_not_an_error() -> None:
-    assert parse_entries(["-cluster"], DEFAULT_DATA_SOURCES[Layout.FUEL9]) == DEFAULT_DATA_SOURCES[Layout.FUEL9]
-    assert "cluster" not in list_names(parse_entries(["-cluster"], DEFAULT_DATA_SOURCES[Layout.FUEL10]))
+    assert apply_entries(["-cluster"], DEFAULT_DATA_SOURCES[Layout.FUEL9]) == DEFAULT_DATA_SOURCES[Layout.FUEL9]
+    assert "cluster" not in list_names(apply_entries(["-cluster"], DEFAULT_DATA_SOURCES[Layout.FUEL10]))
 
 
 def test_existing_name_keeps_its_position_with_the_new_path() -> None:
-    _, second_source, _ = parse_entries(["override/node=nodes/%{uid}"], BASE)
+    _, second_source, _ = apply_entries(["override/node=nodes/%{uid}"], BASE)
     assert second_source == DataSource("override/node", "nodes/%{uid}")
 
 
 def test_path_of_a_removed_data_source_can_be_given_a_new_name() -> None:
-    assert parse_entries(["-globals", "all=globals"], BASE)[-1] == DataSource("all", "globals")
+    assert apply_entries(["-globals", "all=globals"], BASE)[-1] == DataSource("all", "globals")
 
 
 def test_repeated_entry_is_ignored() -> None:
-    assert parse_entries(["extra", "globals", "extra"], BASE) == (*BASE, DataSource("extra", "extra"))
+    assert apply_entries(["extra", "globals", "extra"], BASE) == (*BASE, DataSource("extra", "extra"))
 
 
 @pytest.mark.parametrize(
@@ -122,7 +122,7 @@ def test_repeated_entry_is_ignored() -> None:
 )
 def test_invalid_entry_is_reported_with_reason_and_syntax(entry: Json, reason: str) -> None:
     with pytest.raises(SettingsError, match=re.escape(reason)) as excinfo:
-        parse_entries([entry], BASE)
+        apply_entries([entry], BASE)
     text = str(excinfo.value)
     assert ascii(entry)[:100] in text
     assert 'an entry is a name, "name=path"' in text
@@ -131,19 +131,19 @@ def test_invalid_entry_is_reported_with_reason_and_syntax(entry: Json, reason: s
 
 def test_two_paths_for_one_name_are_rejected() -> None:
     with pytest.raises(SettingsError, match="gives x the path a"):
-        parse_entries(["x=a", "x=b"], BASE)
+        apply_entries(["x=a", "x=b"], BASE)
 
 
 @pytest.mark.parametrize("entries", ["globals", {"globals": "x"}])
 def test_non_list_is_rejected(entries: Json) -> None:
     with pytest.raises(SettingsError, match="must be a list"):
-        parse_entries(entries, BASE)
+        apply_entries(entries, BASE)
 
 
 @given(st.lists(st.text(max_size=12) | st.sampled_from(["-globals", "x=y/%{uid}", "q/*", "*"]) | st.none(), max_size=6))
 def test_arbitrary_entries_are_valid_or_rejected(entries: list[Json]) -> None:
     try:
-        sources = parse_entries(entries, BASE)
+        sources = apply_entries(entries, BASE)
     except SettingsError:
         return
     assert len(set(list_names(sources))) == len(sources)

@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES, parse_entries
-from configdb_sync.hiera.data_sources import DataSource, NodeMap, find_name_problem, map_node
+from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES, apply_entries
+from configdb_sync.hiera.data_sources import DataSource, NodeMap, find_name_problem, map_data_sources_to_files
 from configdb_sync.hiera.layouts import Layout
 
 FACTS = {"uid": "46", "fqdn": "node-1.example.com", "hostname": "node-1", "deployment_id": 16}
@@ -17,7 +17,7 @@ FUEL9_SOURCES = DEFAULT_DATA_SOURCES[Layout.FUEL9]
 
 
 def test_real_files_get_the_names_of_their_data_sources() -> None:
-    node_map = map_node(
+    node_map = map_data_sources_to_files(
         FUEL9_SOURCES,
         FACTS,
         [
@@ -40,13 +40,13 @@ def test_real_files_get_the_names_of_their_data_sources() -> None:
 
 
 def test_declared_data_source_has_a_path_without_its_file() -> None:
-    node_map = map_node(FUEL9_SOURCES, FACTS, ["astute.yaml"])
+    node_map = map_data_sources_to_files(FUEL9_SOURCES, FACTS, ["astute.yaml"])
     assert node_map.get_path("deleted_nodes") == "deleted_nodes.yaml"
     assert node_map.get_path("override/configuration") == "override/configuration.yaml"
 
 
 def test_a_family_member_that_the_node_lacks_can_be_created() -> None:
-    node_map = map_node(FUEL9_SOURCES, FACTS, [])
+    node_map = map_data_sources_to_files(FUEL9_SOURCES, FACTS, [])
     assert node_map.get_path("plugins/ldap") == "plugins/ldap.yaml"
     assert node_map.get_data_source("plugins/ldap.yaml") == "plugins/ldap"
     assert "plugins/ldap" not in node_map.sources
@@ -64,7 +64,7 @@ def test_a_family_member_that_the_node_lacks_can_be_created() -> None:
 
 
 def test_undeclared_files_are_reported() -> None:
-    node_map = map_node(
+    node_map = map_data_sources_to_files(
         FUEL9_SOURCES,
         FACTS,
         [
@@ -86,7 +86,7 @@ def test_undeclared_files_are_reported() -> None:
 
 
 def test_missing_fact_gives_a_note_and_no_path() -> None:
-    node_map = map_node(FUEL9_SOURCES, {"uid": "46"}, ["override/node/x.yaml"])
+    node_map = map_data_sources_to_files(FUEL9_SOURCES, {"uid": "46"}, ["override/node/x.yaml"])
     assert node_map.get_path("override/node") is None
     assert node_map.notes["override/node"] == "the node has no fact 'fqdn'"
     assert node_map.undeclared == ("override/node/x.yaml",)
@@ -94,18 +94,18 @@ def test_missing_fact_gives_a_note_and_no_path() -> None:
 
 @pytest.mark.parametrize("fqdn", ["../../../etc/shadow", "..", "a/b", "x\ny", "", "\0"])
 def test_fact_that_is_unsafe_in_a_path_gives_a_note_and_no_path(fqdn: str) -> None:
-    node_map = map_node(FUEL9_SOURCES, {**FACTS, "fqdn": fqdn}, [])
+    node_map = map_data_sources_to_files(FUEL9_SOURCES, {**FACTS, "fqdn": fqdn}, [])
     assert node_map.get_path("override/node") is None
     assert "override/node" in node_map.notes
 
 
 def test_most_specific_data_source_gets_the_file() -> None:
-    sources = parse_entries(
+    sources = apply_entries(
         ["a=override/%{hostname}", "b=override/no%{rest}", "c=override/%{x}%{y}", "d=override/node-1"], []
     )
     facts = {**FACTS, "rest": "de-1", "x": "node", "y": "-1"}
     for winner in ("d", "b", "a", "c"):  # From the most specific to the least.
-        node_map = map_node(sources, facts, ["override/node-1.yaml"])
+        node_map = map_data_sources_to_files(sources, facts, ["override/node-1.yaml"])
         assert node_map.files == {"override/node-1.yaml": winner}
         assert set(node_map.notes) == {source.name for source in sources} - {winner}
         assert all(f"belongs to {winner}" in note for note in node_map.notes.values())
@@ -113,8 +113,8 @@ def test_most_specific_data_source_gets_the_file() -> None:
 
 
 def test_declared_data_source_wins_over_a_family() -> None:
-    node_map = map_node(
-        parse_entries(["ldap=plugins/ldap"], FUEL9_SOURCES), FACTS, ["plugins/ldap.yaml", "plugins/lma.yaml"]
+    node_map = map_data_sources_to_files(
+        apply_entries(["ldap=plugins/ldap"], FUEL9_SOURCES), FACTS, ["plugins/ldap.yaml", "plugins/lma.yaml"]
     )
     assert node_map.get_data_source("plugins/ldap.yaml") == "ldap"
     assert node_map.get_data_source("plugins/lma.yaml") == "plugins/lma"
@@ -122,8 +122,8 @@ def test_declared_data_source_wins_over_a_family() -> None:
 
 
 def test_family_member_with_a_declared_name_is_an_error() -> None:
-    node_map = map_node(
-        parse_entries(["override/*"], FUEL9_SOURCES), FACTS, ["override/node.yaml", "override/more.yaml"]
+    node_map = map_data_sources_to_files(
+        apply_entries(["override/*"], FUEL9_SOURCES), FACTS, ["override/node.yaml", "override/more.yaml"]
     )
     assert node_map.get_data_source("override/more.yaml") == "override/more"
     assert node_map.get_data_source("override/node.yaml") is None
@@ -143,7 +143,7 @@ def test_family_member_with_a_declared_name_is_an_error() -> None:
     ],
 )
 def test_invalid_member_name_is_an_error(path: str) -> None:
-    node_map = map_node(parse_entries(["*", "x/action/*"], FUEL9_SOURCES), FACTS, [path])
+    node_map = map_data_sources_to_files(apply_entries(["*", "x/action/*"], FUEL9_SOURCES), FACTS, [path])
     assert path in node_map.errors
     assert path not in node_map.files
     assert node_map.get_data_source(path) is None
@@ -151,11 +151,13 @@ def test_invalid_member_name_is_an_error(path: str) -> None:
 
 def test_name_of_128_characters_is_accepted() -> None:
     path = "plugins/" + "é" * 120 + ".yaml"
-    assert map_node(FUEL9_SOURCES, FACTS, [path]).get_data_source(path) == path.removesuffix(".yaml")
+    assert map_data_sources_to_files(FUEL9_SOURCES, FACTS, [path]).get_data_source(path) == path.removesuffix(".yaml")
 
 
 def test_sources_are_in_hiera_order() -> None:
-    node_map = map_node(FUEL9_SOURCES, FACTS, ["plugins/b.yaml", "plugins/a.yaml", "astute.yaml", "class/x.yaml"])
+    node_map = map_data_sources_to_files(
+        FUEL9_SOURCES, FACTS, ["plugins/b.yaml", "plugins/a.yaml", "astute.yaml", "class/x.yaml"]
+    )
     assert list(node_map.sources)[:3] == ["plugins/a", "plugins/b", "override/node"]
     assert list(node_map.sources)[-1] == "astute"
 
@@ -197,7 +199,7 @@ def parse_valid_entries(entries: list[str]) -> tuple[DataSource, ...]:
     sources: tuple[DataSource, ...] = ()
     for entry in entries:
         try:
-            sources = parse_entries([entry], sources)
+            sources = apply_entries([entry], sources)
         except SettingsError:
             continue
     return sources
@@ -227,7 +229,7 @@ def assert_names_and_paths_map_to_each_other(node_map: NodeMap) -> None:
 )
 def test_map_is_always_one_to_one(entries: list[str], facts: Mapping[str, Json], files: list[str]) -> None:
     sources = parse_valid_entries(entries)
-    node_map = map_node(sources, facts, files)
+    node_map = map_data_sources_to_files(sources, facts, files)
     assert_names_and_paths_map_to_each_other(node_map)
     mapped_paths = [path for path in files if path in node_map.files]
     assert set(mapped_paths) | set(node_map.undeclared) | set(node_map.errors) == set(files)

@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
-from configdb_sync.hiera.data_sources import map_node
+from configdb_sync.hiera.data_sources import map_data_sources_to_files
 from configdb_sync.hiera.layouts import Layout, detect_layout, extract_facts
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.node_files import NodeSnapshot
@@ -31,7 +31,7 @@ def test_every_file_of_the_real_environments_has_its_data_source(
         documents = {path: yaml.load(snapshot.files[path].content, yaml.CSafeLoader) for path in layout.base_files}
         facts = extract_facts(layout, documents)
         assert (facts.uid, facts.environment) == (snapshot.node_id, env_id)
-        node_map = map_node(DEFAULT_DATA_SOURCES[layout], facts.scope, snapshot.files)
+        node_map = map_data_sources_to_files(DEFAULT_DATA_SOURCES[layout], facts.scope, snapshot.files)
         assert (node_map.undeclared, node_map.errors, node_map.notes) == ((), {}, {})
         data_sources |= {node_map.files[path] for path in snapshot.files}
     assert data_sources == expected

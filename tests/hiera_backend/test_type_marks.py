@@ -10,7 +10,7 @@ import pytest
 
 from configdb_sync.errors import DocumentError
 from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
-from configdb_sync.hiera.data_sources import map_node
+from configdb_sync.hiera.data_sources import map_data_sources_to_files
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.type_marks import restore_types
 from tests.hiera.ruby_oracle import encode_ruby_value
@@ -120,7 +120,7 @@ def test_data_source_names_match_python(ruby: Driver) -> None:
     facts = {"fqdn": "node-1.domain.tld", "hostname": "node-1"}
     for layout, sources in DEFAULT_DATA_SOURCES.items():
         optional_files = ["plugins/ldap.yaml", "class/nova.yaml", "override/class/x::y.yaml", "override/module/z.yaml"]
-        node_map = map_node(sources, facts, [*layout.base_files, *optional_files])
+        node_map = map_data_sources_to_files(sources, facts, [*layout.base_files, *optional_files])
         paths = {name: path.removesuffix(".yaml") for name, path in node_map.sources.items()}
         assert ruby.ok("names", paths=list(paths.values())) == list(paths)
     extra_sources = {"site": "site/%{datacentre}", "override/role": "override/role"}

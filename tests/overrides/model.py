@@ -32,7 +32,7 @@ class Rule(NamedTuple):
         return self.scope, self.key, self.expiry is not None
 
     @property
-    def order(self) -> tuple[bool, bool, int, bool]:
+    def precedence(self) -> tuple[bool, bool, int, bool]:
         """The sort key: the rule that sorts last wins."""
         is_node_rule, depth, is_temporary = isinstance(self.scope, int), self.key.count("."), self.expiry is not None
         return self.scope != "all", is_node_rule, depth, is_temporary
@@ -46,24 +46,24 @@ class Model:
     rules: list[Rule] = field(default_factory=list)
     raw: dict[tuple[int | None, str, str], Any] = field(default_factory=dict)
 
-    def predict(self, node: int, now: float) -> Files:
+    def predict_files(self, node_id: int, now: float) -> Files:
         """Return what a node's files hold after a sync."""
-        files = {source: deepcopy(self.fuel[node].get(source, {})) for source in HIERARCHY}
+        files = {source: deepcopy(self.fuel[node_id].get(source, {})) for source in HIERARCHY}
         blocked_keys = set()
-        for level in (node, None):
+        for level in (node_id, None):
             for (raw_level, source, key), value in self.raw.items():
-                if raw_level == level and (level == node or key not in files[source]):
+                if raw_level == level and (level == node_id or key not in files[source]):
                     files[source][key] = value
                     blocked_keys.add(key)
-        scopes = ("all", files["astute"]["role"].removeprefix("primary-"), node)
-        for rule in sorted(self.rules, key=lambda rule: rule.order):
+        scopes = ("all", files["astute"]["role"].removeprefix("primary-"), node_id)
+        for rule in sorted(self.rules, key=lambda rule: rule.precedence):
             is_in_force = rule.scope in scopes and (rule.expiry is None or now < rule.expiry)
             if is_in_force and rule.key.split(".")[0] not in blocked_keys:
-                _apply(files, rule)
+                _apply_rule(files, rule)
         return files
 
 
-def _apply(files: Files, rule: Rule) -> None:
+def _apply_rule(files: Files, rule: Rule) -> None:
     """Apply a rule in place, to its data source or else to those that Hiera would read the key from."""
     path = rule.key.split(".")
     first_source = next((source for source in HIERARCHY if path[0] in files[source]), "override/node")

@@ -25,15 +25,17 @@ def list_rules(cloud: Cloud) -> dict[tuple[str, str], Any]:
     return {(str(rule.scope), format_key(rule.key)): rule.target for rule in overrides if isinstance(rule, Rule)}
 
 
-def list_raw(cloud: Cloud) -> list[str]:
+def list_raw_override_keys(cloud: Cloud) -> list[str]:
     """Return the top-level key of each raw override."""
     return [status.key[0] for status in cloud.env.overrides.list() if not isinstance(status.override, Rule)]
 
 
 @contextmanager
-def crash_at(step: str) -> Iterator[None]:
+def crash_at(failpoint: str) -> Iterator[None]:
+    """Expect the block to be interrupted by ``SystemExit`` when it reaches the named failpoint."""
+
     def crash(name: str) -> None:
-        if name == step:
+        if name == failpoint:
             raise SystemExit
 
     with pytest.MonkeyPatch.context() as patch:
@@ -62,7 +64,7 @@ def test_undo_restores_the_raw_overrides(cloud: Cloud) -> None:
     for node_id, document in documents.items():
         cloud.put_overrides(node_id, "astute", document)
     cloud.env.overrides.adopt()
-    assert not list_raw(cloud)
+    assert not list_raw_override_keys(cloud)
     result = cloud.cli("history", "undo", 1)
     assert result.code == 0, result.err
     cloud.sync()
@@ -71,7 +73,7 @@ def test_undo_restores_the_raw_overrides(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_environment_level_becomes_all_nodes_and_exceptions_stay(cloud: Cloud) -> None:
+def test_environment_override_becomes_an_all_nodes_rule_and_differing_nodes_get_node_rules(cloud: Cloud) -> None:
     cloud.put_overrides(None, "astute", {"workers": 4, "nova": {"port": 2}})
     cloud.put_overrides(1, "astute", {"workers": 2, "nova": NOVA})
     cloud.env.overrides.adopt()
@@ -90,7 +92,7 @@ def test_stale_copies_of_fuel_values_do_not_become_rules(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_partial_block_does_not_remove_what_it_hid(cloud: Cloud) -> None:
+def test_partial_block_in_a_higher_data_source_does_not_become_removal_rules(cloud: Cloud) -> None:
     cloud.put_overrides(1, "override/node", {"nova": {"port": 2}})
     cloud.env.overrides.adopt()
     assert list_rules(cloud) == {("node 1", "nova.port"): 2}
@@ -99,7 +101,9 @@ def test_partial_block_does_not_remove_what_it_hid(cloud: Cloud) -> None:
 
 @sqlite_only
 @pytest.mark.parametrize(("higher_value", "is_adopted"), [(8, True), (9, False), (2, False)])
-def test_one_key_in_two_data_sources(cloud: Cloud, higher_value: int, is_adopted: bool) -> None:
+def test_key_overridden_in_two_data_sources_is_adopted_only_if_the_values_are_equal(
+    cloud: Cloud, higher_value: int, is_adopted: bool
+) -> None:
     cloud.put_overrides(1, "astute", {"workers": 8})
     cloud.put_overrides(1, "override/node", {"workers": higher_value})
     assert len(cloud.env.overrides.adopt().adopted) == (2 if is_adopted else 0)
@@ -107,18 +111,18 @@ def test_one_key_in_two_data_sources(cloud: Cloud, higher_value: int, is_adopted
 
 
 @sqlite_only
-def test_conflicting_and_inexpressible_overrides_stay_raw(cloud: Cloud) -> None:
+def test_overrides_that_conflict_with_a_rule_or_identify_the_node_stay_raw(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"workers": 8, "fqdn": "other", "nova": NOVA})
     cloud.env.overrides.set("workers", 4, node=1)
     reasons = {address.key: reason for address, reason in cloud.env.overrides.adopt().skipped.items()}
     assert "conflicts" in reasons["workers"]
     assert "identifies" in reasons["fqdn"]
-    assert sorted(list_raw(cloud)) == ["fqdn", "workers"]
+    assert sorted(list_raw_override_keys(cloud)) == ["fqdn", "workers"]
     assert list_rules(cloud) == {("node 1", "workers"): 4, ("node 1", "nova.port"): 2}
 
 
 @sqlite_only
-def test_blocked_rule_on_another_leaf_takes_effect(cloud: Cloud) -> None:
+def test_adoption_unblocks_a_rule_on_another_key_of_the_block(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"nova": {"db_password": "old", "port": 1, "extra": 1}})
     cloud.env.overrides.set("nova.port", 2, node=1)
     cloud.env.overrides.adopt()
@@ -126,7 +130,7 @@ def test_blocked_rule_on_another_leaf_takes_effect(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_adopting_one_role_never_uncovers_another_raw_override(cloud: Cloud) -> None:
+def test_override_is_not_adopted_if_an_environment_override_would_then_block_its_rule(cloud: Cloud) -> None:
     cloud.put_overrides(None, "astute", {"region": "a", "workers": 4})
     for node_id in (1, 2):
         cloud.put_overrides(node_id, "astute", {"region": "b", "workers": 8, "nova": NOVA})
@@ -152,7 +156,9 @@ def test_digest_must_match_the_dry_run(cloud: Cloud) -> None:
 
 @sqlite_only
 @pytest.mark.parametrize("node_id", [None, 1])
-def test_concurrent_write_is_kept(cloud: Cloud, monkeypatch: pytest.MonkeyPatch, node_id: int | None) -> None:
+def test_raw_override_changed_during_adoption_is_kept_and_reported(
+    cloud: Cloud, monkeypatch: pytest.MonkeyPatch, node_id: int | None
+) -> None:
     cloud.put_overrides(node_id, "astute", {"workers": 8})
     monkeypatch.setattr(failpoints, "hit", lambda _: cloud.put_overrides(node_id, "astute", {"workers": 9}))
     assert cloud.env.overrides.adopt().rules.errors
@@ -161,7 +167,7 @@ def test_concurrent_write_is_kept(cloud: Cloud, monkeypatch: pytest.MonkeyPatch,
 
 @sqlite_only
 @pytest.mark.parametrize("step", ["rules-written", "render-announced", "render-written"])
-def test_interrupted_adoption_loses_nothing(cloud: Cloud, step: str) -> None:
+def test_interrupted_adoption_keeps_all_values_and_can_be_repeated(cloud: Cloud, step: str) -> None:
     cloud.put_overrides(None, "astute", {"region": "a"})
     cloud.put_overrides(1, "astute", {"nova": NOVA, "region": "b", "workers": 2})
     with crash_at(step):
@@ -171,11 +177,11 @@ def test_interrupted_adoption_loses_nothing(cloud: Cloud, step: str) -> None:
     assert cloud.read(1)["nova"] == NOVA
     cloud.env.overrides.adopt()
     assert list_rules(cloud) == {("all nodes", "region"): "a", ("node 1", "region"): "b", ("node 1", "nova.port"): 2}
-    assert not list_raw(cloud)
+    assert not list_raw_override_keys(cloud)
     assert cloud.sync().writes == 0
 
 
-def test_a_rule_from_a_synced_raw_override_is_synced(cloud: Cloud) -> None:
+def test_rule_adopted_from_a_synced_raw_override_starts_as_synced(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"nova": {"db_password": "old", "port": 2}})
     cloud.sync()
     cloud.env.overrides.adopt()

@@ -27,7 +27,7 @@ PORT = "key: nova.port, value: 9, role: compute"
 DAY = 86400
 
 
-def write_file(cloud: Cloud, *entries: str, name: str = "a") -> Path:
+def write_overrides_file(cloud: Cloud, *entries: str, name: str = "a") -> Path:
     """Write an overrides file. Each entry is the inside of a YAML flow mapping."""
     path = cloud.root.with_name(f"{name}.overrides.yaml")
     mappings = ", ".join(f"{{{entry}}}" for entry in entries)
@@ -39,19 +39,22 @@ def read_rules(cloud: Cloud) -> tuple[Rule, ...]:
     return RuleSet.from_document(cloud.read_overrides(None, "records")).rules
 
 
-def sync_workers(cloud: Cloud) -> list[int]:
+def sync_and_read_workers(cloud: Cloud) -> list[int]:
     """Sync, and return the value of ``workers`` on each node."""
     cloud.sync()
     return cloud.read_key("workers")
 
 
 def test_an_entry_that_moved_to_another_file_is_not_pruned(cloud: Cloud) -> None:
-    cloud.env.overrides.apply(write_file(cloud, WORKERS))
-    assert sync_workers(cloud) == [4, 4]
-    assert "taken over from the file a" in cloud.cli("override", "apply", write_file(cloud, WORKERS, name="b")).out
-    assert sync_workers(cloud) == [4, 4]
-    assert cloud.env.overrides.apply(write_file(cloud), prune=True).change is None
-    assert sync_workers(cloud) == [4, 4]
+    cloud.env.overrides.apply(write_overrides_file(cloud, WORKERS))
+    assert sync_and_read_workers(cloud) == [4, 4]
+    assert (
+        "taken over from the file a"
+        in cloud.cli("override", "apply", write_overrides_file(cloud, WORKERS, name="b")).out
+    )
+    assert sync_and_read_workers(cloud) == [4, 4]
+    assert cloud.env.overrides.apply(write_overrides_file(cloud), prune=True).change is None
+    assert sync_and_read_workers(cloud) == [4, 4]
 
 
 def test_an_entry_that_is_deleted_from_an_export_is_pruned(cloud: Cloud, tmp_path: Path) -> None:
@@ -65,41 +68,45 @@ def test_an_entry_that_is_deleted_from_an_export_is_pruned(cloud: Cloud, tmp_pat
     overrides.set("workers", 7, node=2)
     path.write_text(yaml.safe_dump(yaml.safe_load(path.read_text()) | {"overrides": []}))
     assert "--prune" in cloud.cli("override", "apply", path).err
-    assert sync_workers(cloud) == [4, 7]
+    assert sync_and_read_workers(cloud) == [4, 7]
     overrides.apply(path, prune=True)
-    assert sync_workers(cloud) == [2, 7]
+    assert sync_and_read_workers(cloud) == [2, 7]
     assert cloud.path(1).read_bytes() == cloud.read_original(1)
 
 
-def test_an_empty_variable_or_a_mask_is_not_a_password(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_empty_variable_or_masked_placeholder_is_rejected_as_a_password(
+    cloud: Cloud, monkeypatch: pytest.MonkeyPatch
+) -> None:
     mask = cloud.env.session.masker.format_placeholder("old")
     monkeypatch.setenv("V", "")
     monkeypatch.setenv("PASTED", mask)
-    problems = {
+    messages_by_value = {
         "{env: V}": "V is empty",
         "{env: V, type: yaml}": "V is empty",
         "{env: PASTED}": "a mask",
         mask: "a mask",
     }
-    for value, problem in problems.items():
+    for value, message in messages_by_value.items():
         result = cloud.cli(
-            "override", "apply", write_file(cloud, WORKERS, f"key: nova.db_password, value: {value}, all: true")
+            "override",
+            "apply",
+            write_overrides_file(cloud, WORKERS, f"key: nova.db_password, value: {value}, all: true"),
         )
         assert result.code == ExitCode.USAGE, result.err
-        assert problem in result.err
+        assert message in result.err
     cloud.sync()
     assert cloud.path(1).read_bytes() == cloud.read_original(1)
 
 
 def test_a_date_means_the_same_in_every_time_zone(cloud: Cloud) -> None:
-    path = write_file(cloud, f"{WORKERS}, until: 2027-03-01")
+    path = write_overrides_file(cloud, f"{WORKERS}, until: 2027-03-01")
     try:
         with pytest.MonkeyPatch.context() as patch:
             for zone, expected in (("EAST-12", ExitCode.DRIFT), ("WEST+8", ExitCode.OK)):
                 patch.setenv("TZ", zone)
                 time.tzset()
                 assert cloud.cli("override", "apply", path, "--exit-code").code == expected
-                assert sync_workers(cloud) == [4, 4]
+                assert sync_and_read_workers(cloud) == [4, 4]
     finally:
         time.tzset()
     assert read_rules(cloud)[0].expires_at == datetime(2027, 3, 2, tzinfo=UTC)
@@ -150,7 +157,9 @@ def test_an_export_recreates_every_kind_of_rule(
 
 
 @sqlite_only
-def test_export_writes_a_private_file_and_reports_omissions(cloud: Cloud, tmp_path: Path) -> None:
+def test_export_writes_a_private_file_and_reports_omitted_secrets_and_raw_overrides(
+    cloud: Cloud, tmp_path: Path
+) -> None:
     cloud.env.overrides.set("nova.db_password", "hunter2", node=1)
     cloud.put_overrides(2, "astute", {"workers": 9})
     path = tmp_path / "export.yaml"
@@ -166,7 +175,7 @@ def test_export_writes_a_private_file_and_reports_omissions(cloud: Cloud, tmp_pa
 
 @sqlite_only
 def test_apply_records_one_change_and_a_dry_run_writes_nothing(cloud: Cloud) -> None:
-    path = write_file(cloud, WORKERS, PORT)
+    path = write_overrides_file(cloud, WORKERS, PORT)
     cloud.command_line.pop_writes()
     result = cloud.cli("override", "apply", path, "--dry-run", "--exit-code", "--format", "json")
     assert (result.code, [rule["value"] for rule in result.json["added"]]) == (ExitCode.DRIFT, [4, 9])
@@ -184,27 +193,29 @@ def test_only_a_takeover_with_a_different_value_needs_force(cloud: Cloud) -> Non
     overrides.set("workers", 5, all_nodes=True)
     for entry in (WORKERS, "key: workers, value: 5, all: true, data_source: astute"):
         with pytest.raises(TakeoverError):
-            overrides.apply(write_file(cloud, entry))
-    assert overrides.apply(write_file(cloud, "key: workers, value: '5', all: true")).taken_over
-    assert overrides.apply(write_file(cloud, "key: workers, value: 6, all: true")).change
-    result = overrides.apply(write_file(cloud, WORKERS, name="b"), force=True)
+            overrides.apply(write_overrides_file(cloud, entry))
+    assert overrides.apply(write_overrides_file(cloud, "key: workers, value: '5', all: true")).taken_over
+    assert overrides.apply(write_overrides_file(cloud, "key: workers, value: 6, all: true")).change
+    result = overrides.apply(write_overrides_file(cloud, WORKERS, name="b"), force=True)
     assert [rule.value for rule in result.taken_over] == [6]
     assert not result.replaced_damaged
-    assert sync_workers(cloud) == [4, 4]
+    assert sync_and_read_workers(cloud) == [4, 4]
 
 
 @sqlite_only
 def test_apply_keeps_a_temporary_rule_of_someone_else(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 8, all_nodes=True, duration="1h")
-    cloud.env.overrides.apply(write_file(cloud, WORKERS, f"{WORKERS}, until: 2020-01-01"), prune=True, force=True)
-    assert sync_workers(cloud) == [8, 8]
+    cloud.env.overrides.apply(
+        write_overrides_file(cloud, WORKERS, f"{WORKERS}, until: 2020-01-01"), prune=True, force=True
+    )
+    assert sync_and_read_workers(cloud) == [8, 8]
     cloud.clock.advance(DAY)
-    assert sync_workers(cloud) == [4, 4]
+    assert sync_and_read_workers(cloud) == [4, 4]
 
 
 @sqlite_only
 def test_an_expired_entry_is_neither_an_error_nor_drift(cloud: Cloud) -> None:
-    path = write_file(
+    path = write_overrides_file(
         cloud, f"{WORKERS}, until: 2026-01-02", "key: a, value: {env: GONE}, node: gone, until: 2020-01-01"
     )
     cloud.env.overrides.apply(path)
@@ -217,8 +228,8 @@ def test_an_expired_entry_is_neither_an_error_nor_drift(cloud: Cloud) -> None:
 @sqlite_only
 def test_moving_until_into_the_past_expires_the_rule(cloud: Cloud) -> None:
     for until, expected in (("2027-01-01", 4), ("2025-01-01", 2)):
-        cloud.env.overrides.apply(write_file(cloud, f"{WORKERS}, until: {until}"))
-        assert sync_workers(cloud) == [expected, expected]
+        cloud.env.overrides.apply(write_overrides_file(cloud, f"{WORKERS}, until: {until}"))
+        assert sync_and_read_workers(cloud) == [expected, expected]
 
 
 @sqlite_only
@@ -226,7 +237,7 @@ def test_moving_until_into_the_past_expires_the_rule(cloud: Cloud) -> None:
 def test_force_replaces_damaged_rules_with_a_warning(cloud: Cloud, document: dict[str, Any]) -> None:
     cloud.env.overrides.set("nova.port", 9, all_nodes=True)
     cloud.put_overrides(None, "records", document)
-    path = write_file(cloud, WORKERS)
+    path = write_overrides_file(cloud, WORKERS)
     with pytest.raises(DamagedRulesError):
         cloud.env.overrides.export()
     with pytest.raises(DamagedRulesError):
@@ -234,13 +245,13 @@ def test_force_replaces_damaged_rules_with_a_warning(cloud: Cloud, document: dic
     result = cloud.cli("override", "apply", path, "--force")
     assert result.code == ExitCode.OK
     assert "damaged" in result.err
-    assert sync_workers(cloud) == [4, 4]
+    assert sync_and_read_workers(cloud) == [4, 4]
     assert cloud.read(1)["nova"]["port"] == 1
 
 
 @sqlite_only
-def test_one_invalid_entry_changes_nothing(cloud: Cloud) -> None:
-    problems = {
+def test_file_with_one_invalid_entry_is_rejected_entirely(cloud: Cloud) -> None:
+    messages_by_entry = {
         "key: workers, value: 4, node: node-2.example.com": "twice",
         "key: workers, value: 4, node: 9": "--new-node",
         "key: wrokers, value: 4, node: 1": "--new-key",
@@ -253,8 +264,8 @@ def test_one_invalid_entry_changes_nothing(cloud: Cloud) -> None:
         f"{WORKERS}, data_source: records": "records",
         f"{WORKERS}, until: soon": "soon",
     }
-    for entry, expected_text in problems.items():
-        path = write_file(cloud, "key: workers, value: 4, node: 2", entry)
+    for entry, expected_text in messages_by_entry.items():
+        path = write_overrides_file(cloud, "key: workers, value: 4, node: 2", entry)
         result = cloud.cli("override", "apply", path)
         assert result.code == ExitCode.USAGE, result.err
         assert expected_text in result.err
@@ -264,24 +275,24 @@ def test_one_invalid_entry_changes_nothing(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_referenced_values_are_private_and_masked(cloud: Cloud) -> None:
-    path = write_file(cloud, "key: motd, value: {file: value}, all: true, new_key: true")
+def test_value_from_a_file_is_masked_and_a_password_file_must_be_private(cloud: Cloud) -> None:
+    path = write_overrides_file(cloud, "key: motd, value: {file: value}, all: true, new_key: true")
     value_file = path.with_name("value")
     value_file.write_text("hunter2\n")
     value_file.chmod(0o644)
     for options in (["--dry-run"], ["--format", "json"]):
         assert "hunter2" not in repr(cloud.cli("override", "apply", path, *options))
     assert read_rules(cloud)[0].value == "hunter2"
-    write_file(cloud, "key: nova.db_password, value: {file: value}, all: true")
+    write_overrides_file(cloud, "key: nova.db_password, value: {file: value}, all: true")
     assert "chmod 0600" in cloud.cli("override", "apply", path).err
     value_file.chmod(0o600)
     assert cloud.cli("override", "apply", path).code == ExitCode.OK
 
 
 @sqlite_only
-def test_a_scalar_replaces_a_string_as_it_was_written(cloud: Cloud) -> None:
+def test_unquoted_scalar_keeps_its_spelling_when_it_replaces_a_string(cloud: Cloud) -> None:
     for text in ("1.10", "0644", "no"):
-        path = write_file(cloud, f"key: nova.db_password, value: {text}, node: 1")
+        path = write_overrides_file(cloud, f"key: nova.db_password, value: {text}, node: 1")
         cloud.env.overrides.apply(path)
         assert read_rules(cloud)[0].value == text
         assert cloud.env.overrides.apply(path).change is None
@@ -290,7 +301,7 @@ def test_a_scalar_replaces_a_string_as_it_was_written(cloud: Cloud) -> None:
 @sqlite_only
 def test_each_rule_is_shown_with_the_one_it_replaces(cloud: Cloud) -> None:
     entries = (WORKERS, f"{WORKERS}, until: 2027-03-01")
-    cloud.env.overrides.apply(write_file(cloud, *entries))
-    output = cloud.cli("override", "apply", write_file(cloud, *entries, name="b")).out
+    cloud.env.overrides.apply(write_overrides_file(cloud, *entries))
+    output = cloud.cli("override", "apply", write_overrides_file(cloud, *entries, name="b")).out
     _, *rule_sections = output.split("Set ")
     assert [section.count("replaces") for section in rule_sections] == [1, 1]

@@ -22,7 +22,7 @@ def list_states(cloud: Cloud, node_id: int = 1) -> list[State]:
 
 
 @pytest.mark.parametrize("removal", ["unset", "expiry"])
-def test_rest_of_the_block_follows_fuel(cloud: Cloud, removal: str) -> None:
+def test_other_keys_of_an_overridden_block_still_get_fuels_changes(cloud: Cloud, removal: str) -> None:
     cloud.env.overrides.set("nova.port", 2, node=1, duration="1m" if removal == "expiry" else None)
     cloud.sync()
     original = cloud.rewrite(1, nova={"db_password": "new", "port": 1, "added": True})
@@ -50,7 +50,7 @@ def test_rule_for_all_nodes_can_be_changed_and_removed(cloud: Cloud) -> None:
     assert cloud.read_key("workers") == [2, 2]
 
 
-def test_temporary_rule_covers_a_permanent_one(cloud: Cloud) -> None:
+def test_temporary_rule_wins_over_a_permanent_one_until_it_expires(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1)
     cloud.sync()
     cloud.env.overrides.set("workers", 8, node=1, duration="1m")
@@ -63,7 +63,7 @@ def test_temporary_rule_covers_a_permanent_one(cloud: Cloud) -> None:
     assert cloud.read_key("workers") == [4, 2]
 
 
-def test_permanent_leaf_outlives_a_temporary_block(cloud: Cloud) -> None:
+def test_permanent_rule_on_a_nested_key_stays_when_a_rule_on_its_parent_expires(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova", {"db_password": "temporary", "port": 5}, node=1, duration="1m")
     cloud.sync()
     cloud.env.overrides.set("nova.port", 9, node=1)
@@ -116,7 +116,7 @@ def test_first_rule_in_override_node_is_pending_then_synced(cloud: Cloud) -> Non
     assert cloud.read(1, "override/node") == {"workers": 4}
 
 
-def test_leaf_in_override_node_gives_the_complete_current_block(cloud: Cloud) -> None:
+def test_nested_key_in_override_node_is_written_with_the_rest_of_fuels_current_block(cloud: Cloud) -> None:
     cloud.rewrite(1, syslog={"server": "a", "port": 514})
     cloud.sync()
     cloud.env.overrides.set("syslog.port", 515, node=1, data_source="override/node")
@@ -132,7 +132,7 @@ def test_leaf_in_override_node_gives_the_complete_current_block(cloud: Cloud) ->
     assert not cloud.path(1, "override/node").exists()
 
 
-def test_rule_survives_a_clock_that_is_ahead(cloud: Cloud) -> None:
+def test_rule_applies_again_after_a_clock_that_was_past_its_expiry_is_corrected(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1, duration="7d")
     cloud.sync()
     cloud.clock.advance(31 * DAY)

@@ -30,7 +30,7 @@ def test_raw_override_blocks_a_rule_without_copying_its_value(cloud: Cloud) -> N
 
 
 @sqlite_only
-def test_raw_block_that_equals_a_rendered_one_outlives_the_rule(cloud: Cloud) -> None:
+def test_raw_override_equal_to_a_rule_stays_when_the_rule_is_removed(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, all_nodes=True)
     cloud.env.config.override({"workers": 4}, node=2)
     cloud.env.overrides.unset("workers", all_nodes=True)
@@ -64,7 +64,7 @@ def test_environment_level_override_reports_that_no_node_gets_it(cloud: Cloud) -
 
 
 @sqlite_only
-def test_leaf_in_override_node_keeps_the_complete_block(cloud: Cloud) -> None:
+def test_raw_override_of_a_nested_key_in_override_node_copies_the_rest_of_the_block(cloud: Cloud) -> None:
     result = cloud.env.config.override({"nova.port": 2}, data_source="override/node", node=2)
     assert result.statuses[0].has_effect
     assert cloud.read_overrides(2, "override/node") == {"nova": {"db_password": "old", "port": 2}}
@@ -80,7 +80,7 @@ def test_setting_a_value_renders_the_rules_again(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_nested_value_starts_from_the_inherited_block(cloud: Cloud) -> None:
+def test_setting_a_nested_value_copies_the_rest_of_the_inherited_block(cloud: Cloud) -> None:
     config = cloud.env.config
     config.set("astute", "block", {"root": 1}, new_key=True)
     config.set("astute", "block.own", 2, level="nodes=2", new_key=True)
@@ -112,7 +112,7 @@ def test_dry_run_and_rejected_changes_write_nothing(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_raw_change_does_not_replace_lost_rules(cloud: Cloud) -> None:
+def test_raw_change_is_rejected_if_the_rules_document_is_missing(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1)
     cloud.put_overrides(None, "records", {})
     with pytest.raises(DamagedRulesError):
@@ -123,12 +123,12 @@ def test_raw_change_does_not_replace_lost_rules(cloud: Cloud) -> None:
 
 @sqlite_only
 def test_partial_write_is_recorded_and_can_be_undone(cloud: Cloud) -> None:
-    put = ConfigDBClient.put_overrides
+    put_overrides = ConfigDBClient.put_overrides
 
     def fail_for_node_2(client: ConfigDBClient, env: int, levels: Any, *args: Any, **kwargs: Any) -> None:
         if levels == (("nodes", "2"),):
             raise UnavailableError("down")
-        put(client, env, levels, *args, **kwargs)
+        put_overrides(client, env, levels, *args, **kwargs)
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(ConfigDBClient, "put_overrides", fail_for_node_2)

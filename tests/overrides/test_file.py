@@ -17,7 +17,7 @@ from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.common.masking import Masker
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.overrides.expiry import parse_expiry
-from configdb_sync.overrides.export import assign_variables, build_entry
+from configdb_sync.overrides.export import assign_secret_variables, build_entry
 from configdb_sync.overrides.file import (
     FileContent,
     InvalidFileError,
@@ -64,7 +64,7 @@ rules = st.builds(
 @given(rules)
 @example(build_rule(value="a\x85b"))
 @example(build_rule(value={"literal": {"env": "A"}}))
-def test_every_rule_survives_a_round_trip(rule: Rule) -> None:
+def test_every_rule_is_unchanged_after_export_and_parsing(rule: Rule) -> None:
     text = format_file(FileContent(version=2, name="a", overrides=(build_entry(Proposal(rule)),)))
     SCHEMA.validate(yaml.safe_load(text))
     (entry,) = parse_file(text).content.overrides
@@ -97,7 +97,7 @@ def test_the_shipped_schema_is_the_output_of_build_schema() -> None:
         (DOCUMENT | {"overrides": [{"key": "a", "all": True}]}, "value"),
     ],
 )
-def test_parser_and_schema_reject_mistakes(document: object, message: str) -> None:
+def test_parser_and_schema_both_reject_an_invalid_document(document: object, message: str) -> None:
     with pytest.raises(InvalidFileError, match=message) as excinfo:
         parse_file(json.dumps(document))
     assert "hunter2" not in str(excinfo.value)
@@ -123,8 +123,8 @@ def test_invalid_yaml_is_rejected(value: str, message: str) -> None:
     assert "hunter2" not in str(excinfo.value)
 
 
-def test_similar_keys_get_distinct_and_stable_variables() -> None:
+def test_similar_keys_get_distinct_and_stable_environment_variable_names() -> None:
     similar_rules = [build_rule(key=("db", "password")), build_rule(key=("db_password",))]
-    variables = assign_variables(similar_rules, Masker(b"key"))
+    variables = assign_secret_variables(similar_rules, Masker(b"key"))
     assert len(set(variables.values())) == 2
-    assert assign_variables(reversed(similar_rules), Masker(b"key")) == variables
+    assert assign_secret_variables(reversed(similar_rules), Masker(b"key")) == variables

@@ -60,21 +60,21 @@ RULES = st.sampled_from(list(VALUES)).flatmap(
 )
 
 
-def pick(items: Any, index: int) -> Any:
+def pick_item(items: Any, index: int) -> Any:
     """Return the item at ``index``, wrapping around so that any generated index is valid."""
     return list(items)[index % len(items)]
 
 
-def build_scope(scope: str | int, all_nodes: str = "all_nodes") -> dict[str, Any]:
+def build_scope_argument(scope: str | int, all_nodes_key: str = "all_nodes") -> dict[str, Any]:
     """Return the keyword argument, or the field of an overrides file, that selects a model rule's scope."""
-    return {all_nodes: True} if scope == "all" else {"node" if isinstance(scope, int) else "role": scope}
+    return {all_nodes_key: True} if scope == "all" else {"node" if isinstance(scope, int) else "role": scope}
 
 
 class OverridesMachine(RuleBasedStateMachine):
     """Applies each step to a real workspace and to the model.
 
-    With ``sync``, a step ends by syncing and comparing the two. ``kill`` is the number of writes and failpoints that a
-    command may pass before it is killed, or None to let it finish.
+    With ``sync``, a step ends by syncing and comparing the two. ``kill_after`` is the number of writes and failpoints
+    that a command may pass before it is killed, or None to let it finish.
     """
 
     def __init__(self, parent: Path) -> None:
@@ -90,9 +90,9 @@ class OverridesMachine(RuleBasedStateMachine):
         self.cloud = Cloud(self.directory / "nodes", CommandLine(self.directory / "state"), dict(DEFAULT_SETTINGS))
         self.model = Model()
         self.previous_rules: list[Rule] = []
-        self.synced_nodes: list[int] = []
+        self.synced_node_ids: list[int] = []
         self.node_ids, self.fresh_values = count(1), count(100)
-        self.was_state_ever_lost = self.are_records_in_doubt = self.has_fuel_written = False
+        self.was_state_ever_lost = self.may_records_be_outdated = self.has_fuel_written = False
 
     def teardown(self) -> None:
         self.cloud.close()
@@ -103,15 +103,15 @@ class OverridesMachine(RuleBasedStateMachine):
         self.create_node("primary-controller")
         self.create_node("compute")
         self.run_globals(0, ["nova", "workers"], sync=True)
-        for draft in rules:
-            self.set_rule(draft, kill=None, sync=False)
-        self.finish_step(sync=True)
+        for generated_rule in rules:
+            self.set_rule(generated_rule, kill_after=None, sync=False)
+        self.optionally_sync_and_check(sync=True)
 
     # Operators
 
-    @rule(draft=RULES, kill=KILLS, sync=st.booleans())
-    def set_rule(self, draft: Rule, kill: int | None, sync: bool) -> None:
-        new_rule = self.resolve(draft)
+    @rule(generated_rule=RULES, kill_after=KILLS, sync=st.booleans())
+    def set_rule(self, generated_rule: Rule, kill_after: int | None, sync: bool) -> None:
+        new_rule = self.resolve_scope_and_expiry(generated_rule)
         # Any new rule also replaces the temporary rule with the same scope and key.
         replaced_ids = {new_rule.id, (new_rule.scope, new_rule.key, True)}
         self.change_rules(
@@ -122,50 +122,63 @@ class OverridesMachine(RuleBasedStateMachine):
                 until=self.format_expiry(new_rule),
                 new_key=True,
                 new_node=True,
-                **build_scope(new_rule.scope),
+                **build_scope_argument(new_rule.scope),
             ),
             [*(old_rule for old_rule in self.model.rules if old_rule.id not in replaced_ids), new_rule],
-            kill,
+            kill_after,
         )
-        self.finish_step(sync)
+        self.optionally_sync_and_check(sync)
 
     @precondition(lambda self: self.model.rules)
-    @rule(index=INDEXES, draft=RULES, value_index=INDEXES, kill=KILLS, sync=st.booleans())
-    def set_same_key_again(self, index: int, draft: Rule, value_index: int, kill: int | None, sync: bool) -> None:
-        old_rule = pick(self.model.rules, index)
+    @rule(index=INDEXES, generated_rule=RULES, value_index=INDEXES, kill_after=KILLS, sync=st.booleans())
+    def set_same_key_again(
+        self, index: int, generated_rule: Rule, value_index: int, kill_after: int | None, sync: bool
+    ) -> None:
+        old_rule = pick_item(self.model.rules, index)
         scope = list(self.model.fuel).index(old_rule.scope) if old_rule.scope in self.model.fuel else old_rule.scope
         self.set_rule(
-            draft._replace(scope=scope, key=old_rule.key, value=pick(VALUES[old_rule.key], value_index)), kill, sync
+            generated_rule._replace(scope=scope, key=old_rule.key, value=pick_item(VALUES[old_rule.key], value_index)),
+            kill_after,
+            sync,
         )
 
     @precondition(lambda self: self.model.rules)
-    @rule(index=INDEXES, kill=KILLS, sync=st.booleans())
-    def unset_rule(self, index: int, kill: int | None, sync: bool) -> None:
-        scope, key, _ = pick(self.model.rules, index).id
+    @rule(index=INDEXES, kill_after=KILLS, sync=st.booleans())
+    def unset_rule(self, index: int, kill_after: int | None, sync: bool) -> None:
+        scope, key, _ = pick_item(self.model.rules, index).id
         remaining_rules = [old_rule for old_rule in self.model.rules if (old_rule.scope, old_rule.key) != (scope, key)]
-        self.change_rules(lambda: self.cloud.env.overrides.unset(key, **build_scope(scope)), remaining_rules, kill)
-        self.finish_step(sync)
+        self.change_rules(
+            lambda: self.cloud.env.overrides.unset(key, **build_scope_argument(scope)), remaining_rules, kill_after
+        )
+        self.optionally_sync_and_check(sync)
 
-    @rule(kill=KILLS, sync=st.booleans())
-    def undo(self, kill: int | None, sync: bool) -> None:
-        self.change_rules(self.cloud.env.history.undo, self.previous_rules, kill)
-        self.finish_step(sync)
+    @rule(kill_after=KILLS, sync=st.booleans())
+    def undo(self, kill_after: int | None, sync: bool) -> None:
+        self.change_rules(self.cloud.env.history.undo, self.previous_rules, kill_after)
+        self.optionally_sync_and_check(sync)
 
     @rule(
         name=st.sampled_from(["a", "b"]),
-        drafts=st.lists(RULES, max_size=2),
+        generated_rules=st.lists(RULES, max_size=2),
         taken_over=st.lists(INDEXES, max_size=2),
         prune=st.booleans(),
-        kill=KILLS,
+        kill_after=KILLS,
         sync=st.booleans(),
     )
     def apply_file(
-        self, *, name: str, drafts: list[Rule], taken_over: list[int], prune: bool, kill: int | None, sync: bool
+        self,
+        *,
+        name: str,
+        generated_rules: list[Rule],
+        taken_over: list[int],
+        prune: bool,
+        kill_after: int | None,
+        sync: bool,
     ) -> None:
         permanent_rules = [old_rule for old_rule in self.model.rules if old_rule.expiry is None]
         entries = [
-            *(pick(permanent_rules, index) for index in taken_over if permanent_rules),
-            *map(self.resolve, drafts),
+            *(pick_item(permanent_rules, index) for index in taken_over if permanent_rules),
+            *map(self.resolve_scope_and_expiry, generated_rules),
         ]
         declared_rules = {entry.id: entry._replace(manager=name) for entry in entries}
         path = self.directory / "overrides.yaml"
@@ -179,25 +192,25 @@ class OverridesMachine(RuleBasedStateMachine):
         self.change_rules(
             lambda: self.cloud.env.overrides.apply(path, prune=prune, force=True, new_key=True, new_node=True),
             [*other_rules, *declared_rules.values()],
-            kill,
+            kill_after,
         )
-        self.finish_step(sync)
+        self.optionally_sync_and_check(sync)
 
-    @rule(index=INDEXES, kill=KILLS, is_deployed_first=st.booleans())
-    def replace_node(self, index: int, kill: int | None, is_deployed_first: bool) -> None:
-        old_node = pick(self.model.fuel, index)
-        self.cloud.remove_node(old_node)
-        new_node = self.create_node(self.model.fuel.pop(old_node)["astute"]["role"])
-        self.finish_step(sync=is_deployed_first)
+    @rule(index=INDEXES, kill_after=KILLS, is_deployed_first=st.booleans())
+    def replace_node(self, index: int, kill_after: int | None, is_deployed_first: bool) -> None:
+        old_node_id = pick_item(self.model.fuel, index)
+        self.cloud.remove_node(old_node_id)
+        new_node_id = self.create_node(self.model.fuel.pop(old_node_id)["astute"]["role"])
+        self.optionally_sync_and_check(sync=is_deployed_first)
         moved_rules = [
-            old_rule._replace(scope=new_node) if old_rule.scope == old_node else old_rule
+            old_rule._replace(scope=new_node_id) if old_rule.scope == old_node_id else old_rule
             for old_rule in self.model.rules
         ]
         if moved_rules != self.model.rules:
             self.change_rules(
-                lambda: self.cloud.env.nodes.replace(old_node, new_node, new_node=True), moved_rules, kill
+                lambda: self.cloud.env.nodes.replace(old_node_id, new_node_id, new_node=True), moved_rules, kill_after
             )
-        self.finish_step(sync=True)
+        self.optionally_sync_and_check(sync=True)
 
     # Other tools
 
@@ -208,70 +221,70 @@ class OverridesMachine(RuleBasedStateMachine):
         sync=st.booleans(),
     )
     def put_raw_override(self, index: int | None, source: str, key: str, sync: bool) -> None:
-        node = None if index is None else pick(self.synced_nodes, index)
-        self.cloud.put_overrides(node, source, self.cloud.read_overrides(node, source) | {key: RAW_VALUES[key]})
-        self.model.raw[node, source, key] = RAW_VALUES[key]
-        self.finish_step(sync)
+        node_id = None if index is None else pick_item(self.synced_node_ids, index)
+        self.cloud.put_overrides(node_id, source, self.cloud.read_overrides(node_id, source) | {key: RAW_VALUES[key]})
+        self.model.raw[node_id, source, key] = RAW_VALUES[key]
+        self.optionally_sync_and_check(sync)
 
     @precondition(lambda self: self.model.raw)
     @rule(index=INDEXES, sync=st.booleans())
     def delete_raw_override(self, index: int, sync: bool) -> None:
-        node, source, key = pick(self.model.raw, index)
-        document = self.cloud.read_overrides(node, source)
-        assert document.pop(key) == self.model.raw.pop((node, source, key))
-        self.cloud.put_overrides(node, source, document)
-        self.finish_step(sync)
+        node_id, source, key = pick_item(self.model.raw, index)
+        document = self.cloud.read_overrides(node_id, source)
+        assert document.pop(key) == self.model.raw.pop((node_id, source, key))
+        self.cloud.put_overrides(node_id, source, document)
+        self.optionally_sync_and_check(sync)
 
     # Fuel
 
-    @rule(index=INDEXES, changed=st.sampled_from(["password", "optional", "all", "nothing"]), sync=st.booleans())
-    def rewrite_astute(self, index: int, changed: str, sync: bool) -> None:
-        node = pick(self.model.fuel, index)
-        astute = self.model.fuel[node]["astute"]
-        if changed == "all":
+    @rule(index=INDEXES, what_changes=st.sampled_from(["password", "optional", "all", "nothing"]), sync=st.booleans())
+    def rewrite_astute(self, index: int, what_changes: str, sync: bool) -> None:
+        node_id = pick_item(self.model.fuel, index)
+        astute = self.model.fuel[node_id]["astute"]
+        if what_changes == "all":
             astute |= self.generate_values()
-        elif changed == "optional" and changed in astute["nova"]:
-            del astute["nova"][changed]
-        elif changed != "nothing":
-            astute["nova"][changed] = next(self.fresh_values)
-        self.write_file(node, "astute", astute)
-        self.finish_step(sync)
+        elif what_changes == "optional" and what_changes in astute["nova"]:
+            del astute["nova"][what_changes]
+        elif what_changes != "nothing":
+            astute["nova"][what_changes] = next(self.fresh_values)
+        self.write_file(node_id, "astute", astute)
+        self.optionally_sync_and_check(sync)
 
     @rule(index=INDEXES, keys=st.lists(st.sampled_from(["nova", "workers"]), unique=True), sync=st.booleans())
     def run_globals(self, index: int, keys: list[str], sync: bool) -> None:
         values = self.generate_values()
         # The constant keys keep the file from losing so much that the safety check stops the sync.
         document = dict.fromkeys("abcd", 0) | {key: values[key] for key in keys}
-        self.write_file(pick(self.model.fuel, index), "globals", document)
-        self.finish_step(sync)
+        self.write_file(pick_item(self.model.fuel, index), "globals", document)
+        self.optionally_sync_and_check(sync)
 
     @precondition(lambda self: len(self.model.fuel) < MAX_NODES)
     @rule(role=st.sampled_from(["compute", "controller"]), sync=st.booleans())
     def add_node(self, role: str, sync: bool) -> None:
         self.create_node(role)
-        self.finish_step(sync)
+        self.optionally_sync_and_check(sync)
 
-    # Time and accidents
+    # Time and failures
 
     @rule(seconds=st.sampled_from([60, 120, -60]), is_idle=st.booleans(), sync=st.booleans())
     def move_clock(self, seconds: int, is_idle: bool, sync: bool) -> None:
-        self.finish_step(sync=is_idle)
+        self.optionally_sync_and_check(sync=is_idle)
         self.cloud.clock.advance(seconds)
-        self.finish_step(sync)
+        self.optionally_sync_and_check(sync)
 
-    @rule(draft=RULES, kill=st.integers(0, 14), sync=st.booleans())
-    def kill_sync(self, draft: Rule, kill: int, sync: bool) -> None:
+    @rule(generated_rule=RULES, kill_after=st.integers(0, 14), sync=st.booleans())
+    def kill_sync(self, generated_rule: Rule, kill_after: int, sync: bool) -> None:
         # A rule that was stored but not rendered gives the sync work in every phase.
-        self.set_rule(draft, kill=1, sync=False)
-        self.sync_until_killed(kill)
-        self.finish_step(sync)
+        self.set_rule(generated_rule, kill_after=1, sync=False)
+        self.sync_until_killed(kill_after)
+        self.optionally_sync_and_check(sync)
 
     @rule(sync=st.booleans())
-    def lose_state(self, sync: bool) -> None:
+    def delete_state_directory(self, sync: bool) -> None:
         self.cloud.close()
         shutil.rmtree(self.cloud.command_line.state, ignore_errors=True)
-        self.was_state_ever_lost = self.are_records_in_doubt = True
-        self.finish_step(sync)
+        self.was_state_ever_lost = self.may_records_be_outdated = True
+        self.optionally_sync_and_check(sync)
 
     # Helpers
 
@@ -281,20 +294,22 @@ class OverridesMachine(RuleBasedStateMachine):
         return {"workers": number, "nova": nova}
 
     def create_node(self, role: str) -> int:
-        node = next(self.node_ids)
-        self.cloud.add_node(node, role, **self.generate_values())
-        self.model.fuel[node] = {"astute": self.cloud.read(node)}
-        return node
+        node_id = next(self.node_ids)
+        self.cloud.add_node(node_id, role, **self.generate_values())
+        self.model.fuel[node_id] = {"astute": self.cloud.read(node_id)}
+        return node_id
 
-    def write_file(self, node: int, source: str, document: dict[str, Any]) -> None:
-        self.cloud.write(node, source, document)
-        self.model.fuel[node][source] = document
+    def write_file(self, node_id: int, source: str, document: dict[str, Any]) -> None:
+        self.cloud.write(node_id, source, document)
+        self.model.fuel[node_id][source] = document
         self.has_fuel_written = True
 
-    def resolve(self, draft: Rule) -> Rule:
+    def resolve_scope_and_expiry(self, generated_rule: Rule) -> Rule:
         """Turn a generated rule's node index into an ID, and its duration into a time."""
-        scope = pick(self.model.fuel, draft.scope) if isinstance(draft.scope, int) else draft.scope
-        return draft._replace(scope=scope, expiry=draft.expiry and self.cloud.clock.elapsed + draft.expiry)
+        scope, duration = generated_rule.scope, generated_rule.expiry
+        if isinstance(scope, int):
+            scope = pick_item(self.model.fuel, scope)
+        return generated_rule._replace(scope=scope, expiry=duration and self.cloud.clock.elapsed + duration)
 
     def format_expiry(self, new_rule: Rule) -> str | None:
         clock = self.cloud.clock
@@ -305,58 +320,60 @@ class OverridesMachine(RuleBasedStateMachine):
         )
 
     def build_entry(self, new_rule: Rule) -> dict[str, Any]:
-        target = {"remove": True} if new_rule.value == REMOVED else {"value": new_rule.value}
-        terms = {"key": new_rule.key, "data_source": new_rule.source, "until": self.format_expiry(new_rule)}
-        return terms | target | build_scope(new_rule.scope, all_nodes="all")
+        value_fields = {"remove": True} if new_rule.value == REMOVED else {"value": new_rule.value}
+        other_fields = {"key": new_rule.key, "data_source": new_rule.source, "until": self.format_expiry(new_rule)}
+        return other_fields | value_fields | build_scope_argument(new_rule.scope, all_nodes_key="all")
 
-    def change_rules(self, command: Callable[[], object], rules: list[Rule], kill: int | None) -> None:
+    def change_rules(self, command: Callable[[], object], rules: list[Rule], kill_after: int | None) -> None:
         """Run a command, and give the model the new ``rules`` unless the command is killed before its first write."""
-        run_until_killed(command, kill)
-        if kill != 0 and sorted(rules, key=repr) != sorted(self.model.rules, key=repr):
+        run_until_killed(command, kill_after)
+        if kill_after != 0 and sorted(rules, key=repr) != sorted(self.model.rules, key=repr):
             self.previous_rules, self.model.rules = self.model.rules, rules
 
-    def sync_until_killed(self, kill: int) -> list[str]:
-        """Run a sync that is killed after ``kill`` steps, and return the steps that it reached."""
-        steps = run_until_killed(self.cloud.env.sync, kill)
+    def sync_until_killed(self, kill_after: int) -> list[str]:
+        """Run a sync that is killed after ``kill_after`` steps, and return the steps that it reached."""
+        steps = run_until_killed(self.cloud.env.sync, kill_after)
         # The request may have been the one that copies the local records to ConfigDB.
-        self.are_records_in_doubt |= steps[kill:] == ["PUT"]
+        self.may_records_be_outdated |= steps[kill_after:] == ["PUT"]
         return steps
 
-    def finish_step(self, sync: bool) -> None:
+    def optionally_sync_and_check(self, sync: bool) -> None:
         """If ``sync`` is true, sync and check that the cloud matches the model."""
         if not sync:
             return
         report = self.cloud.env.sync()
-        if report.exit_code and self.are_records_in_doubt and self.has_fuel_written:
+        if report.exit_code and self.may_records_be_outdated and self.has_fuel_written:
             # Without reliable records, the sync asks who changed an overridden block rather than guess (U18).
             assert {type(problem) for node in report.nodes for problem in node.problems} == {AmbiguousError}
             report = self.cloud.env.sync(accept="node")
         assert report.exit_code == 0, str(report)
-        self.are_records_in_doubt = self.has_fuel_written = False
-        self.synced_nodes = list(self.model.fuel)
-        self.check_files()
-        self.check_listing()
+        self.may_records_be_outdated = self.has_fuel_written = False
+        self.synced_node_ids = list(self.model.fuel)
+        self.assert_files_match_model()
+        self.assert_listing_matches_model()
 
-    def check_files(self) -> None:
+    def assert_files_match_model(self) -> None:
         cloud = self.cloud
         with cloud.env.session.open_client() as client:
             definitions = client.get_definitions(client.list_environments()[0])
-            for node, fuel_files in self.model.fuel.items():
-                for source, expected in self.model.predict(node, cloud.clock.elapsed).items():
-                    address = cloud.environment_id, (("nodes", str(node)),), definitions[source].id
-                    assert cloud.read(node, source) == expected, (node, source)
-                    assert client.get_effective(*address) == expected, (node, source)
-                    assert client.get_values(*address) == fuel_files.get(source, {}), (node, source)
-                    assert cloud.path(node, source).exists() == bool(expected), (node, source)
+            for node_id, fuel_files in self.model.fuel.items():
+                for source, expected in self.model.predict_files(node_id, cloud.clock.elapsed).items():
+                    address = cloud.environment_id, (("nodes", str(node_id)),), definitions[source].id
+                    assert cloud.read(node_id, source) == expected, (node_id, source)
+                    assert client.get_effective(*address) == expected, (node_id, source)
+                    assert client.get_values(*address) == fuel_files.get(source, {}), (node_id, source)
+                    assert cloud.path(node_id, source).exists() == bool(expected), (node_id, source)
                     if expected == fuel_files.get(source) and not self.was_state_ever_lost:
-                        assert cloud.path(node, source).read_bytes() == cloud.read_original(node, source)
+                        assert cloud.path(node_id, source).read_bytes() == cloud.read_original(node_id, source)
 
-    def check_listing(self) -> None:
+    def assert_listing_matches_model(self) -> None:
         statuses = self.cloud.env.overrides.list()
         raw_count = sum(isinstance(status.override, RawOverride) for status in statuses)
         assert raw_count == len(self.model.raw)
         assert len(statuses) - raw_count == len(self.model.rules)
-        states = [state for status in statuses for node, state in status.nodes.items() if int(node) in self.model.fuel]
+        states = [
+            state for status in statuses for node_id, state in status.nodes.items() if int(node_id) in self.model.fuel
+        ]
         assert State.PENDING not in {state.state for state in states}
 
 
@@ -364,7 +381,7 @@ class OverridesMachine(RuleBasedStateMachine):
     ("examples", "derandomize"),
     [pytest.param(4, True, id="short"), pytest.param(100, False, id="long", marks=pytest.mark.long)],
 )
-def test_files_equal_the_model(tmp_path: Path, examples: int, derandomize: bool) -> None:
+def test_node_files_match_the_model_after_random_operations(tmp_path: Path, examples: int, derandomize: bool) -> None:
     options = settings(
         max_examples=examples,
         stateful_step_count=20,
@@ -383,24 +400,26 @@ def test_files_equal_the_model(tmp_path: Path, examples: int, derandomize: bool)
         *(pytest.param(name, marks=pytest.mark.long) for name in ("rewrite", "lose", "lose undo", "lose rewrite undo")),
     ],
 )
-def test_sync_killed_at_every_step(tmp_path: Path, follow_up: str, request: pytest.FixtureRequest) -> None:
+def test_next_sync_recovers_from_a_sync_killed_at_any_step(
+    tmp_path: Path, follow_up: str, request: pytest.FixtureRequest
+) -> None:
     """Random histories rarely hit one particular step, so try them all."""
     machine = OverridesMachine(tmp_path)
     request.addfinalizer(machine.teardown)
     machine.create_node("compute")
-    machine.finish_step(sync=True)
-    machine.set_rule(Rule("all", "nova.db.host", "a", "override/node"), kill=None, sync=True)
-    for kill in count():
-        machine.set_rule(Rule("all", "nova.port", -1 - kill), kill=1, sync=False)
+    machine.optionally_sync_and_check(sync=True)
+    machine.set_rule(Rule("all", "nova.db.host", "a", "override/node"), kill_after=None, sync=True)
+    for kill_after in count():
+        machine.set_rule(Rule("all", "nova.port", -1 - kill_after), kill_after=1, sync=False)
         machine.rewrite_astute(0, "password", sync=False)
-        steps = machine.sync_until_killed(kill)
+        steps = machine.sync_until_killed(kill_after)
         if "lose" in follow_up:
-            machine.lose_state(sync=False)
+            machine.delete_state_directory(sync=False)
         if "rewrite" in follow_up:
             machine.rewrite_astute(0, "all", sync=False)
         if "undo" in follow_up:
-            machine.undo(kill=None, sync=False)
-        machine.finish_step(sync=True)
-        if len(steps) <= kill:
+            machine.undo(kill_after=None, sync=False)
+        machine.optionally_sync_and_check(sync=True)
+        if len(steps) <= kill_after:
             break
     assert failpoints.RULES_NAMES - set(steps) == {"rules-written"}

@@ -18,7 +18,7 @@ from configdb_sync.overrides.rules import Rule
 from tests.overrides.interruptions import before_requests
 from tests.support.cloud import Cloud
 
-# All operations change the same block of the same node. See `prepare` for the starting point.
+# All operations change the same block of the same node. See `set_initial_rules` for the starting point.
 OPERATIONS: dict[str, Callable[[Cloud], Any]] = {
     "renew": lambda cloud: cloud.env.overrides.set("nova.port", 2, node=1, duration="1h"),
     "set": lambda cloud: cloud.env.overrides.set("nova.host", "changed", all_nodes=True),
@@ -37,7 +37,7 @@ def cloud(empty_cloud: Cloud) -> Cloud:
     return empty_cloud
 
 
-def prepare(cloud: Cloud) -> None:
+def set_initial_rules(cloud: Cloud) -> None:
     """Give the node a permanent rule, and one that has expired since the last sync."""
     cloud.env.overrides.set("nova.host", "initial", all_nodes=True)
     cloud.env.overrides.set("nova.port", 2, node=1, duration="1m")
@@ -45,18 +45,18 @@ def prepare(cloud: Cloud) -> None:
     cloud.clock.advance(60)
 
 
-def check_nothing_is_lost(cloud: Cloud, names: tuple[str, str]) -> None:
+def assert_both_operations_took_effect(cloud: Cloud, operation_names: tuple[str, str]) -> None:
     """Assert that both of the named ``OPERATIONS`` took effect in ConfigDB, on the node and in the list of rules."""
-    host = "changed" if "set" in names else "fuel" if "unset" in names else "initial"
-    expected = {"db_password": "old", "port": 2 if "renew" in names else 1, "host": host}
+    host = "changed" if "set" in operation_names else "fuel" if "unset" in operation_names else "initial"
+    expected = {"db_password": "old", "port": 2 if "renew" in operation_names else 1, "host": host}
     assert cloud.read_effective(1)["nova"] == expected
     cloud.sync()
     assert cloud.read(1)["nova"] == expected
     *other_rules, port_rule = [status.override for status in cloud.env.overrides.list()]
     assert isinstance(port_rule, Rule), "a rendered block became a raw override"
     assert port_rule.expires_at is not None
-    assert (port_rule.expires_at - cloud.clock.now()).total_seconds() == (3600 if "renew" in names else 0)
-    assert len(other_rules) == (0 if "unset" in names else 1)
+    assert (port_rule.expires_at - cloud.clock.now()).total_seconds() == (3600 if "renew" in operation_names else 0)
+    assert len(other_rules) == (0 if "unset" in operation_names else 1)
 
 
 def interleave(
@@ -80,29 +80,31 @@ def interleave(
 @pytest.mark.parametrize(
     ("server", "shared_resource"), [("sqlite", "state"), ("postgresql", "state"), ("tuning-box", "database")]
 )
-@pytest.mark.parametrize("names", [("renew", "set"), ("unset", "renew"), ("sync", "renew")], ids="-".join)
-def test_lock_or_lease_is_held_at_every_request(cloud: Cloud, names: tuple[str, str], shared_resource: str) -> None:
-    rival = cloud
+@pytest.mark.parametrize("operation_names", [("renew", "set"), ("unset", "renew"), ("sync", "renew")], ids="-".join)
+def test_lock_or_lease_is_held_at_every_request(
+    cloud: Cloud, operation_names: tuple[str, str], shared_resource: str
+) -> None:
+    other_master = cloud
     if shared_resource == "database":
-        rival = cloud.add_master()
-        rival.settings["database"] = cloud.env.session.database_url
-    paused_operation, other_operation = (OPERATIONS[name] for name in names)
+        other_master = cloud.add_master()
+        other_master.settings["database"] = cloud.env.session.database_url
+    paused_operation, other_operation = (OPERATIONS[name] for name in operation_names)
     requests = []
 
-    def try_other(request: HttpRequest) -> None:
+    def assert_other_operation_is_busy(request: HttpRequest) -> None:
         requests.append(request)
         with pytest.raises(BusyError):
-            other_operation(rival)
+            other_operation(other_master)
 
-    prepare(cloud)
-    with before_requests(try_other):
+    set_initial_rules(cloud)
+    with before_requests(assert_other_operation_is_busy):
         paused_operation(cloud)
     assert requests
-    other_operation(rival)
-    check_nothing_is_lost(cloud, names)
+    other_operation(other_master)
+    assert_both_operations_took_effect(cloud, operation_names)
 
 
-def list_races() -> Iterator[Any]:
+def iter_race_parameters() -> Iterator[Any]:
     """Yield every pair on every server.
 
     Each request costs two syncs, so the default suite has three races, the integration suite has the other pairs, and
@@ -110,28 +112,33 @@ def list_races() -> Iterator[Any]:
     """
     default_pairs = [("renew", "set"), ("unset", "sync"), ("sync", "renew")]
     quick_races = [
-        *(("sqlite" if names in default_pairs else "postgresql", names, "PUT") for names in PAIRS),
+        *(
+            ("sqlite" if operation_names in default_pairs else "postgresql", operation_names, "PUT")
+            for operation_names in PAIRS
+        ),
         ("postgresql", ("renew", "sync"), "GET"),
         ("postgresql", ("sync", "set"), "GET"),
     ]
     for race in product(("sqlite", "postgresql", "tuning-box"), PAIRS, ("GET", "PUT")):
-        server, names, method = race
+        server, operation_names, method = race
         # tuning-box cannot notice a change between a read and the write that follows it. Only the lease prevents that.
         if (server, method) != ("tuning-box", "PUT"):
             marks = () if race in quick_races else pytest.mark.long
-            yield pytest.param(*race, id="-".join([server, *names, method]), marks=marks)
+            yield pytest.param(*race, id="-".join([server, *operation_names, method]), marks=marks)
 
 
-@pytest.mark.parametrize(("server", "names", "method"), list(list_races()))
-def test_masters_that_share_only_configdb(cloud: Cloud, names: tuple[str, str], method: str) -> None:
-    rival = cloud.add_master()
-    paused_operation, other_operation = (OPERATIONS[name] for name in names)
+@pytest.mark.parametrize(("server", "operation_names", "method"), list(iter_race_parameters()))
+def test_concurrent_operations_of_masters_without_a_shared_lock_both_take_effect(
+    cloud: Cloud, operation_names: tuple[str, str], method: str
+) -> None:
+    other_master = cloud.add_master()
+    paused_operation, other_operation = (OPERATIONS[name] for name in operation_names)
     for position in count():
-        prepare(cloud)
-        if not interleave(partial(paused_operation, cloud), partial(other_operation, rival), position, method):
+        set_initial_rules(cloud)
+        if not interleave(partial(paused_operation, cloud), partial(other_operation, other_master), position, method):
             break
         try:
-            check_nothing_is_lost(cloud, names)
+            assert_both_operations_took_effect(cloud, operation_names)
         except AssertionError as error:
             error.add_note(f"interrupted before request {position}")
             raise
@@ -139,17 +146,17 @@ def test_masters_that_share_only_configdb(cloud: Cloud, names: tuple[str, str], 
 
 
 @pytest.mark.parametrize("server", ["tuning-box"])
-def test_overwritten_rules_are_noticed_by_reading_back(cloud: Cloud) -> None:
-    prepare(cloud)
-    rival, outdated_rules = cloud.add_master(), cloud.read_overrides(None, "records")
+def test_rule_overwritten_by_another_master_is_detected_and_written_again(cloud: Cloud) -> None:
+    set_initial_rules(cloud)
+    other_master, outdated_rules = cloud.add_master(), cloud.read_overrides(None, "records")
     methods: list[str] = []
 
     def overwrite_after_first_write(request: HttpRequest) -> None:
         if methods[-1:] == ["PUT"] and methods.count("PUT") == 1:
-            rival.put_overrides(None, "records", outdated_rules)
-            OPERATIONS["set"](rival)
+            other_master.put_overrides(None, "records", outdated_rules)
+            OPERATIONS["set"](other_master)
         methods.append(request.method)
 
     with before_requests(overwrite_after_first_write):
         OPERATIONS["renew"](cloud)
-    check_nothing_is_lost(cloud, ("renew", "set"))
+    assert_both_operations_took_effect(cloud, ("renew", "set"))

@@ -31,7 +31,7 @@ AUTOMATIC_PLACEMENT = {
 IN_OVERRIDE_NODE = {"syslog.syslog_port": "1514", "nova.state_path": "/changed", "use_syslog": False}
 
 
-def look_up_everything(nodes: list[RealNode], directory: Path) -> list[dict[str, Any]]:
+def look_up_all_keys_with_hiera(nodes: list[RealNode], directory: Path) -> list[dict[str, Any]]:
     """Return Hiera's results for each node, by kind of lookup and top-level key."""
     cases = []
     for node in nodes:
@@ -48,7 +48,7 @@ def look_up_everything(nodes: list[RealNode], directory: Path) -> list[dict[str,
     ]
 
 
-def predict(results: dict[str, Any], rules: dict[str, Any]) -> dict[str, Any]:
+def predict_lookup_results(results: dict[str, Any], rules: dict[str, Any]) -> dict[str, Any]:
     """Return a node's lookup results with exactly the keys of the rules changed."""
     expected = copy.deepcopy(results)
     del expected["priority"]["added"]
@@ -83,14 +83,14 @@ def test_lookups_change_only_in_the_overridden_keys(empty_cloud: Cloud, release:
     for node in nodes:
         # A sync creates missing directories and leaves them in place.
         (node.datadir / "override/node").mkdir(parents=True)
-    original_files, original_results = snapshot_contents(cloud.root), look_up_everything(nodes, tmp_path)
+    original_files, original_results = snapshot_contents(cloud.root), look_up_all_keys_with_hiera(nodes, tmp_path)
     cloud.sync()
 
     cloud.env.overrides.set_many(AUTOMATIC_PLACEMENT, all_nodes=True, new_key=True, change_type=True)
     cloud.env.overrides.set_many(IN_OVERRIDE_NODE, all_nodes=True, data_source="override/node")
     cloud.sync()
-    for before, after in zip(original_results, look_up_everything(nodes, tmp_path), strict=True):
-        for kind, expected in predict(before, rules).items():
+    for before, after in zip(original_results, look_up_all_keys_with_hiera(nodes, tmp_path), strict=True):
+        for kind, expected in predict_lookup_results(before, rules).items():
             assert after[kind] == expected, kind
     assert {str(state) for status in cloud.env.overrides.list() for state in status.nodes.values()} == {"synced"}
 

@@ -13,7 +13,7 @@ from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import render
 from configdb_sync.overrides.rules import Rule
-from configdb_sync.overrides.states import State, compute_state, digest_files
+from configdb_sync.overrides.states import State, compute_state, digest_overridden_keys
 from tests.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NODE_1, NOW, build_data, build_rule
 
 NOVA = {"port": 1, "hosts": ["a"]}
@@ -26,7 +26,7 @@ def list_states(data: NodeData, *rules: Rule) -> list[str]:
     return [compute_state(rendering, rule).state for rule in rules]
 
 
-def test_each_rule_beats_the_ones_before_it_whatever_the_order_of_creation() -> None:
+def test_rule_with_the_highest_precedence_wins_regardless_of_input_order() -> None:
     rules_by_precedence = [
         build_rule("nova", NOVA | {"port": 2}, expires_at=LATER),
         build_rule("nova.port", 3),
@@ -74,16 +74,16 @@ def test_a_rule_that_cannot_apply_does_not_stop_the_others() -> None:
     assert render(DATA, rules, NOW).overrides == {"astute": {"nova": NOVA | {"port": 2}}}
 
 
-@pytest.mark.parametrize("current", [1, 2, 3])
-def test_a_conflict_leaves_the_key_unchanged_while_its_neighbors_follow_fuel(current: int) -> None:
-    data = replace(DATA, rendered={"astute": {"nova": {"port": current, "hosts": ["stale"]}}})
+@pytest.mark.parametrize("current_port", [1, 2, 3])
+def test_conflict_leaves_the_key_unchanged_while_other_keys_get_fuels_values(current_port: int) -> None:
+    data = replace(DATA, rendered={"astute": {"nova": {"port": current_port, "hosts": ["stale"]}}})
     rules = build_rule("nova.port", 2, CONTROLLER), build_rule("nova.port", 3, CINDER)
-    assert render(data, rules, NOW).effective["astute"]["nova"] == NOVA | {"port": current}
+    assert render(data, rules, NOW).effective["astute"]["nova"] == NOVA | {"port": current_port}
     assert list_states(data, *rules) == ["blocked", "blocked"]
 
 
 @pytest.mark.parametrize(
-    ("others", "is_conflict"),
+    ("other_rules", "is_conflict"),
     [
         ([build_rule("nova.port", 2, CINDER)], False),
         ([build_rule("nova.port", 2.0, CINDER)], True),
@@ -93,8 +93,8 @@ def test_a_conflict_leaves_the_key_unchanged_while_its_neighbors_follow_fuel(cur
         ([build_rule("nova.port", 3, CINDER), build_rule("nova.port", 4, NODE_1)], False),
     ],
 )
-def test_roles_conflict_only_if_they_disagree(others: list[Rule], is_conflict: bool) -> None:
-    assert bool(render(DATA, [build_rule("nova.port", 2, CONTROLLER), *others], NOW).blocked) is is_conflict
+def test_role_rules_conflict_only_if_their_values_differ(other_rules: list[Rule], is_conflict: bool) -> None:
+    assert bool(render(DATA, [build_rule("nova.port", 2, CONTROLLER), *other_rules], NOW).blocked) is is_conflict
 
 
 @pytest.mark.parametrize(
@@ -111,11 +111,11 @@ def test_rule_with_a_data_source_reports_what_shadows_it(rule: Rule, cause: str 
     assert compute_state(render(DATA_IN_TWO_SOURCES, [rule], NOW), rule).cause == cause
 
 
-def test_rules_on_one_block_are_synced_separately() -> None:
-    port, hosts = build_rule("nova.port", 2), build_rule("nova.hosts", [])
-    rendering = render(DATA, [port], NOW)
-    synced_data = replace(DATA, ledger=Ledger(synced=digest_files(rendering, rendering.effective)))
-    assert list_states(synced_data, port, hosts) == ["synced", "pending"]
+def test_rules_on_the_same_block_have_separate_sync_states() -> None:
+    port_rule, hosts_rule = build_rule("nova.port", 2), build_rule("nova.hosts", [])
+    rendering = render(DATA, [port_rule], NOW)
+    synced_data = replace(DATA, ledger=Ledger(synced=digest_overridden_keys(rendering, rendering.effective)))
+    assert list_states(synced_data, port_rule, hosts_rule) == ["synced", "pending"]
     assert list_states(synced_data, build_rule("nova.port", 1)) == ["pending"]
     assert list_states(DATA, build_rule("nova.port", 1)) == ["synced"]
 
@@ -129,7 +129,7 @@ def test_a_raw_override_in_any_data_source_blocks_the_rules_on_its_key() -> None
     assert compute_state(rendering, raw).cause == "globals"
 
 
-def test_an_environment_override_that_the_node_hides_blocks_nothing() -> None:
+def test_environment_override_hidden_by_a_node_value_does_not_block_rules() -> None:
     environment_overrides, node_values = {"a": 1, "b": 1}, {"a": 2}
     values_and_overrides_by_level: Any = [({}, environment_overrides), (node_values, {})]
     data = NodeData.from_documents(NODE, ["astute"], {"astute": values_and_overrides_by_level}, Ledger())

@@ -16,7 +16,7 @@ sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 
 @pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
-def test_damaged_rules_never_count_as_no_rules(cloud: Cloud) -> None:
+def test_damaged_rules_document_raises_an_error_and_leaves_overrides_in_place(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1)
     cloud.sync()
     cloud.sync()
@@ -39,7 +39,7 @@ def test_damaged_rules_never_count_as_no_rules(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_without_a_ledger_blocks_stay_and_their_rules_are_blocked(cloud: Cloud) -> None:
+def test_damaged_ledger_keeps_rendered_blocks_and_blocks_their_rules(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1)
     cloud.put_overrides(1, "records", {"version": 1, "rendered": "damaged"})
     assert [warning.kind.value for warning in cloud.sync().nodes[0].plan.warnings] == ["blocked"]
@@ -59,7 +59,7 @@ def test_an_unreadable_file_keeps_its_rendered_blocks(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_a_dump_carries_the_rules(cloud: Cloud, tmp_path: Path) -> None:
+def test_dump_and_load_preserve_the_rules(cloud: Cloud, tmp_path: Path) -> None:
     cloud.env.overrides.set("nova.port", 2, role="compute")
     cloud.sync()
     assert cloud.cli("admin", "dump", "--env", 5, tmp_path / "dump").code == 0
@@ -107,7 +107,9 @@ def test_repeating_a_rule_writes_nothing(cloud: Cloud) -> None:
 
 @sqlite_only
 @pytest.mark.parametrize("has_rules", [False, True])
-def test_loading_an_older_dump_leaves_nothing_of_later_rules(cloud: Cloud, tmp_path: Path, has_rules: bool) -> None:
+def test_loading_an_older_dump_removes_the_rules_that_were_set_after_it(
+    cloud: Cloud, tmp_path: Path, has_rules: bool
+) -> None:
     if has_rules:
         cloud.env.overrides.set("workers", 4, all_nodes=True)
         cloud.sync()

@@ -38,7 +38,7 @@ def list_overrides(cloud: Cloud) -> list[tuple[str, str]]:
     return sorted((status.to_record().kind, ".".join(status.key)) for status in cloud.env.overrides.list())
 
 
-def share_environment(cloud: Cloud) -> None:
+def set_rules_and_move_globals_to_other_tenant(cloud: Cloud) -> None:
     """Set rules in astute, in globals and in both, then move globals to the tenant ``other``."""
     cloud.write(2, "globals", {"banner": "plain", "workers": 2})
     cloud.sync()
@@ -51,7 +51,7 @@ def share_environment(cloud: Cloud) -> None:
     cloud.sync()
 
 
-def purge(cloud: Cloud, tenant: str) -> None:
+def delete_and_purge_tenant(cloud: Cloud, tenant: str) -> None:
     with closing(cloud.env.session.open_registry()) as registry:
         registry.mark_deleted(CHANGE_INFO, tenant, 0)
     result = cloud.cli("tenant", "purge", "--clock-is-right")
@@ -134,7 +134,7 @@ def test_damaged_or_missing_rules_give_a_clear_error(cloud: Cloud, api: Api) -> 
 
 @sqlite_only
 def test_tenant_sees_only_the_overrides_of_its_data_sources(cloud: Cloud, api: Api) -> None:
-    share_environment(cloud)
+    set_rules_and_move_globals_to_other_tenant(cloud)
     cloud.put_overrides(2, "astute", cloud.read_overrides(2) | {"workers": 9})
     response = api.get(f"/v1.0/other{OVERRIDES}")
     states = {item["key"][0]: item["states"][0]["state"] for item in response.json["overrides"]}
@@ -144,8 +144,8 @@ def test_tenant_sees_only_the_overrides_of_its_data_sources(cloud: Cloud, api: A
 
 
 @sqlite_only
-def test_rules_are_frozen_while_their_tenant_is_marked_for_deletion(cloud: Cloud) -> None:
-    share_environment(cloud)
+def test_rules_cannot_be_changed_while_their_tenant_is_marked_for_deletion(cloud: Cloud) -> None:
+    set_rules_and_move_globals_to_other_tenant(cloud)
     before = list_overrides(cloud)
     with closing(cloud.env.session.open_registry()) as registry:
         registry.mark_deleted(CHANGE_INFO, "other", 10**18)
@@ -162,8 +162,8 @@ def test_rules_are_frozen_while_their_tenant_is_marked_for_deletion(cloud: Cloud
 
 @pytest.mark.parametrize("server", ["sqlite", "postgresql"])  # tuning-box 0.1.0 cannot move a data source.
 def test_purge_erases_the_rules_of_the_purged_sources(cloud: Cloud) -> None:
-    share_environment(cloud)
-    purge(cloud, "other")
+    set_rules_and_move_globals_to_other_tenant(cloud)
+    delete_and_purge_tenant(cloud, "other")
     assert "CANARY" not in read_rule_versions(cloud) + str(cloud.env.plan())
     cloud.sync()
     assert list_overrides(cloud) == [("rule", "nova.port"), ("rule", "workers")]
@@ -174,7 +174,7 @@ def test_purge_of_the_last_source_erases_all_rules(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova.db_password", "CANARY", all_nodes=True)
     cloud.env.overrides.set("workers", 4, node=9, new_node=True)
     cloud.sync()
-    purge(cloud, "admin")
+    delete_and_purge_tenant(cloud, "admin")
     assert "CANARY" not in read_rule_versions(cloud)
     cloud.sync()
     assert list_overrides(cloud) == []

@@ -46,17 +46,17 @@ def test_undo_of_a_raw_change_reverses_only_its_keys(cloud: Cloud) -> None:
 def test_adoption_can_be_undone_and_redone(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"workers": 4})
     cloud.put_overrides(None, "astute", {"extra": 1})
-    raw = [status.override for status in cloud.env.overrides.list()]
+    raw_overrides = [status.override for status in cloud.env.overrides.list()]
     cloud.env.overrides.adopt()
     rules = [status.override for status in cloud.env.overrides.list()]
-    assert rules != raw
-    for expected in (raw, rules):
+    assert rules != raw_overrides
+    for expected in (raw_overrides, rules):
         cloud.env.history.undo()
         assert [status.override for status in cloud.env.overrides.list()] == expected
         assert cloud.read_effective(2)["workers"] == 4
 
 
-def test_restoring_a_version_does_not_resurrect_a_rendered_block(cloud: Cloud) -> None:
+def test_restoring_a_version_does_not_restore_blocks_rendered_from_rules(cloud: Cloud) -> None:
     cloud.add_master().env.overrides.set("workers", 4, node=2, reason="why")
     cloud.env.config.override({"extra": 1}, data_source="astute", node=2, new_key=True)
     cloud.env.overrides.unset("workers", node=2, reason="why")
@@ -76,7 +76,7 @@ def test_change_shows_its_reason_once(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_undo_names_the_later_change_of_a_rule(cloud: Cloud) -> None:
+def test_undo_conflict_names_the_later_change_of_the_same_rule(cloud: Cloud) -> None:
     for key, value in (("workers", 4), ("workers", 5), ("nova.port", 2)):
         cloud.env.overrides.set(key, value, all_nodes=True)
     cloud.command_line.pop_writes()
@@ -90,7 +90,7 @@ def test_undo_names_the_later_change_of_a_rule(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_undo_keeps_what_another_tool_wrote_since(cloud: Cloud) -> None:
+def test_undo_is_rejected_if_another_tool_changed_the_key_since(cloud: Cloud) -> None:
     cloud.env.config.override({"workers": 4}, node=[1, 2])
     cloud.put_overrides(2, "astute", {"workers": 5})
     cloud.command_line.pop_writes()
@@ -102,7 +102,7 @@ def test_undo_keeps_what_another_tool_wrote_since(cloud: Cloud) -> None:
 
 
 @pytest.mark.parametrize("server", ["tuning-box"])
-def test_undo_fails_without_the_earlier_value(cloud: Cloud) -> None:
+def test_undo_fails_if_the_earlier_value_is_no_longer_stored(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"workers": 3})
     cloud.env.config.override({"workers": 4}, node=2)
     with pytest.raises(NoSuchEntryError, match="no longer kept"):
@@ -136,7 +136,7 @@ def test_log_has_one_entry_per_command(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_runs_need_neither_configdb_nor_an_environment(cloud: Cloud) -> None:
+def test_runs_can_be_listed_and_shown_without_configdb_or_an_environment(cloud: Cloud) -> None:
     options = ("--configdb", "http://127.0.0.1:9", "-f", "json")
     listing = cloud.command_line("history", "list", *options)
     (run,) = listing.json["entries"]

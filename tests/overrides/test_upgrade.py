@@ -30,7 +30,7 @@ from configdb_sync.common.jsonvalues import (
 from configdb_sync.common.names import RECORDS_DATA_SOURCE
 from configdb_sync.configdb import changes
 from configdb_sync.store.schema import OVERRIDE_NOTES
-from tests.overrides.test_adoption import crash_at, list_raw, list_rules
+from tests.overrides.test_adoption import crash_at, list_raw_override_keys, list_rules
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine, snapshot_contents
 
@@ -61,33 +61,33 @@ def read_records(cloud: Cloud) -> dict[str, Any]:
         return client.get_values(5, (), changes.resolve_address(client, 5, (), RECORDS_DATA_SOURCE).definition)
 
 
-def test_overrides_stay_as_raw_overrides(old_cloud: Cloud) -> None:
+def test_overrides_of_the_earlier_version_stay_in_effect_as_raw_overrides(old_cloud: Cloud) -> None:
     files = snapshot_contents(old_cloud.root)
     old_cloud.sync()
     assert snapshot_contents(old_cloud.root) == files
-    assert sorted(list_raw(old_cloud)) == ["nova", "rabbit", "rabbit", "verbose", "workers"]
+    assert sorted(list_raw_override_keys(old_cloud)) == ["nova", "rabbit", "rabbit", "verbose", "workers"]
     assert not list_rules(old_cloud)
 
 
 def test_commands_warn_until_adoption(old_cloud: Cloud) -> None:
-    def check_commands_for_warning() -> list[bool]:
+    def list_whether_each_command_warns() -> list[bool]:
         results = [old_cloud.cli(*command.split()) for command in ("plan", "sync", "sync -f json", "override list")]
         return ["earlier version" in result.out + result.err for result in results]
 
-    assert all(check_commands_for_warning())
+    assert all(list_whether_each_command_warns())
     assert old_cloud.cli("override", "adopt", "--yes").code == 0
-    assert not any(check_commands_for_warning())
+    assert not any(list_whether_each_command_warns())
     assert not read_records(old_cloud).keys() & {"notes", "orders"}
 
 
 @pytest.mark.parametrize("sync_first", [False, True])
-def test_adoption_keeps_the_intent_and_drops_stale_copies(old_cloud: Cloud, sync_first: bool) -> None:
+def test_adoption_creates_rules_only_for_the_keys_that_the_user_overrode(old_cloud: Cloud, sync_first: bool) -> None:
     if sync_first:
         old_cloud.sync()
     change = old_cloud.env.overrides.adopt().rules.change
     assert change is not None
     assert list_rules(old_cloud) == RULES
-    assert list_raw(old_cloud) == []
+    assert list_raw_override_keys(old_cloud) == []
     rules = {rule.key[0]: rule for rule in change.added}
     assert (rules["nova"].author, rules["nova"].reason) == ("olga", "ticket 4711")
     assert rules["verbose"].expires_at == datetime(2030, 1, 1, tzinfo=UTC)
@@ -103,7 +103,7 @@ def test_adoption_keeps_the_intent_and_drops_stale_copies(old_cloud: Cloud, sync
     assert old_cloud.read(2)["verbose"] is False
 
 
-def test_adoption_in_parts_gives_the_same_rules(old_cloud: Cloud) -> None:
+def test_adopting_in_several_steps_gives_the_same_rules(old_cloud: Cloud) -> None:
     assert [address.key for address in old_cloud.env.overrides.adopt(node=1).skipped] == ["rabbit"]
     old_cloud.env.overrides.adopt("workers")
     assert [note["key"] for note in read_records(old_cloud)["notes"]] == [["verbose"]]
@@ -118,7 +118,7 @@ def test_interrupted_adoption_can_be_repeated(old_cloud: Cloud, step: str) -> No
     old_cloud.sync()
     old_cloud.env.overrides.adopt()
     assert list_rules(old_cloud) == RULES
-    assert list_raw(old_cloud) == []
+    assert list_raw_override_keys(old_cloud) == []
     assert old_cloud.env.overrides.check_upgrade() == ()
 
 
@@ -130,13 +130,13 @@ def test_note_does_not_apply_to_a_value_that_was_changed_since(old_cloud: Cloud)
 
 def test_undone_adoption_can_be_repeated_without_the_notes(old_cloud: Cloud) -> None:
     documents = [old_cloud.read_overrides(node_id) for node_id in (1, 2)]
-    first = old_cloud.env.overrides.adopt().rules.change
-    assert first is not None
-    assert old_cloud.cli("history", "undo", first.revision).code == 0
+    first_change = old_cloud.env.overrides.adopt().rules.change
+    assert first_change is not None
+    assert old_cloud.cli("history", "undo", first_change.revision).code == 0
     assert [old_cloud.read_overrides(node_id) for node_id in (1, 2)] == documents
-    second = old_cloud.env.overrides.adopt().rules.change
-    assert second is not None
-    assert second.added == first.added
+    second_change = old_cloud.env.overrides.adopt().rules.change
+    assert second_change is not None
+    assert second_change.added == first_change.added
 
 
 @pytest.mark.parametrize("server", ["tuning-box"])

@@ -52,17 +52,17 @@ def test_value_takes_the_type_of_the_values_it_replaces(text: str, replaced_valu
 
 
 @pytest.mark.parametrize(("value", "replaced_values"), [("many", [2]), (1, [True]), ("a", [["a"]]), (True, ["a", 1])])
-def test_no_conversion_is_guessed(value: Any, replaced_values: list[Any]) -> None:
+def test_value_without_an_unambiguous_conversion_is_rejected(value: Any, replaced_values: list[Any]) -> None:
     with pytest.raises(TypeMismatchError):
         convert_value(("key",), value, replaced_values)
 
 
 @pytest.mark.parametrize("text", ["2027-02-28", "2027-03-01T00:00", "2027-03-01T01:00+01:00"])
-def test_expiry_is_in_utc_and_a_date_includes_its_day(text: str) -> None:
+def test_expiry_is_in_utc_and_a_date_means_the_end_of_that_day(text: str) -> None:
     assert parse_expiry(text) == datetime(2027, 3, 1, tzinfo=UTC)
 
 
-def test_conflict_that_an_expiry_would_uncover_is_rejected() -> None:
+def test_rule_that_would_conflict_after_another_rule_expires_is_rejected() -> None:
     new_rule = build_rule("a", 2, CINDER)
     rules = [build_rule("a", 1, CONTROLLER), build_rule("a", 2, CONTROLLER, expires_at=LATER), new_rule]
     with pytest.raises(RuleConflictError):
@@ -70,7 +70,7 @@ def test_conflict_that_an_expiry_would_uncover_is_rejected() -> None:
 
 
 @pytest.mark.parametrize("server", ["sqlite"])
-def test_bad_input_changes_nothing(cloud: Cloud) -> None:
+def test_invalid_rule_is_rejected_and_nothing_is_written(cloud: Cloud) -> None:
     cases: list[tuple[str, Any, dict[str, Any], type[SettingsError], str]] = [
         ("nova.prot", 2, {}, UnknownKeyError, "nova.port"),
         ("nova.port", "CANARY", {}, TypeMismatchError, "number"),
@@ -90,8 +90,8 @@ def test_bad_input_changes_nothing(cloud: Cloud) -> None:
         ("nova.port", 2, {"until": "2027-01-01", "duration": timedelta(1)}, SettingsError, "both"),
     ]
     cloud.command_line.pop_writes()
-    for key, value, options, error_type, word in cases:
-        with pytest.raises(error_type, match=word) as excinfo:
+    for key, value, options, error_type, message in cases:
+        with pytest.raises(error_type, match=message) as excinfo:
             cloud.env.overrides.set_many([("workers", 4), (key, value)], **({"node": 1} | options))
         assert "CANARY" not in str(excinfo.value)
     assert cloud.command_line.pop_writes() == []

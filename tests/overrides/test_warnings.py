@@ -28,7 +28,9 @@ def run_globals(cloud: Cloud) -> None:
 
 
 @pytest.mark.parametrize("is_first_deployment", [False, True])
-def test_a_value_that_globals_copied_is_reported_until_it_runs_again(cloud: Cloud, is_first_deployment: bool) -> None:
+def test_override_copied_into_globals_is_reported_until_the_globals_task_runs_again(
+    cloud: Cloud, is_first_deployment: bool
+) -> None:
     cloud.rewrite(1, quantum_settings={"mtu": 1500, "vlan": 9000})
     if not is_first_deployment:
         run_globals(cloud)
@@ -50,7 +52,7 @@ def test_a_value_that_globals_copied_is_reported_until_it_runs_again(cloud: Clou
     assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == set()
 
 
-def test_a_raw_block_that_holds_back_a_change_is_reported_until_it_is_fixed(cloud: Cloud) -> None:
+def test_raw_override_that_hides_a_change_by_fuel_is_reported_until_it_is_updated(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"nova": {"db_password": "old", "port": 2}})
     assert sync_and_get_warned_keys(cloud, WarningKind.HELD_BACK) == set()
     cloud.rewrite(1, nova={"db_password": "new", "port": 1, "added": True})
@@ -71,7 +73,7 @@ def test_sync_reports_an_expired_value_once(cloud: Cloud) -> None:
     assert sync_and_get_warned_keys(cloud, WarningKind.EXPIRED) == set()
 
 
-def test_only_node_specific_overrides_of_a_removed_node_are_orphans(cloud: Cloud) -> None:
+def test_only_node_specific_overrides_of_a_removed_node_are_reported_as_orphaned(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"extra": 1})
     cloud.env.overrides.set("workers", 4, all_nodes=True)
     cloud.env.overrides.set("nova.port", 2, node=2)
@@ -81,7 +83,7 @@ def test_only_node_specific_overrides_of_a_removed_node_are_orphans(cloud: Cloud
     assert "workers" not in str(warnings)
 
 
-def test_plan_list_and_page_agree_on_the_rules_without_effect(cloud: Cloud) -> None:
+def test_plan_list_and_status_page_report_the_same_ineffective_rules(cloud: Cloud) -> None:
     """U25: a rule in a shadowed data source is ineffective, but one with an exception for a single node is not."""
     cloud.rewrite(1, "globals", nova={"port": 1})
     cloud.sync()
@@ -97,7 +99,7 @@ def test_plan_list_and_page_agree_on_the_rules_without_effect(cloud: Cloud) -> N
     assert [item.key for item in page_items if item.ineffective] == [("nova", "port")]
 
 
-def test_an_input_of_globals_is_reported_when_it_is_a_new_key(cloud: Cloud) -> None:
+def test_new_key_that_the_globals_task_reads_gives_a_warning(cloud: Cloud) -> None:
     cloud.write(1, "globals", {"workers_max": 2})
     cloud.sync()
     result = cloud.env.overrides.set("workers_ratio", 8, node=1, new_key=True)
@@ -109,7 +111,7 @@ def test_an_input_of_globals_is_reported_when_it_is_a_new_key(cloud: Cloud) -> N
     assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == {"workers_max"}
 
 
-def test_unset_reports_the_conflict_that_it_uncovers(cloud: Cloud) -> None:
+def test_unset_warns_about_a_conflict_that_the_removed_rule_had_resolved(cloud: Cloud) -> None:
     cloud.add_node(3, "compute", "cinder")
     cloud.sync()
     overrides = cloud.env.overrides
@@ -120,7 +122,7 @@ def test_unset_reports_the_conflict_that_it_uncovers(cloud: Cloud) -> None:
     assert [(warning.kind, node_ids) for warning, node_ids in warnings.items()] == [(WarningKind.BLOCKED, ["3"])] * 2
 
 
-def test_a_stage_counts_the_warnings_that_it_omits(cloud: Cloud) -> None:
+def test_stage_sync_prints_the_number_of_warnings_that_it_omits(cloud: Cloud) -> None:
     cloud.env.overrides.set_many({f"key{index}": 1 for index in range(12)}, node=1, new_key=True, duration="1m")
     cloud.sync()
     cloud.clock.advance(60)

@@ -13,8 +13,8 @@ sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 WITHOUT_EFFECT = "override-without-effect"
 
 
-def watch(cloud: Cloud, *arguments: str) -> Any:
-    """Run ``watch`` at the cloud's time, by default on its directory, and return the environment's JSON report."""
+def run_watch(cloud: Cloud, *arguments: str) -> Any:
+    """Run ``run_watch`` at the cloud's time, by default on its directory, and return the environment's JSON report."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(SystemClock, "now", lambda _: cloud.clock.now())
         return cloud.cli("watch", "-f", "json", *(arguments or ("--from", cloud.root))).json["environments"][0]
@@ -22,23 +22,23 @@ def watch(cloud: Cloud, *arguments: str) -> Any:
 
 def list_findings(cloud: Cloud, *arguments: str) -> list[tuple[str, str, str]]:
     """Return the kind, the node or level, and the key of each finding that is about a key."""
-    findings = watch(cloud, *arguments)["findings"]
+    findings = run_watch(cloud, *arguments)["findings"]
     return [(item["kind"], item["node"] or item["level"], item["key"]) for item in findings if item["key"]]
 
 
-def test_counts_rules_and_raw_overrides_but_not_rendered_blocks(cloud: Cloud) -> None:
+def test_watch_counts_rules_and_raw_overrides_but_not_rendered_blocks(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"extra": 1})
     cloud.env.overrides.set("workers", 4, all_nodes=True, duration="1h")
     cloud.sync()
-    result = watch(cloud)
+    result = run_watch(cloud)
     assert (result["overrides"], result["expiring"], result["findings"]) == (2, 1, [])
     cloud.clock.sleep(3600)
-    result = watch(cloud)
+    result = run_watch(cloud)
     assert (result["overrides"], result["expiring"]) == (1, 0)
 
 
 @sqlite_only
-def test_expired_rule_stays_open_until_every_node_is_synced(cloud: Cloud) -> None:
+def test_expired_rule_is_reported_until_every_node_is_synced(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, all_nodes=True, duration="1h")
     cloud.sync()
     cloud.clock.sleep(3600)
@@ -51,7 +51,7 @@ def test_expired_rule_stays_open_until_every_node_is_synced(cloud: Cloud) -> Non
 
 
 @sqlite_only
-def test_blocked_rule_and_held_back_value_survive_a_sync_and_an_unreadable_node(cloud: Cloud) -> None:
+def test_blocked_rule_and_outdated_value_are_still_reported_after_a_sync_or_a_read_error(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova.port", 2, all_nodes=True)
     cloud.put_overrides(2, "astute", {"nova": {"db_password": "old", "port": 3}})
     cloud.sync()
@@ -79,7 +79,7 @@ def test_environment_level_raw_override_is_reported_only_if_it_reaches_no_node(c
 
 
 @sqlite_only
-def test_overrides_of_a_removed_node_have_no_effect(cloud: Cloud) -> None:
+def test_overrides_of_a_removed_node_are_reported_as_having_no_effect(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"extra": 1})
     cloud.env.overrides.set("workers", 4, node=2)
     cloud.remove_node(2)
@@ -89,4 +89,4 @@ def test_overrides_of_a_removed_node_have_no_effect(cloud: Cloud) -> None:
 @sqlite_only
 def test_damaged_rules_are_not_reported_as_an_outage(cloud: Cloud) -> None:
     cloud.put_overrides(None, "records", {"version": 1})
-    assert [item["kind"] for item in watch(cloud)["findings"]] == ["not-watched"]
+    assert [item["kind"] for item in run_watch(cloud)["findings"]] == ["not-watched"]

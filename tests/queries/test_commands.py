@@ -136,7 +136,7 @@ def test_find_groups_nodes_by_value(synced_cli: CommandLine) -> None:
     assert synced_cli("find", "nova.debug", "--node", 1, "-f", "json").json["keys"][0]["nodes"] == ["1"]
 
 
-def test_find_matches_secrets_only_exactly(synced_cli: CommandLine) -> None:
+def test_find_matches_a_secret_by_its_exact_value_but_not_by_a_glob(synced_cli: CommandLine) -> None:
     assert synced_cli("find", "*", "--value", "s3cret").out.count("db_password") == 1
     assert synced_cli("find", "*", "--value-file", "-", stdin="s3cret\n").out.count("db_password") == 1
     result = synced_cli("find", "*", "--value", "s3c*")
@@ -232,20 +232,20 @@ def test_diff_of_fuel9_and_fuel10_ignores_which_base_file_has_a_key(synced_cli: 
 def test_queries_name_a_node_that_the_last_full_sync_did_not_find(
     synced_cli: CommandLine, nodes_dir: Path, tmp_path: Path
 ) -> None:
-    def has_note(command: str) -> bool:
+    def reports_missing_node(command: str) -> bool:
         return "did not find: 3." in synced_cli(*command.split()).err
 
     synced_cli("sync", "--node", 1)
-    assert not has_note("find debug")
-    removed_tree = (nodes_dir / "node-3").rename(tmp_path / "removed")
+    assert not reports_missing_node("find debug")
+    removed_directory = (nodes_dir / "node-3").rename(tmp_path / "removed")
     synced_cli("sync")
     synced_cli("sync", "--node", 1)
     for command in ("find debug", "find debug --stored", "diff", "lookup debug --node 3"):
-        assert has_note(command), command
-    assert not has_note("diff --node 1,2")
-    removed_tree.rename(nodes_dir / "node-3")
+        assert reports_missing_node(command), command
+    assert not reports_missing_node("diff --node 1,2")
+    removed_directory.rename(nodes_dir / "node-3")
     synced_cli("sync", "--node", 3)
-    assert not has_note("find debug")
+    assert not reports_missing_node("find debug")
 
 
 def test_raw_override_warns_that_it_blocks_a_rule_in_the_same_block(synced_cli: CommandLine) -> None:
@@ -297,7 +297,7 @@ def test_override_in_a_hidden_data_source_is_reported_as_shadowed(synced_cli: Co
     assert "pending" in synced_cli(*command, "roles=[cinder]").out
 
 
-def test_override_for_all_nodes_is_read_by_each(synced_cli: CommandLine) -> None:
+def test_override_for_all_nodes_is_returned_by_a_lookup_on_each_node(synced_cli: CommandLine) -> None:
     """U25."""
     assert synced_cli("override", "set", "nova.workers=8", "--all").code == ExitCode.OK
     assert synced_cli("lookup", "nova.workers", "--node", "1,2,3").out == "8\n"

@@ -26,19 +26,19 @@ REVERSED = {":backends": ["yaml"], ":hierarchy": ["astute", "globals"], ":yaml":
 def nodes_dir(tmp_path: Path) -> Path:
     """Two nodes of environment 5. The hierarchy of the second has astute first."""
     root = tmp_path / "trees"
-    for node in ("1", "2"):
-        hiera = root / f"node-{node}/etc/hiera"
-        hiera.mkdir(parents=True)
-        astute = {**ASTUTE, "uid": node, "fqdn": f"node-{node}.example.com"}
-        (hiera / "astute.yaml").write_text(yaml.safe_dump(astute))
-        (hiera / "globals.yaml").write_text(yaml.safe_dump(GLOBALS))
+    for node_id in ("1", "2"):
+        hiera_dir = root / f"node-{node_id}/etc/hiera"
+        hiera_dir.mkdir(parents=True)
+        astute = {**ASTUTE, "uid": node_id, "fqdn": f"node-{node_id}.example.com"}
+        (hiera_dir / "astute.yaml").write_text(yaml.safe_dump(astute))
+        (hiera_dir / "globals.yaml").write_text(yaml.safe_dump(GLOBALS))
     write_hiera_yaml(root, REVERSED)
     return root
 
 
-def write_hiera_yaml(nodes_dir: Path, config: object, node: str = "2") -> Path:
+def write_hiera_yaml(nodes_dir: Path, config: object, node_id: str = "2") -> Path:
     """Write a node's hiera.yaml and return its path."""
-    path = nodes_dir / f"node-{node}/etc/hiera.yaml"
+    path = nodes_dir / f"node-{node_id}/etc/hiera.yaml"
     path.write_text(yaml.safe_dump(config))
     return path
 
@@ -49,14 +49,14 @@ def sync(cli: CommandLine, nodes_dir: Path, *options: object) -> Any:
     return result.json
 
 
-def look_up_debug(cli: CommandLine, node: int, *options: object) -> str:
-    result = cli("lookup", "debug", "--env", 5, "--node", node, *options)
+def look_up_debug(cli: CommandLine, node_id: int, *options: object) -> str:
+    result = cli("lookup", "debug", "--env", 5, "--node", node_id, *options)
     assert result.code == ExitCode.OK, result.err
     return result.out.strip()
 
 
-def get_notes(report: Any, node: str) -> str:
-    (node_report,) = [entry for entry in report["nodes"] if entry["node"] == node]
+def get_notes(report: Any, node_id: str) -> str:
+    (node_report,) = [entry for entry in report["nodes"] if entry["node"] == node_id]
     return " ".join(node_report["notes"])
 
 
@@ -91,9 +91,9 @@ def test_find_and_diff_include_data_sources_outside_the_hierarchy(cli: CommandLi
 def test_lookups_match_ruby_hiera(cli: CommandLine, nodes_dir: Path) -> None:
     require_programs("ruby", "hiera")
     sync(cli, nodes_dir)
-    node = nodes_dir / "node-2/etc"
+    etc_dir = nodes_dir / "node-2/etc"
     config = nodes_dir / "for-ruby.yaml"
-    config.write_text((node / "hiera.yaml").read_text().replace("/etc/hiera", str(node / "hiera")))
+    config.write_text((etc_dir / "hiera.yaml").read_text().replace("/etc/hiera", str(etc_dir / "hiera")))
     keys = ["debug", "list", "only", "more"]
     (lookups,) = run_hiera3([{"config": str(config), "scope": {}, "keys": keys}])
     merges = {"priority": "first", "array": "unique"}
@@ -106,12 +106,12 @@ def test_lookups_match_ruby_hiera(cli: CommandLine, nodes_dir: Path) -> None:
 
 def test_raw_override_uses_the_data_source_that_the_node_reads(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
-    for node, data_source in ((1, "globals"), (2, "astute")):
-        address = ("--env", 5, "--level", f"nodes={node}", "--key", "debug", "--type", "bool", "--value", "false")
+    for node_id, data_source in ((1, "globals"), (2, "astute")):
+        address = ("--env", 5, "--level", f"nodes={node_id}", "--key", "debug", "--type", "bool", "--value", "false")
         result = cli("config", "override", *address)
         assert result.code == ExitCode.OK, result.err
         result = cli(
-            "config", "get", "--env", 5, "--level", f"nodes={node}", "-r", data_source, "--overrides", "-f", "json"
+            "config", "get", "--env", 5, "--level", f"nodes={node_id}", "-r", data_source, "--overrides", "-f", "json"
         )
         assert result.json == {"debug": False}, result.err
 
@@ -136,7 +136,9 @@ def test_hierarchy_is_stored_only_when_it_changes(cli: CommandLine, nodes_dir: P
         assert cli.pop_writes() == []
 
 
-def test_hierarchy_is_added_by_a_later_sync_and_kept(cli: CommandLine, nodes_dir: Path) -> None:
+def test_hierarchy_is_stored_once_hiera_yaml_appears_and_kept_when_it_disappears(
+    cli: CommandLine, nodes_dir: Path
+) -> None:
     """A sync that finds no hiera.yaml keeps the stored hierarchy. ``debug`` is true only if astute comes first."""
     path = nodes_dir / "node-2/etc/hiera.yaml"
     text = path.read_text()
@@ -151,7 +153,7 @@ def test_hierarchy_is_added_by_a_later_sync_and_kept(cli: CommandLine, nodes_dir
     assert look_up_debug(cli, 2) == "true"
 
 
-def test_storing_the_hierarchy_keeps_the_records_and_vice_versa(cli: CommandLine, nodes_dir: Path) -> None:
+def test_hierarchy_and_sync_records_do_not_overwrite_each_other(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
     file = nodes_dir / "node-2/etc/hiera/astute.yaml"
     astute = yaml.safe_load(file.read_bytes())
@@ -203,7 +205,9 @@ def test_invalid_hiera_yaml_is_ignored_with_a_note(
 
 
 @pytest.mark.parametrize("kind", ["huge", "fifo", "link"])
-def test_unsafe_hiera_yaml_is_ignored(cli: CommandLine, nodes_dir: Path, kind: str) -> None:
+def test_hiera_yaml_that_is_too_large_a_fifo_or_a_symlink_is_ignored(
+    cli: CommandLine, nodes_dir: Path, kind: str
+) -> None:
     path = nodes_dir / "node-2/etc/hiera.yaml"
     if kind == "huge":
         path.write_text(path.read_text() + "#" * 65_536)
@@ -238,8 +242,8 @@ def test_stored_hierarchy_round_trips() -> None:
 
 def test_sync_works_on_a_server_without_records(cli: CommandLine, nodes_dir: Path, legacy_url: str) -> None:
     nodes_dir = nodes_dir.rename(nodes_dir.with_name("legacy"))
-    for node in ("1", "2"):
-        file = nodes_dir / f"node-{node}/etc/hiera/astute.yaml"
+    for node_id in ("1", "2"):
+        file = nodes_dir / f"node-{node_id}/etc/hiera/astute.yaml"
         file.write_text(file.read_text().replace("deployment_id: 5", "deployment_id: 7501"))
     server_options = ("--env", 7501, "--configdb", legacy_url)
     for _ in range(2):

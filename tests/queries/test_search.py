@@ -49,7 +49,7 @@ def test_values_match_by_type_or_text_or_glob() -> None:
     assert find_keys("nova", '{"debug": false}') == []
 
 
-def test_secret_matches_only_exactly() -> None:
+def test_secret_is_matched_by_its_exact_value_but_not_by_a_glob() -> None:
     assert "nova.db_password" in find_keys("*", "s3cret")
     assert "nova.db_password" not in find_keys("*", "s3*")
 
@@ -76,7 +76,7 @@ NODES: dict[str, NodeDocuments] = {
 }
 
 
-def test_smallest_group_comes_first() -> None:
+def test_compare_key_lists_the_smallest_group_of_nodes_first() -> None:
     (difference,) = compare_key(NODES, ("nova", "debug"))
     assert [(group.value, group.nodes) for group in difference.groups] == [(True, ("3",)), (False, ("1", "2"))]
     (difference,) = compare_key(NODES, ("x",))
@@ -93,7 +93,7 @@ def test_nodes_are_compared_by_leaf() -> None:
     assert compare_nodes({"1": NODES["1"], "2": NODES["2"]}) == []
 
 
-def test_equal_values_of_different_types_differ() -> None:
+def test_one_and_true_are_reported_as_different_values() -> None:
     assert len(compare_nodes({"1": {"g": {"a": 1}}, "2": {"g": {"a": True}}})) == 1
 
 

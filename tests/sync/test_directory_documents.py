@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
-from configdb_sync.hiera.data_sources import map_node
+from configdb_sync.hiera.data_sources import map_data_sources_to_files
 from configdb_sync.hiera.layouts import Layout
 from configdb_sync.sync.directory_documents import DirectoryDocuments, detect_directory_documents, restore_symbols
 from tests.support import lcm
@@ -20,14 +20,14 @@ def detect_for_node(*files: str, names: tuple[str, ...] = lcm.DATA_SOURCES) -> D
     """Detect directory documents for a Fuel 9 node with these files, if ConfigDB has the data sources ``names``."""
     paths = ["astute.yaml", *files]
     sources = DEFAULT_DATA_SOURCES[Layout.FUEL9]
-    return detect_directory_documents(map_node(sources, FACTS, paths), sources, paths, names)
+    return detect_directory_documents(map_data_sources_to_files(sources, FACTS, paths), sources, paths, names)
 
 
 @pytest.mark.parametrize("layout", list(Layout))
 def test_environment_created_by_this_package_has_no_directory_documents(layout: Layout) -> None:
     sources = DEFAULT_DATA_SOURCES[layout]
     paths = [*layout.base_files, "plugins/ldap.yaml", "override/class/x.yaml", "custom/x.yaml"]
-    node_map = map_node(sources, FACTS, paths)
+    node_map = map_data_sources_to_files(sources, FACTS, paths)
     assert detect_directory_documents(node_map, sources, paths, [*node_map.sources, "records"]) is None
 
 
