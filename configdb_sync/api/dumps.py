@@ -95,5 +95,7 @@ def _strip_rendered_blocks(
                 overrides = replace(ledger, rendered=frozenset(), pending=frozenset()).to_document()
             else:
                 blocks = client.get_overrides(environment_id, levels, definition_id)
-                overrides = {key: block for key, block in blocks.items() if not ledger.owns(data_source, key, block)}
+                overrides = {
+                    key: block for key, block in blocks.items() if not ledger.is_rendered(data_source, key, block)
+                }
             yield DumpEntry(levels, data_source, client.get_values(environment_id, levels, definition_id), overrides)

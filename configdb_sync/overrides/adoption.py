@@ -122,8 +122,8 @@ class Adoption:
         if isinstance(entry, StandingOverride):
             is_needed = any(raw.address in plan.skipped and entry.matches(raw) for raw in overrides)
             return not is_needed and plan.standing_obstacle is None
-        is_examined = self.nodes is None or any(entry.is_about(raw.address) for raw in overrides)
-        return is_examined and not any(map(entry.is_about, plan.skipped))
+        is_examined = self.nodes is None or any(entry.refers_to_block(raw.address) for raw in overrides)
+        return is_examined and not any(map(entry.refers_to_block, plan.skipped))
 
     def _build_change_request(
         self, rule_set: RuleSet, plans: Iterable[BlockPlan], adopted: Sequence[RawOverride]

@@ -299,7 +299,9 @@ class RemovedNodeCleaner:
             has_local_record = any(data_source in local_records[source] for source in sources)
             is_recorded = data_source in stored_records or has_local_record
             if digests or is_recorded:
-                raw_keys = tuple(key for key, block in overrides.items() if not ledger.owns(data_source, key, block))
+                raw_keys = tuple(
+                    key for key, block in overrides.items() if not ledger.is_rendered(data_source, key, block)
+                )
                 last_change = (
                     self._last_override_changes.get((data_source, format_level_path(node.levels[-1:])))
                     if raw_keys
