@@ -38,7 +38,7 @@ from configdb_sync.tenants.results import (
     TenantPurge,
     TenantTransfer,
 )
-from configdb_sync.tenants.rows import ChangeInfo, Holding, Resource, StatusRow, Tenant, build_change_info
+from configdb_sync.tenants.rows import ChangeInfo, EnvironmentHolding, Resource, StatusRow, Tenant, build_change_info
 from configdb_sync.tenants.status import Status, format_status
 from configdb_sync.tenants.tokens import derive_token
 
@@ -265,7 +265,7 @@ def _build_tenant_info(tenant: Tenant) -> TenantInfo:
     )
 
 
-def _build_tenant_environment(holding: Holding) -> TenantEnvironment:
+def _build_tenant_environment(holding: EnvironmentHolding) -> TenantEnvironment:
     return TenantEnvironment(
         **_build_status_fields(holding),
         environment=holding.environment,

@@ -272,7 +272,8 @@ class ConfigDBClient:
         capabilities = self.get_capabilities()
         if not capabilities.supports_level_listing:
             raise UnsupportedError(
-                f"cannot list the nodes of environment {env_id}: {self.base_url} is {capabilities.server_name}",
+                f"cannot list the nodes of environment {env_id}: {self.base_url} is {capabilities.server_name},"
+                " which does not support listing them",
                 hint="use the embedded server or a newer tuning-box",
             )
         segment = api_paths.quote_segment(level_name, "the level")

@@ -230,21 +230,21 @@ def _build_flags_layer(flags: Mapping[str, Any]) -> SettingsLayer:
 def _build_environment_layer(environ: Mapping[str, str]) -> SettingsLayer:
     for name in environ:
         suffix = name.removeprefix(ENVIRON_PREFIX)
-        if suffix != name and suffix not in _KNOWN_VARIABLES:
+        if name.startswith(ENVIRON_PREFIX) and suffix not in _KNOWN_VARIABLES:
             raise SettingsError(
                 f"unknown environment variable {name[:80]!r}",
                 hint=_format_name_hint(suffix, _PUBLIC_VARIABLES, ENVIRON_PREFIX),
             )
-    login = {}
+    login_variables = {}
     for name, value in environ.items():
         if name.startswith("OS_") and not parsers.is_empty(value):
             option = name.removeprefix("OS_").lower()
-            login[name] = value
+            login_variables[name] = value
             if option in LOGIN_OPTIONS:
-                login[name] = parsers.parse_setting("environment", name, value, parsers.get_login_parser(option))
-    return SettingsLayer(
-        "environment", {name: environ.get(f"{ENVIRON_PREFIX}{name.upper()}") for name in PARSERS}, login
-    )
+                parser = parsers.get_login_parser(option)
+                login_variables[name] = parsers.parse_setting("environment", name, value, parser)
+    values = {name: environ.get(f"{ENVIRON_PREFIX}{name.upper()}") for name in PARSERS}
+    return SettingsLayer("environment", values, login_variables)
 
 
 def _format_name_hint(name: str, valid_names: Collection[str], prefix: str = "") -> str:

@@ -25,7 +25,7 @@ from configdb_sync.store.sync_states import NodeRow, SyncMatrix, SyncState, read
 from configdb_sync.sync.diff import LeafChange, diff_documents
 from configdb_sync.sync.version_history import HistoryProvider
 from configdb_sync.tenants.queries import Page, build_page
-from configdb_sync.tenants.rows import IS_LIVE, Holding, Resource, parse_holding, parse_resource
+from configdb_sync.tenants.rows import IS_LIVE, EnvironmentHolding, Resource, parse_holding, parse_resource
 from configdb_sync.tenants.status import StatusCounts
 
 TENANTS, HOLDINGS, RESOURCES = tenant_schema.TENANTS, tenant_schema.HOLDINGS, tenant_schema.RESOURCES
@@ -40,7 +40,7 @@ class EnvironmentHoldings:
     """Each tenant's share of an environment, by tenant ID."""
 
     environment_id: int
-    holdings: dict[str, Holding]
+    holdings: dict[str, EnvironmentHolding]
 
     @property
     def counts(self) -> StatusCounts:
@@ -89,7 +89,7 @@ def list_environments(
         .where(*conditions, HOLDINGS.c.environment.in_(page.items))
         .order_by(TENANTS.c.id)
     )
-    holdings_by_environment: dict[int, dict[str, Holding]] = defaultdict(dict)
+    holdings_by_environment: dict[int, dict[str, EnvironmentHolding]] = defaultdict(dict)
     for owner_id, *holding_columns in connection.execute(holding_query):
         holding = parse_holding(holding_columns)
         holdings_by_environment[holding.environment][owner_id] = holding

@@ -25,7 +25,7 @@ from configdb_sync.tenants.representations import (
     build_data_source_view,
     format_microseconds,
 )
-from configdb_sync.tenants.rows import MICROSECONDS_PER_SECOND, Holding, Resource, Tenant
+from configdb_sync.tenants.rows import MICROSECONDS_PER_SECOND, EnvironmentHolding, Resource, Tenant
 from configdb_sync.tenants.status import StatusName, format_status
 from configdb_sync.tenants.urls import API_ROOT, build_next_url, build_url
 from configdb_sync.web.requests import compute_etag
@@ -213,7 +213,7 @@ def build_data_source_list(parent: ResourcePath, page: Page[Resource], limit: in
     )
 
 
-def _build_environment_item(tenant_id: str, holding: Holding) -> EnvironmentItem:
+def _build_environment_item(tenant_id: str, holding: EnvironmentHolding) -> EnvironmentItem:
     return EnvironmentItem(
         **build_common_fields(ResourcePath(tenant_id, holding.environment), holding),
         environment=holding.environment,
@@ -222,7 +222,9 @@ def _build_environment_item(tenant_id: str, holding: Holding) -> EnvironmentItem
     )
 
 
-def build_environment_view(tenant_id: str, holding: Holding, page: Page[Resource], limit: int) -> EnvironmentView:
+def build_environment_view(
+    tenant_id: str, holding: EnvironmentHolding, page: Page[Resource], limit: int
+) -> EnvironmentView:
     """Return the representation of a tenant's share of an environment."""
     data_sources = build_data_source_list(ResourcePath(tenant_id, holding.environment), page, limit)
     return EnvironmentView(
@@ -232,7 +234,7 @@ def build_environment_view(tenant_id: str, holding: Holding, page: Page[Resource
     )
 
 
-def build_environment_list(tenant_id: str, page: Page[Holding], limit: int) -> TenantEnvironmentList:
+def build_environment_list(tenant_id: str, page: Page[EnvironmentHolding], limit: int) -> TenantEnvironmentList:
     """Return a page of a tenant's environments."""
     return TenantEnvironmentList(
         resources=[_build_environment_item(tenant_id, holding) for holding in page.items],
@@ -251,7 +253,7 @@ def _build_tenant_item(tenant: Tenant) -> TenantItem:
     )
 
 
-def build_tenant_view(tenant: Tenant, page: Page[Holding], limit: int) -> TenantView:
+def build_tenant_view(tenant: Tenant, page: Page[EnvironmentHolding], limit: int) -> TenantView:
     """Return the representation of a tenant."""
     return TenantView(
         **msgspec.structs.asdict(_build_tenant_item(tenant)),
@@ -293,12 +295,12 @@ def build_move_action(preview: MovePreview) -> MoveAction:
     return MoveAction(move=Move(dest=preview.destination.id, tenants=tenants, resources=resources))
 
 
-def compute_row_etag(tenant_id: str, row: Tenant | Holding | Resource) -> str:
+def compute_row_etag(tenant_id: str, row: Tenant | EnvironmentHolding | Resource) -> str:
     """Return the ETag of a tenant, an environment or a data source. A row's version increases with each change."""
     return compute_etag(type(row).__name__, tenant_id, row.number, row.created_at, row.version)
 
 
-def build_metadata_headers(tenant_id: str, row: Tenant | Holding | Resource, etag: str) -> HeaderLines:
+def build_metadata_headers(tenant_id: str, row: Tenant | EnvironmentHolding | Resource, etag: str) -> HeaderLines:
     """Return the metadata headers of GET and HEAD (T3)."""
     headers = (
         ("ETag", f'"{etag}"'),

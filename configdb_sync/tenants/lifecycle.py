@@ -24,7 +24,7 @@ from configdb_sync.tenants.errors import (
 from configdb_sync.tenants.paths import find_text_problem
 from configdb_sync.tenants.rows import (
     PURGE,
-    Holding,
+    EnvironmentHolding,
     RegistryTransaction,
     Tenant,
     find_live_holdings,
@@ -47,7 +47,7 @@ TenantCheck = Callable[[Tenant | None], None]
 class Deletion:
     """What a deleted tenant owns, and the time in microseconds after which it will be purged."""
 
-    holdings: list[Holding]
+    holdings: list[EnvironmentHolding]
     purge_after: int
 
 
@@ -214,7 +214,7 @@ def mark_deleted(
     return Deletion(find_live_holdings(transaction.connection, tenant.number), purge_after)
 
 
-def recover_tenant(transaction: RegistryTransaction, tenant_id: str) -> list[Holding]:
+def recover_tenant(transaction: RegistryTransaction, tenant_id: str) -> list[EnvironmentHolding]:
     """Undo a deletion, and return the tenant's share of each environment (T6).
 
     Raises ``TenantNotFoundError`` or ``TenantNotDeletedError``.

@@ -16,7 +16,7 @@ from configdb_sync.tenants import queries
 from configdb_sync.tenants.errors import InvalidMoveError, ResourceBusyError, ResourceMovedError
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.rows import (
-    Holding,
+    EnvironmentHolding,
     RegistryTransaction,
     Resource,
     Tenant,
@@ -58,7 +58,7 @@ class _MoveScope:
 
     source: Tenant
     destination: Tenant
-    holding: Holding | None = None
+    holding: EnvironmentHolding | None = None
     resource: Resource | None = None
 
     @property
@@ -163,7 +163,11 @@ def _list_affected_resources(
 
 
 def _move_resource(
-    transaction: RegistryTransaction, source: Tenant, holding: Holding, resource: Resource, destination: Tenant
+    transaction: RegistryTransaction,
+    source: Tenant,
+    holding: EnvironmentHolding,
+    resource: Resource,
+    destination: Tenant,
 ) -> None:
     """Move one data source to another tenant, and update the counters of both tenants."""
     counts = count_one_data_source(resource.status)
@@ -178,14 +182,16 @@ def _move_resource(
     transaction.add_outbox_entry(resource.environment)
 
 
-def _assign_resources(transaction: RegistryTransaction, condition: sa.ColumnElement[bool], target: Holding) -> None:
+def _assign_resources(
+    transaction: RegistryTransaction, condition: sa.ColumnElement[bool], target: EnvironmentHolding
+) -> None:
     """Move the data sources that match ``condition`` into ``target``, a tenant's share of their environment."""
     values = {"holding": target.number, "entered": target.version + 1, "version": RESOURCES.c.version + 1}
     transaction.connection.execute(sa.update(RESOURCES).where(condition).values(**values, updated=transaction.time))
 
 
 def _move_holdings(
-    transaction: RegistryTransaction, source: Tenant, holdings: list[Holding], destination: Tenant
+    transaction: RegistryTransaction, source: Tenant, holdings: list[EnvironmentHolding], destination: Tenant
 ) -> None:
     """Give a tenant's shares of environments to the destination, merging them with any shares that it already has."""
     moved_counts = StatusCounts()
@@ -202,7 +208,9 @@ def _move_holdings(
         transaction.add_counts(destination, moved_counts)
 
 
-def _transfer_holding(transaction: RegistryTransaction, source: Tenant, holding: Holding, destination: Tenant) -> None:
+def _transfer_holding(
+    transaction: RegistryTransaction, source: Tenant, holding: EnvironmentHolding, destination: Tenant
+) -> None:
     """Give a tenant's share of an environment to a destination that has no share of that environment yet."""
     new_version = holding.version + 1
     _clear_redirects(transaction, holding.environment, source.number, destination.number)
@@ -221,7 +229,9 @@ def _transfer_holding(transaction: RegistryTransaction, source: Tenant, holding:
     )
 
 
-def _merge_holding(transaction: RegistryTransaction, source: Tenant, holding: Holding, target: Holding) -> None:
+def _merge_holding(
+    transaction: RegistryTransaction, source: Tenant, holding: EnvironmentHolding, target: EnvironmentHolding
+) -> None:
     """Move all data sources of ``holding`` into ``target``, another tenant's share of the same environment.
 
     Environment URLs that redirected to ``holding`` then redirect to ``target``.
@@ -242,7 +252,10 @@ def _merge_holding(transaction: RegistryTransaction, source: Tenant, holding: Ho
 
 
 def _record_former_owners(
-    transaction: RegistryTransaction, holding: Holding, target: Holding, condition: sa.ColumnElement[bool]
+    transaction: RegistryTransaction,
+    holding: EnvironmentHolding,
+    target: EnvironmentHolding,
+    condition: sa.ColumnElement[bool],
 ) -> None:
     """Record who has owned the data sources that move from ``holding`` to ``target``, so that old URLs redirect.
 

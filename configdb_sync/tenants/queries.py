@@ -21,7 +21,7 @@ from configdb_sync.tenants.errors import ResourceMovedError, ResourceNotFoundErr
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.rows import (
     IS_LIVE,
-    Holding,
+    EnvironmentHolding,
     Resource,
     Tenant,
     find_holding,
@@ -91,7 +91,9 @@ def list_tenants(connection: Connection, marker: str | None, limit: int, *, reco
     return _fetch_page(connection, statement, limit, parse_tenant, lambda tenant: tenant.id)
 
 
-def list_holdings(connection: Connection, tenant_number: int, marker: int | None, limit: int) -> Page[Holding]:
+def list_holdings(
+    connection: Connection, tenant_number: int, marker: int | None, limit: int
+) -> Page[EnvironmentHolding]:
     """List a tenant's shares of environments, ordered by environment, omitting those that are not ``is_live``."""
     is_after_marker = HOLDINGS.c.environment > (-1 if marker is None else marker)
     statement = (
@@ -102,7 +104,9 @@ def list_holdings(connection: Connection, tenant_number: int, marker: int | None
     return _fetch_page(connection, statement, limit, parse_holding, _get_holding_marker)
 
 
-def get_tenant_with_holdings(connection: Connection, tenant_id: str, limit: int) -> tuple[Tenant, Page[Holding]]:
+def get_tenant_with_holdings(
+    connection: Connection, tenant_id: str, limit: int
+) -> tuple[Tenant, Page[EnvironmentHolding]]:
     """Return a tenant and the first page of its shares of environments, read consistently in one statement.
 
     Raises ``TenantNotFoundError`` or ``TenantDeletedError``.
@@ -115,7 +119,7 @@ def get_tenant_with_holdings(connection: Connection, tenant_id: str, limit: int)
     return tenant, build_page(holdings, limit, _get_holding_marker)
 
 
-def _get_holding_marker(holding: Holding) -> str:
+def _get_holding_marker(holding: EnvironmentHolding) -> str:
     return str(holding.environment)
 
 
@@ -190,7 +194,7 @@ def count_outbox_entries(connection: Connection) -> int:
 class ResourceLocation:
     """The rows at a path. ``resource`` is None if the path names an environment."""
 
-    holding: Holding
+    holding: EnvironmentHolding
     resource: Resource | None = None
 
 

@@ -23,7 +23,7 @@ from configdb_sync.tenants.status import Status, StatusCounts
 MICROSECONDS_PER_SECOND = 1_000_000
 MICROSECONDS_PER_DAY = 24 * 3600 * MICROSECONDS_PER_SECOND
 IS_LIVE = sa.or_(HOLDINGS.c.home, HOLDINGS.c.size > 0)
-"""The SQL form of ``Holding.is_live``."""
+"""The SQL form of ``EnvironmentHolding.is_live``."""
 
 
 @dataclass(frozen=True)
@@ -82,7 +82,7 @@ class Tenant(StatusRow):
 
 
 @dataclass(frozen=True)
-class Holding(StatusRow):
+class EnvironmentHolding(StatusRow):
     """A tenant's share of one environment. If ``home`` is set, the environment's new data sources go to this tenant."""
 
     tenant: int
@@ -154,12 +154,12 @@ def parse_tenant(row: Sequence[Any]) -> Tenant:
     )
 
 
-def parse_holding(row: Sequence[Any]) -> Holding:
+def parse_holding(row: Sequence[Any]) -> EnvironmentHolding:
     """Convert a row of the ``tenant_holdings`` table."""
     number, tenant, environment, home, size, active, build, error, status, details, *tracking_columns = row
     version, tag, created_at, updated_at = tracking_columns
     shared_fields = (number, _parse_status(status), details, version, tag, created_at, updated_at)
-    return Holding(*shared_fields, tenant, environment, bool(home), StatusCounts(size, active, build, error))
+    return EnvironmentHolding(*shared_fields, tenant, environment, bool(home), StatusCounts(size, active, build, error))
 
 
 def parse_resource(row: Sequence[Any]) -> Resource:
@@ -199,7 +199,7 @@ def require_undeleted_tenant(tenant: Tenant | None, tenant_id: str) -> Tenant:
     return tenant
 
 
-def find_holding(connection: Connection, tenant_number: int, environment_id: int) -> Holding | None:
+def find_holding(connection: Connection, tenant_number: int, environment_id: int) -> EnvironmentHolding | None:
     """Return a tenant's share of an environment, even an empty one, or None."""
     row = connection.execute(_SELECT_HOLDING, {"tenant": tenant_number, "environment": environment_id}).first()
     return None if row is None else parse_holding(row)
@@ -210,7 +210,7 @@ _SELECT_HOLDING = sa.select(HOLDINGS).where(
 )
 
 
-def find_live_holdings(connection: Connection, tenant_number: int) -> list[Holding]:
+def find_live_holdings(connection: Connection, tenant_number: int) -> list[EnvironmentHolding]:
     """Return a tenant's shares of environments, ordered by environment, omitting those that are not ``is_live``."""
     statement = sa.select(HOLDINGS).where(HOLDINGS.c.tenant == tenant_number, IS_LIVE).order_by(HOLDINGS.c.environment)
     return [parse_holding(row) for row in connection.execute(statement)]
@@ -261,7 +261,7 @@ class RegistryTransaction:
         statement = sa.select(TENANTS).where(condition).order_by(TENANTS.c.number).with_for_update()
         return [parse_tenant(row) for row in self.connection.execute(statement)]
 
-    def ensure_holding(self, tenant: Tenant, environment_id: int) -> Holding:
+    def ensure_holding(self, tenant: Tenant, environment_id: int) -> EnvironmentHolding:
         """Return a tenant's share of an environment, creating an empty one if necessary."""
         holding = find_holding(self.connection, tenant.number, environment_id)
         if holding is not None:
@@ -271,7 +271,7 @@ class RegistryTransaction:
         )
         return parse_holding(self.connection.execute(statement.returning(HOLDINGS)).one())
 
-    def add_counts(self, owner: Tenant | Holding, delta: StatusCounts, **columns: object) -> None:
+    def add_counts(self, owner: Tenant | EnvironmentHolding, delta: StatusCounts, **columns: object) -> None:
         """Add ``delta`` to the counters of a locked tenant or one of its holdings, and set any other ``columns``.
 
         ``owner`` must be up to date, because the new counters are computed from it.

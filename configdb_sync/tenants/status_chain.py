@@ -22,7 +22,7 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.rows import (
     MICROSECONDS_PER_SECOND,
-    Holding,
+    EnvironmentHolding,
     Resource,
     Tenant,
     build_change_info,
@@ -142,7 +142,7 @@ class DriverChain:
             self._registry.set_status(change, environment, updates, expected_versions=versions[environment])
         return is_fresh
 
-    def _refresh_aggregate_status(self, path: ResourcePath, row: Tenant | Holding) -> bool:
+    def _refresh_aggregate_status(self, path: ResourcePath, row: Tenant | EnvironmentHolding) -> bool:
         """Let the drivers override the status that a tenant or an environment derives from its data sources."""
         if isinstance(row, Tenant):
             resource_kind, table = "tenant", TENANTS
@@ -163,7 +163,7 @@ class DriverChain:
             )
 
             def store_status(connection: Connection) -> None:
-                if isinstance(row, Holding):
+                if isinstance(row, EnvironmentHolding):
                     # A tenant's representation includes the status of its environments, so its ETag must change too.
                     # The tenant comes first, because all other writers lock it before its holdings.
                     connection.execute(

@@ -86,15 +86,17 @@ def test_rejected_login_is_a_warning_without_the_password(node: FuelNode) -> Non
 
 
 @pytest.mark.parametrize(
-    ("host", "setting", "domain"),
+    ("host", "configured_domain", "expected_domain"),
     [(None, "", "fuel"), ("127.0.0.1", "", "fuel"), ("localhost", "", "Default"), (None, "büro", "büro")],
 )
-def test_the_domain_defaults_to_fuel_on_the_master(node: FuelNode, host: str | None, setting: str, domain: str) -> None:
+def test_the_domain_defaults_to_fuel_on_the_master(
+    node: FuelNode, host: str | None, configured_domain: str, expected_domain: str
+) -> None:
     """U5: the master's address is 127.0.0.1 in this test, so ``localhost`` counts as another host."""
     port = node.keystone.url.rpartition(":")[2]
-    node.keystone.domain = domain
+    node.keystone.domain = expected_domain
     metadata = {"keystone_port": port, "default_domain": "ignored"}
-    node.configure(auth_url=f"http://{host}:{port}/v3" if host else "", domain=setting, metadata=metadata)
+    node.configure(auth_url=f"http://{host}:{port}/v3" if host else "", domain=configured_domain, metadata=metadata)
     assert node.run_and_get_status("on").startswith("ok:")
 
 
