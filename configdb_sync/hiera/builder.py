@@ -95,7 +95,7 @@ def convert_yaml_error(error: YAMLError, text: str) -> UnreadableDocumentError:
     return build_document_error("invalid YAML")
 
 
-class _OpenContainer(NamedTuple):
+class _UnfinishedContainer(NamedTuple):
     """A mapping or list that is being parsed, with the builder's state from just before it started."""
 
     start_event: Any
@@ -112,7 +112,7 @@ class _ValueBuilder:
         self.text = text
         self.scalar_cache = scalar_cache
         self.children: list[Value] = []
-        self.open_containers: list[_OpenContainer] = []
+        self.open_containers: list[_UnfinishedContainer] = []
         self.earlier_anchors = anchors
         # While its container is open, an anchor maps to the container's start event.
         self.anchors: dict[str, Any] = {}
@@ -216,7 +216,9 @@ class _ValueBuilder:
         depth = len(self.open_containers) + 1
         if depth > MAX_DEPTH:
             raise self._build_error(event, f"nested more than {MAX_DEPTH} levels deep")
-        self.open_containers.append(_OpenContainer(event, self.children, self.expanded_alias_chars, self.max_depth))
+        self.open_containers.append(
+            _UnfinishedContainer(event, self.children, self.expanded_alias_chars, self.max_depth)
+        )
         self.children = []
         if event.anchor is not None:
             self.anchors[event.anchor] = event

@@ -72,7 +72,7 @@ def test_page_has_mode_0600_shows_all_documents_and_masks_secrets(synced_cli: Co
     text = page.read_text()
     assert text.count("<details ") == 9, "a small environment is shown completely"
     assert text.index("1 overridden") < text.index("keys</span>"), "overridden documents come first"
-    assert html.build_security_policy(served=False) in text.replace("&#39;", "'")
+    assert html.build_security_policy(is_served_over_http=False) in text.replace("&#39;", "'")
     secrets = re.findall(r"password: '?([\w-]+)", (CLOUD / "node-2/etc/fuel/cluster/1/astute.yaml").read_text())
     assert secrets
     assert [secret for secret in secrets if secret in text] == []
