@@ -22,10 +22,14 @@ from configdb_sync.store.schema import FINGERPRINTS, LEASES, NODES, RECORDS, get
 
 @dataclass(frozen=True)
 class OverriddenKey:
-    """A key whose value in the file may come from an override: the node's own value, and the values that we wrote."""
+    """A key whose value in the file may come from an override: the node's own value, and the values that we wrote.
+
+    If the file has no value of its own, rules start from a copy of the key's value in a lower file, ``copied_value``.
+    """
 
     node_value: JsonOrAbsent
     written_values: tuple[JsonOrAbsent, ...]
+    copied_value: JsonOrAbsent = ABSENT
 
 
 @dataclass(frozen=True)
@@ -57,11 +61,12 @@ class Record:
         return not (self.overridden or self.ambiguous_keys or self.created or self.restored)
 
 
-class _StoredKey(msgspec.Struct):
+class _StoredKey(msgspec.Struct, omit_defaults=True):
     """The stored form of an ``OverriddenKey``. Each value is wrapped in a list, which is empty for ``ABSENT``."""
 
     node_value: list[Json] = msgspec.field(name="values")
     written_values: list[list[Json]] = msgspec.field(name="ours")
+    copied_value: list[Json] = msgspec.field(name="copied", default_factory=list)
 
 
 class _StoredRecord(msgspec.Struct, omit_defaults=True):
@@ -84,7 +89,9 @@ def encode_record(record: Record) -> bytes:
         file_digests=record.file_digests,
         overridden={
             key: _StoredKey(
-                _wrap_optional(overridden_key.node_value), list(map(_wrap_optional, overridden_key.written_values))
+                _wrap_optional(overridden_key.node_value),
+                list(map(_wrap_optional, overridden_key.written_values)),
+                _wrap_optional(overridden_key.copied_value),
             )
             for key, overridden_key in record.overridden.items()
         },
@@ -107,7 +114,9 @@ def decode_record(body: bytes) -> Record:
         file_digests=stored_record.file_digests,
         overridden={
             key: OverriddenKey(
-                _unwrap_optional(stored_key.node_value), tuple(map(_unwrap_optional, stored_key.written_values))
+                _unwrap_optional(stored_key.node_value),
+                tuple(map(_unwrap_optional, stored_key.written_values)),
+                _unwrap_optional(stored_key.copied_value),
             )
             for key, stored_key in stored_record.overridden.items()
         },

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Protocol, TypeVar
 
@@ -231,5 +231,5 @@ def get_keys_overridden_after_write(decision: Decision) -> dict[str, OverriddenK
             continue
         final_value = overridden_key.written_values[-1]
         if not is_json_equal(overridden_key.node_value, final_value):
-            overridden[key] = OverriddenKey(overridden_key.node_value, (final_value,))
+            overridden[key] = replace(overridden_key, written_values=(final_value,))
     return overridden

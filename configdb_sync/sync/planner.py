@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import NamedTuple, TypeVar
 
-from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json
+from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, Json
 from configdb_sync.common.names import LevelPath
 from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError
 from configdb_sync.hiera import hierarchy
@@ -21,7 +21,7 @@ from configdb_sync.nodes.node_files import NodeSnapshot, SkippedNode
 from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.node_data import NodeData
-from configdb_sync.overrides.rendering import Rendering, find_base_source, get_blocks, render
+from configdb_sync.overrides.rendering import Rendering, find_base_block, find_base_source, get_blocks, render
 from configdb_sync.overrides.rules import RuleSet, select_active_rules
 from configdb_sync.overrides.warnings import (
     OverrideWarning,
@@ -373,6 +373,8 @@ class NodePlanner:
         if rendering is not None and updates_overrides:
             overrides = rendering.update_document(data_source, overrides)
         decision = decide_document(document, node_values, remote.get_outer_levels(data_source), overrides, record)
+        if rendering is not None:
+            decision = _add_copied_values(decision, rendering.data, data_source)
         if context.source.supports_writes:
             node.guard.check(source.path, decision)
             plan.notes += _iter_document_notes(loaded, stored_digest)
@@ -429,6 +431,16 @@ def _iter_document_notes(loaded: _LoadedDocument, stored_digest: str) -> Iterato
         yield f"{source.data_source}: someone else changed its values in ConfigDB; the node's values replace them"
     if source.document is not None:
         yield from (f"{source.path}: {warning}" for warning in source.document.warnings)
+
+
+def _add_copied_values(decision: Decision, data: NodeData, data_source: str) -> Decision:
+    """Return the decision with the lower file's value of each overridden key that this file has no value for."""
+    overridden = {
+        key: replace(overridden_key, copied_value=find_base_block(data, get_blocks(data.values, key), data_source))
+        for key, overridden_key in decision.overridden.items()
+        if overridden_key.node_value is ABSENT
+    }
+    return replace(decision, overridden={**decision.overridden, **overridden})
 
 
 def _inherit_type_marks(rendering: Rendering, documents: Sequence[DocumentWork]) -> Iterator[DocumentWork]:

@@ -47,6 +47,7 @@ def recover_node_value(overridden_key: OverriddenKey, file_value: JsonOrAbsent) 
         for written_value in overridden_key.written_values
         if not is_json_equal(written_value, overridden_key.node_value)
         and _has_written_leaf(written_value, overridden_key.node_value, file_value)
+        and not _was_copy_replaced(written_value, overridden_key.copied_value, file_value)
     ]
     if not surviving_writes:
         return file_value
@@ -94,6 +95,24 @@ def _has_written_leaf(written_value: JsonOrAbsent, node_value: JsonOrAbsent, fil
         path in file_leaves and is_json_equal(file_leaves[path], leaf)
         for path, leaf in (override_leaves or written_leaves).items()
     )
+
+
+def _was_copy_replaced(written_value: JsonOrAbsent, copied_value: JsonOrAbsent, file_value: JsonOrAbsent) -> bool:
+    """Return whether ``file_value`` has none of the changes that turned ``copied_value`` into ``written_value``.
+
+    The unchanged leaves of a copy prove nothing, because Fuel writes the same values when it adds the key to the file.
+    """
+    if copied_value is ABSENT:
+        return False
+    written_leaves, copied_leaves, file_leaves = (
+        dict(_iter_leaves(value)) for value in (written_value, copied_value, file_value)
+    )
+
+    def matches_written(leaves: Mapping[LeafPath, Json], path: LeafPath) -> bool:
+        return is_json_equal(leaves.get(path, ABSENT), written_leaves.get(path, ABSENT))
+
+    changed_paths = [path for path in written_leaves | copied_leaves if not matches_written(copied_leaves, path)]
+    return not any(matches_written(file_leaves, path) for path in changed_paths)
 
 
 def _iter_leaves(value: JsonOrAbsent, path: LeafPath = ()) -> Iterator[tuple[LeafPath, Json]]:

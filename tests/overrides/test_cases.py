@@ -142,3 +142,20 @@ def test_rule_applies_again_after_a_clock_that_was_past_its_expiry_is_corrected(
     cloud.clock.advance(-31 * DAY)
     cloud.sync()
     assert cloud.read_key("workers") == [4, 3]
+
+
+@pytest.mark.parametrize("server", ["sqlite"])
+@pytest.mark.parametrize("value", [2, REMOVE, 1], ids=["changed", "removed", "same"])
+def test_block_from_fuel_replaces_the_copy_that_a_rule_created(cloud: Cloud, value: object) -> None:
+    """U18: Fuel's new block shares most leaves with the copy, but they are not ours to remove."""
+    cloud.rewrite(1, "globals", debug=False)
+    cloud.sync()
+    cloud.env.overrides.set("nova.port", value, node=1, data_source="globals", new_key=True)
+    cloud.sync()
+    original = cloud.rewrite(1, "globals", nova={"db_password": "old", "port": 1, "added": True})
+    cloud.sync()
+    assert cloud.read(1, "globals")["nova"]["db_password"] == "old"
+
+    cloud.env.overrides.unset("nova.port", node=1)
+    cloud.sync()
+    assert cloud.path(1, "globals").read_bytes() == original
