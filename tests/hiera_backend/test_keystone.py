@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import time
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -238,7 +239,9 @@ def test_cached_data_is_used_during_a_keystone_outage(node: LookupNode, keystone
 @pytest.mark.long
 def test_lookup_works_with_a_real_keystone(ruby: Driver, real_keystone: peer.Keystone, tmp_path: Path) -> None:
     """A read-only user finds ConfigDB in the catalog, and renews tokens that expire after two seconds."""
-    real_keystone.add_user("hiera-reader", "CANARY-reader", "hiera-auditor")
+    # Keystone is shared with the run on the other Ruby, so the user and the region need names of their own.
+    username, region = f"hiera-reader-{uuid.uuid4().hex}", f"hiera-{uuid.uuid4().hex}"
+    real_keystone.add_user(username, "CANARY-reader", "hiera-auditor")
     arguments = ["--auth", "keystone", "--read-role", "hiera-auditor", "--state", str(tmp_path / "state")]
     arguments += ["--settings", str(real_keystone.write_settings(tmp_path / "settings.yaml"))]
     environ = {name: value for name, value in os.environ.items() if not name.startswith("OS_")}
@@ -250,14 +253,14 @@ def test_lookup_works_with_a_real_keystone(ruby: Driver, real_keystone: peer.Key
         create_sample_environment(url, headers)
         path = f"{url}/environments/5/cluster/a/nodes/1/resources/globals/values"
         requests.put(path, json={"debug": True}, headers=headers, timeout=60).raise_for_status()
-        real_keystone.add_endpoint(url, "hiera")
+        real_keystone.add_endpoint(url, region)
         credentials = {
             "auth_url": short_lived_keystone.url,
-            "username": "hiera-reader",
+            "username": username,
             "password": "CANARY-reader",
             "project": "admin",
         }
-        login_values = {**credentials, "region": "hiera"}
+        login_values = {**credentials, "region": region}
         file = write_settings(tmp_path / "n", auth="keystone", login=login_values, levels="cluster=a,nodes=1")
         request = {"settings": str(file), "session": "real", "levels": ["globals"]}
         assert ruby.ok("data", **request) == [encode_ruby_value({"debug": True})]
