@@ -224,8 +224,12 @@ def test_filter_works_with_and_without_javascript(driver: Chrome, base_url: str,
     page = f"{base_url}/status/environments/7"
 
     def list_visible_nodes() -> list[str]:
-        row_headers = driver.find_elements(By.CSS_SELECTOR, "#matrix tbody tr:not(.problems) th")
-        return [row.text.split()[0] for row in row_headers if row.is_displayed()]
+        # One script reads all rows, because the filter could hide a row between two separate calls.
+        header_texts = driver.execute_script(
+            "return [...document.querySelectorAll('#matrix tbody tr:not(.problems) th')]"
+            ".filter((header) => header.checkVisibility()).map((header) => header.innerText)"
+        )
+        return [text.split()[0] for text in header_texts]
 
     driver.get(page)
     press_keys(driver, "/")
