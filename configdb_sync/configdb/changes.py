@@ -109,11 +109,13 @@ def update_document(
     kind: str = VALUES,
     reason: str | None = None,
     parse: Loads = loads,
+    reread: bool = False,
 ) -> DocumentEdit:
     """Read a document, apply ``transform`` and write the result.
 
     If the server supports ETags and another client writes in between, start again. The history shows ``reason`` if the
-    user gave none.
+    user gave none. Pass ``reread`` if ``transform`` sends requests itself: on a server without ETags, the document is
+    then read once more, which detects a write that happened during those requests.
     """
     put_document = client.put_values if kind == VALUES else client.put_overrides
     rejected_change: DocumentEdit | None = None
@@ -124,6 +126,8 @@ def update_document(
         change = DocumentEdit(address, kind, current_document, transform(current_document), reason)
         if is_json_equal(change.before, change.after):
             return change
+        if reread and etag is None and not is_json_equal(read_document(client, address, kind), current_document):
+            continue
         try:
             put_document(address.env, address.levels, address.definition, change.after, if_match=etag, comment=reason)
         except PreconditionError:

@@ -125,10 +125,16 @@ class OverrideStorage:
             self.client.get_overrides(self.environment_id, levels, self.definitions[RECORDS_DATA_SOURCE])
         )
 
-    def update_ledger(self, levels: LevelPath, update: Callable[[Ledger], Ledger]) -> None:
-        """Change a node's ledger. ``update`` is called again if another writer intervenes."""
+    def update_ledger(self, levels: LevelPath, update: Callable[[Ledger], Ledger], *, reread: bool = False) -> None:
+        """Change a node's ledger. ``update`` is called again if another writer intervenes.
+
+        See ``changes.update_document`` for ``reread``.
+        """
         self._update_overrides_document(
-            levels, RECORDS_DATA_SOURCE, lambda document: update(Ledger.from_document(document)).to_document()
+            levels,
+            RECORDS_DATA_SOURCE,
+            lambda document: update(Ledger.from_document(document)).to_document(),
+            reread=reread,
         )
 
     def write_rendering(self, rendering: Rendering, revision: int, sources: Collection[str]) -> bool:
@@ -164,7 +170,7 @@ class OverrideStorage:
             return replace(ledger, revision=revision, rendered=rendered, pending=ledger.pending - finished_blocks)
 
         if obsolete_blocks or finished_blocks:
-            self.update_ledger(levels, record_written_blocks)
+            self.update_ledger(levels, record_written_blocks, reread=True)
         return bool(changed_sources or obsolete_blocks or finished_blocks)
 
     def check_unchanged(self, data: NodeData) -> None:
@@ -239,9 +245,13 @@ class OverrideStorage:
             if not ledger.is_rendered(source, key, block)
         ]
 
-    def _update_overrides_document(self, levels: LevelPath, source: str, update: changes.Transform) -> None:
+    def _update_overrides_document(
+        self, levels: LevelPath, source: str, update: changes.Transform, *, reread: bool = False
+    ) -> None:
         address, reader = self._build_address(levels, source), self._readers.setdefault(source, ObjectReader())
-        changes.update_document(self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, parse=reader.loads)
+        changes.update_document(
+            self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, parse=reader.loads, reread=reread
+        )
 
     def list_raw_addresses(self, inventory: Inventory) -> list[RawAddress]:
         """Return the addresses of all raw overrides, without reading any node's values."""

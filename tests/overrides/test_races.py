@@ -160,3 +160,20 @@ def test_rule_overwritten_by_another_master_is_detected_and_written_again(cloud:
     with before_requests(overwrite_after_first_write):
         OPERATIONS["renew"](cloud)
     assert_both_operations_took_effect(cloud, ("renew", "set"))
+
+
+@pytest.mark.parametrize("server", ["tuning-box"])
+def test_ledger_entry_added_by_another_master_while_blocks_are_checked_is_kept(cloud: Cloud) -> None:
+    set_initial_rules(cloud)
+    other_master = cloud.add_master()
+    methods: list[str] = []
+
+    def renew_after_ledger_is_read(request: HttpRequest) -> None:
+        # The three writes store the rules, the pending block and the block. The next request reads the ledger.
+        if methods.count("PUT") == 3 and methods[-2:] == ["PUT", "GET"]:
+            OPERATIONS["renew"](other_master)
+        methods.append(request.method)
+
+    with before_requests(renew_after_ledger_is_read):
+        OPERATIONS["set"](cloud)
+    assert_both_operations_took_effect(cloud, ("set", "renew"))
