@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Callable, Hashable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 import yaml
 
 from configdb_sync.common import jsonvalues
 from configdb_sync.common.jsonvalues import Json, is_valid_unicode
+from configdb_sync.common.yaml_input import load_yaml
 from configdb_sync.errors import SettingsError
 
 FORMATS = ("plain", "json", "yaml")
@@ -44,53 +45,8 @@ def _parse_null(text: str) -> None:
         raise ValueError("expected 'null' or nothing")
 
 
-class _UniqueKeyLoader(yaml.CSafeLoader):
-    """Rejects duplicate keys, because one of the two values would be silently lost."""
-
-    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
-        try:
-            return super().construct_object(node, deep=deep)
-        except (ValueError, LookupError, AttributeError):
-            # PyYAML's own error for a scalar such as `!!int x` quotes it, and it may be a secret.
-            raise ValueError(f"invalid value, line {node.start_mark.line + 1}") from None
-
-    def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Hashable, Any]:
-        seen_keys = set()
-        for key, _ in node.value:
-            if isinstance(key, yaml.ScalarNode):
-                if (key.tag, key.value) in seen_keys:
-                    # Do not show the key, because the input may be a secret.
-                    raise ValueError(f"a mapping has a duplicate key, line {key.start_mark.line + 1}")
-                seen_keys.add((key.tag, key.value))
-        return super().construct_mapping(node, deep=deep)
-
-
 def _parse_json(text: str) -> Json:
     return jsonvalues.loads(text, unique_keys=True)
-
-
-def load_yaml(text: str) -> Any:
-    """Parse YAML, allowing dates and keys of any type.
-
-    Raises ``ValueError`` for invalid YAML, duplicate keys and excessive nesting.
-    """
-    try:
-        return yaml.load(text, Loader=_UniqueKeyLoader)  # noqa: S506  # derived from the safe loader
-    except yaml.YAMLError as error:
-        mark = getattr(error, "problem_mark", None)
-        raise ValueError(f"invalid YAML{f', line {mark.line + 1}' if mark else ''}") from None
-    except RecursionError:
-        raise ValueError("nested too deeply") from None
-
-
-class _StringScalarLoader(yaml.CSafeLoader):
-    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
-        return node.value if isinstance(node, yaml.ScalarNode) else super().construct_object(node, deep=deep)
-
-
-def load_yaml_as_strings(text: str) -> Json:
-    """Parse a text that ``load_yaml`` accepts, but keep each scalar as written: ``1.10`` and ``no`` stay strings."""
-    return yaml.load(text, Loader=_StringScalarLoader)  # noqa: S506  # derived from the safe loader
 
 
 def check_json(value: Any) -> None:

@@ -13,11 +13,11 @@ from typing import Generic, TypeVar
 from cachetools import LRUCache
 
 from configdb_sync.common.jsonvalues import Json, dumps, dumps_canonical
+from configdb_sync.common.yaml_input import Position
 from configdb_sync.hiera.builder import Anchor, Value, parse_yaml
 from configdb_sync.hiera.errors import (
     UnreadableDocumentError,
     build_document_error,
-    escape_and_truncate,
     format_error_path,
 )
 from configdb_sync.hiera.events import DuplicateKey, ScalarCache, find_duplicate_keys
@@ -165,15 +165,19 @@ class BlockParser:
             return Block(())
         if not isinstance(parsed.value, dict):
             kind = "a list" if isinstance(parsed.value, list) else "a single value"
-            raise build_document_error(f"the document is {kind}, not a mapping", line=_find_first_content_line(text))
+            raise build_document_error(
+                f"the document is {kind}, not a mapping",
+                Position(_find_first_content_line(text), 1),
+                "write the data as key: value lines",
+            )
         try:
             entries = _build_key_entries(parsed.value, has_ruby_types=parsed.has_ruby_types)
-        except KeyCollisionError as error:
+        except KeyCollisionError:
             for duplicate in find_duplicate_keys(text, self.scalar_cache):
                 if duplicate.is_collision:
                     raise _build_collision_error(duplicate) from None
             raise build_document_error(
-                f"two keys of different types both become {escape_and_truncate(str(error))} in JSON"
+                "two merged keys of different types are the same in JSON", hint="rename one of them"
             ) from None
         duplicates = tuple(find_duplicate_keys(text, self.scalar_cache)) if parsed.has_duplicates else ()
         return Block(entries, duplicates, parsed.anchors, parsed.external_anchors)
@@ -268,10 +272,9 @@ def _build_key_entries(values: Mapping[str, Value], *, has_ruby_types: bool) -> 
 
 def _build_collision_error(duplicate: DuplicateKey) -> UnreadableDocumentError:
     return build_document_error(
-        f"the key {escape_and_truncate(duplicate.second.text)} also appears on line {duplicate.first.line} with a "
-        "different type, and JSON cannot distinguish the two",
-        line=duplicate.second.line,
-        path=duplicate.second.path,
+        f"the key also appears on line {duplicate.first.line} with a different type, and JSON cannot distinguish them",
+        Position(duplicate.second.line, duplicate.second.column),
+        "rename or remove one of the two",
     )
 
 

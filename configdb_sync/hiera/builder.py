@@ -11,11 +11,11 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeAlias
 
 from yaml._yaml import CParser
-from yaml.error import MarkedYAMLError, YAMLError
-from yaml.reader import ReaderError
+from yaml.error import YAMLError
 
 from configdb_sync.common.jsonvalues import MAX_DEPTH
-from configdb_sync.hiera.errors import UnreadableDocumentError, build_document_error, escape_and_truncate
+from configdb_sync.common.yaml_input import QUOTING_HINT, TAG_REASON, Position, convert_yaml_error
+from configdb_sync.hiera.errors import UnreadableDocumentError, build_document_error
 from configdb_sync.hiera.events import (
     ALIAS,
     MAPPING,
@@ -80,19 +80,8 @@ def parse_yaml(text: str, scalar_cache: ScalarCache, anchors: Mapping[str, Ancho
     try:
         return builder.build()
     except YAMLError as error:
-        raise convert_yaml_error(error, text) from None
-
-
-def convert_yaml_error(error: YAMLError, text: str) -> UnreadableDocumentError:
-    """Convert a PyYAML error. libyaml's messages never quote the content, so they are safe to show."""
-    if isinstance(error, MarkedYAMLError):
-        mark = error.problem_mark or error.context_mark
-        reason = ", ".join(str(part) for part in (error.context, error.problem) if part)
-        return build_document_error(reason or "invalid YAML", line=mark.line + 1 if mark else None)
-    if isinstance(error, ReaderError):
-        preceding_bytes = text.encode("utf-8", "replace")[: max(int(error.position), 0)]
-        return build_document_error(str(error.reason), line=preceding_bytes.count(b"\n") + 1)
-    return build_document_error("invalid YAML")
+        problem = convert_yaml_error(error, text)
+    raise build_document_error(problem.reason, problem.position, problem.hint)
 
 
 class _UnfinishedContainer(NamedTuple):
@@ -131,7 +120,9 @@ class _ValueBuilder:
         event = self.next_event()
         if type(event) is not STREAM_END:
             raise build_document_error(
-                "found a second YAML document, but a Hiera file must have only one", line=event.start_mark.line + 1
+                "found a second YAML document, but a Hiera file must have only one",
+                Position.from_mark(event.start_mark),
+                "merge the documents",
             )
         value = MERGE.text if self.children[0] is MERGE else self.children[0]
         is_empty = (
@@ -178,33 +169,16 @@ class _ValueBuilder:
                 return
             event = next_event()
 
-    def _get_current_path(self) -> list[object]:
-        """Return the keys and list indexes that lead to the value being parsed."""
-        if not self.open_containers:
-            return []
-        path: list[object] = []
-        # Each container holds its parent's children, so its own children are in the next one.
-        children_by_depth = [*(container.parent_children for container in self.open_containers[1:]), self.children]
-        for container, children in zip(self.open_containers, children_by_depth, strict=True):
-            if type(container.start_event) is SEQUENCE:
-                path.append(len(children))
-            elif len(children) % 2:  # Keys and values alternate, so the last child is a key.
-                path.append(children[-1])
-        return path
-
-    def _build_error(self, event: Any, reason: str) -> UnreadableDocumentError:
-        return build_document_error(reason, line=event.start_mark.line + 1, path=self._get_current_path())
-
-    def _build_tag_error(self, event: Any) -> UnreadableDocumentError:
-        return self._build_error(event, f"the tag {escape_and_truncate(event.tag)} cannot be represented in JSON")
+    def _build_error(self, event: Any, reason: str, hint: str = QUOTING_HINT) -> UnreadableDocumentError:
+        return build_document_error(reason, Position.from_mark(event.start_mark), hint)
 
     def _resolve_scalar(self, event: Any) -> Value:
         try:
             value = resolve_scalar_event(event, self.scalar_cache)
         except TagError:
-            raise self._build_tag_error(event) from None
+            raise self._build_error(event, TAG_REASON) from None
         except ScalarError as error:
-            raise self._build_error(event, f"the value {error}") from None
+            raise self._build_error(event, f"the value {error}", "correct the value, or quote it") from None
         if isinstance(value, RubyScalar):
             self.has_ruby_types = True
         return value
@@ -212,10 +186,10 @@ class _ValueBuilder:
     def _start_container(self, event: Any) -> None:
         allowed_tags = MAPPING_TAGS if type(event) is MAPPING else SEQUENCE_TAGS
         if event.tag not in allowed_tags:
-            raise self._build_tag_error(event)
+            raise self._build_error(event, TAG_REASON)
         depth = len(self.open_containers) + 1
         if depth > MAX_DEPTH:
-            raise self._build_error(event, f"nested more than {MAX_DEPTH} levels deep")
+            raise self._build_error(event, f"nested more than {MAX_DEPTH} levels deep", "use fewer levels")
         self.open_containers.append(
             _UnfinishedContainer(event, self.children, self.expanded_alias_chars, self.max_depth)
         )
@@ -250,17 +224,21 @@ class _ValueBuilder:
         if anchor is None:
             anchor = self.earlier_anchors.get(event.anchor)
             if anchor is None:
-                raise self._build_error(event, "the alias refers to an undefined anchor")
+                raise self._build_error(
+                    event, "an unquoted * starts an alias, and this one refers to an undefined anchor"
+                )
             self.external_anchors.add(event.anchor)
             self.has_ruby_types = self.has_ruby_types or anchor.has_ruby_types
         if not isinstance(anchor, Anchor):
             raise self._build_error(event, "the alias is recursive: it is inside the value that it refers to")
         self.expanded_alias_chars += anchor.size + 1
         if self.expanded_alias_chars > MAX_ALIAS_EXPANSION_CHARS:
-            raise self._build_error(event, f"aliases expand to more than {MAX_ALIAS_EXPANSION_CHARS} characters")
+            raise self._build_error(
+                event, f"aliases expand to more than {MAX_ALIAS_EXPANSION_CHARS} characters", "use fewer aliases"
+            )
         depth = len(self.open_containers) + anchor.height
         if depth > MAX_DEPTH:
-            raise self._build_error(event, f"nested more than {MAX_DEPTH} levels deep")
+            raise self._build_error(event, f"nested more than {MAX_DEPTH} levels deep", "use fewer levels")
         self.max_depth = max(self.max_depth, depth)
         value = anchor.value
         if isinstance(value, list) and self._is_after_merge_key():
@@ -299,11 +277,10 @@ class _ValueBuilder:
         try:
             return [convert_key(key) for key in keys]
         except ScalarError as error:
-            self.children = []
-            path = self._get_current_path()
-            line = next((key.line for key in iter_keys(self.text, self.scalar_cache) if key.is_unsupported), None)
+            keys_in_text = iter_keys(self.text, self.scalar_cache)
+            position = next((Position(key.line, key.column) for key in keys_in_text if key.is_unsupported), None)
             raise build_document_error(
-                f"the mapping {error}", line=line or start_event.start_mark.line + 1, path=path
+                f"the mapping {error}", position or Position.from_mark(start_event.start_mark), "quote the key"
             ) from None
 
     def _build_mapping_with_merge_keys(self, keys: list[Value], values: list[Value]) -> dict[Any, Value]:

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 from configdb_sync.common.jsonvalues import MAX_DEPTH, Json
 from configdb_sync.hiera.builder import Value
-from configdb_sync.hiera.errors import build_document_error
+from configdb_sync.hiera.errors import UnreadableDocumentError, build_document_error, format_error_path
 from configdb_sync.hiera.scalars import RubyScalar, ScalarError, check_integer, resolve
 
 _PLAIN_KEY = re.compile(r"_*[A-Za-z][A-Za-z0-9_./-]*")  # Ruby 1.9 reads a plain _1 as an integer.
@@ -150,7 +150,7 @@ def _check_serializable_at(value: Json, path: list[object]) -> None:
     if isinstance(value, dict):
         for key, child in value.items():
             if not isinstance(key, str):
-                raise build_document_error("the key is not a string", path=[*path, key])
+                raise _build_value_error("the key is not a string", [*path, key])
             _check_string_serializable(key, path)
             path.append(key)
             _check_serializable_at(child, path)
@@ -169,21 +169,25 @@ def _check_scalar_serializable(value: Json, path: list[object]) -> None:
         _check_string_serializable(value, path)
     elif isinstance(value, float):
         if not math.isfinite(value):
-            raise build_document_error("the value is infinite or NaN, which JSON cannot represent", path=path)
+            raise _build_value_error("the value is infinite or NaN, which JSON cannot represent", path)
     elif isinstance(value, int) and not isinstance(value, bool):
         try:
             check_integer(value)
         except ScalarError as error:
-            raise build_document_error(f"the value {error}", path=path) from None
+            raise _build_value_error(f"the value {error}", path) from None
     elif value is not None and not isinstance(value, bool):
-        raise build_document_error("the value has a type that JSON cannot represent", path=path)
+        raise _build_value_error("the value has a type that JSON cannot represent", path)
 
 
 def _check_string_serializable(text: str, path: list[object]) -> None:
     if "\0" in text:
-        raise build_document_error("the value or key contains a NUL character", path=path)
+        raise _build_value_error("the value or key contains a NUL character", path)
     if not text.isascii():
         try:
             text.encode("utf-8")
         except UnicodeEncodeError:
-            raise build_document_error("the value or key contains an unpaired surrogate", path=path) from None
+            raise _build_value_error("the value or key contains an unpaired surrogate", path) from None
+
+
+def _build_value_error(reason: str, path: list[object]) -> UnreadableDocumentError:
+    return build_document_error(f"{reason}, at key {format_error_path(path)}" if path else reason)

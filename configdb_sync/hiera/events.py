@@ -10,6 +10,7 @@ from yaml import events
 from yaml._yaml import CParser
 from yaml.events import ScalarEvent
 
+from configdb_sync.common.yaml_input import Position
 from configdb_sync.hiera.scalars import MERGE, RubyScalar, Scalar, ScalarError, resolve, to_float
 
 # Typed as Any because PyYAML's stubs make every mark and anchor optional, although they are always set here.
@@ -89,7 +90,7 @@ def resolve_scalar_event(event: ScalarEvent, scalar_cache: ScalarCache) -> Scala
         return _reject_nul(RubyScalar("symbol", ":" + text))
     if tag in _FLOAT_TAGS:
         return to_float(text)
-    raise TagError(tag)
+    raise TagError
 
 
 def _reject_nul(value: Scalar) -> Scalar:
@@ -117,11 +118,12 @@ _NOT_A_VALID_SCALAR = object()
 
 @dataclass(frozen=True, slots=True)
 class KeyPosition:
-    """A key with its parent path and 1-based line. ``is_unsupported`` means that JSON cannot represent the key."""
+    """A key with its parent path and 1-based position. ``is_unsupported`` means that JSON cannot represent it."""
 
     path: tuple[object, ...]
     key: str | RubyScalar
     line: int
+    column: int = 1
     is_unsupported: bool = False
 
     @property
@@ -188,7 +190,7 @@ def _iter_keys_with_mapping(text: str, scalar_cache: ScalarCache) -> Iterator[tu
         path_segment: object = container.child_count
         if container.is_mapping:
             if container.child_count % 2 == 0:
-                position = _build_key_position(container, value, event.start_mark.line + 1)
+                position = _build_key_position(container, value, Position.from_mark(event.start_mark))
                 container.current_key = position.text if position else "<<"
                 if position:
                     yield container, position
@@ -214,11 +216,11 @@ def _resolve_value_and_record_anchor(event: Any, scalar_cache: ScalarCache, valu
     return value
 
 
-def _build_key_position(container: _OpenContainer, key: Any, line: int) -> KeyPosition | None:
+def _build_key_position(container: _OpenContainer, key: Any, start: Position) -> KeyPosition | None:
     """Return the position of ``key`` in a mapping, or None for a merge key."""
     if key is MERGE:
         return None
     try:
-        return KeyPosition(container.path, convert_key(key), line)
+        return KeyPosition(container.path, convert_key(key), start.line, start.column)
     except ScalarError:
-        return KeyPosition(container.path, "?", line, is_unsupported=True)
+        return KeyPosition(container.path, "?", start.line, start.column, is_unsupported=True)

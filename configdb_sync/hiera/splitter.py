@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from itertools import pairwise
 
+from configdb_sync.common.yaml_input import InvalidYamlError, Position, decode_utf8
 from configdb_sync.hiera.errors import UnreadableDocumentError, build_document_error
 
 MAX_DOCUMENT_BYTES = 1 << 24
@@ -27,22 +28,18 @@ def decode(raw: bytes) -> str:
     if len(raw) > MAX_DOCUMENT_BYTES:
         raise build_document_error(f"the file has {len(raw)} bytes, but the limit is {MAX_DOCUMENT_BYTES}")
     try:
-        text = raw.decode("utf-8")
-    except UnicodeDecodeError as error:
-        raise build_document_error(
-            f"the byte at offset {error.start} is not UTF-8",
-            line=raw.count(b"\n", 0, error.start) + 1,
-            hint="save the file as UTF-8",
-        ) from None
+        text = decode_utf8(raw)
+    except InvalidYamlError as error:
+        raise build_document_error(error.reason, error.position, error.hint) from None
     text = text.removeprefix(BOM)
     if text.startswith(BOM):
-        raise build_document_error("the file starts with two byte order marks", line=1)
+        raise build_document_error("the file starts with two byte order marks", Position(1, 1), "remove them")
     return text
 
 
 def add_symlink_hint(error: UnreadableDocumentError, text: str) -> UnreadableDocumentError:
-    """Add a hint to ``error`` if the text looks like the target of a symbolic link, and return the error."""
-    if error.hint is None and len(text) < 4096 and _PATH.fullmatch(text):
+    """Replace the hint of ``error`` if the text looks like the target of a symbolic link, and return the error."""
+    if len(text) < 4096 and _PATH.fullmatch(text):
         error.hint = "the file contains only a path; it may be a symbolic link that was copied as a regular file"
     return error
 

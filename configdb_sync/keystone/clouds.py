@@ -7,9 +7,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from configdb_sync.common.private_files import has_trusted_owner
+from configdb_sync.common.yaml_input import InvalidYamlError, load_yaml
 from configdb_sync.errors import SettingsError
 from configdb_sync.http.urls import get_host
 from configdb_sync.settings import parsers
@@ -210,11 +209,11 @@ def _find_clouds_file(environ: Mapping[str, str]) -> Path:
 
 def _load_clouds(path: Path) -> dict[str, Any]:
     try:
-        content = yaml.safe_load(path.read_bytes())
-    except (OSError, yaml.YAMLError, UnicodeDecodeError) as error:
-        raise SettingsError(
-            f"{path} cannot be read: {type(error).__name__}", hint="check that the file is readable and valid YAML"
-        ) from None
+        content = load_yaml(path.read_bytes(), unique_keys=False)
+    except OSError as error:
+        raise SettingsError(f"{path} cannot be read: {error.strerror}", hint="make the file readable") from None
+    except InvalidYamlError as error:
+        raise SettingsError(f"{path} has invalid YAML at {error}", hint=error.hint) from None
     return _require_mapping(_require_mapping(content, str(path)).get("clouds", {}), f"the 'clouds' section of {path}")
 
 

@@ -13,6 +13,7 @@ import msgspec
 from msgspec import UNSET, Meta
 
 from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.yaml_input import InvalidYamlError, load_yaml, load_yaml_as_strings
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID
@@ -109,12 +110,14 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
     """Parse an overrides file. Raises ``InvalidFileError``, which never shows a rule's value."""
     with add_location_to_errors(path):
         try:
-            document = typed.load_yaml(text)
+            document = load_yaml(text)
             _check_alias_expansion(document, len(text) + _MAX_ALIASED_VALUES)
             if isinstance(document, dict):
                 _reject_old_format(document)
                 _convert_until_dates_to_text(document.get("overrides"))
             content = msgspec.convert(document, FileContent)
+        except InvalidYamlError as error:
+            raise InvalidFileError(f"the overrides file has invalid YAML at {error}", hint=error.hint) from None
         except (ValueError, msgspec.ValidationError) as error:
             # Backticks mark parameter names in our messages, but msgspec puts them around the file's field names.
             reason = str(error).replace("`", "'")
@@ -214,6 +217,6 @@ def _convert_until_dates_to_text(entries: Json) -> None:
 
 def _iter_values_as_written(text: str) -> Iterator[tuple[int, Json]]:
     """Yield each entry's index and its value with the scalars as written. References are skipped."""
-    for index, entry in enumerate(typed.load_yaml_as_strings(text)["overrides"]):
+    for index, entry in enumerate(load_yaml_as_strings(text)["overrides"]):
         if not _is_reference(value := entry.get("value")):
             yield index, decode_value(value)

@@ -10,6 +10,7 @@ from datetime import datetime
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps
 from configdb_sync.common.masking import contains_mask, is_secret_path
 from configdb_sync.common.names import suggest_names
+from configdb_sync.common.yaml_input import load_yaml, load_yaml_as_strings
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera import path_template
@@ -58,7 +59,7 @@ class Untyped:
             raise InvalidRuleError("the value is empty", hint="write KEY='\"\"' for an empty string")
         if self.text.startswith(_YAML_STARTS):
             try:
-                return typed.load_yaml(self.text)
+                return load_yaml(self.text)
             except ValueError as error:
                 raise InvalidRuleError(
                     f"the value is invalid: {error}", hint="quote the value if it is a string"
@@ -68,7 +69,7 @@ class Untyped:
     @property
     def spelling(self) -> Json:
         """The result of ``parse``, with each scalar as it was typed."""
-        return typed.load_yaml_as_strings(self.text) if self.text.startswith(_YAML_STARTS) else self.text
+        return load_yaml_as_strings(self.text) if self.text.startswith(_YAML_STARTS) else self.text
 
 
 @dataclass(frozen=True)

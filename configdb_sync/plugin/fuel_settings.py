@@ -15,8 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import yaml
-
+from configdb_sync.common.yaml_input import InvalidYamlError, decode_utf8, load_yaml
 from configdb_sync.errors import SettingsError
 from configdb_sync.http.urls import get_host
 from configdb_sync.keystone.clouds import get_master_defaults
@@ -27,8 +26,6 @@ from configdb_sync.settings.parsers import is_empty, parse_bool, parse_optional_
 PLUGIN_NAME = "configdb-sync"
 """The plugin's name, which is also the key of its settings."""
 
-# Prefer the faster libyaml loader. Both are safe loaders.
-_YAML_LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _ENVIRONMENT_KEYS = (PLUGIN_NAME, "master_ip", "plugins")
 
 
@@ -143,21 +140,17 @@ def _get_list_of_mappings(path: Path, data: Mapping[str, Any], key: str) -> list
 def _read_yaml_keys(path: Path, keys: tuple[str, ...]) -> Mapping[str, Any]:
     """Parse a YAML file and return a mapping that includes the given top-level keys, if present."""
     try:
-        content = path.read_text(encoding="utf-8")
-    except (OSError, UnicodeDecodeError) as error:
-        raise SettingsError(f"{path} cannot be read: {type(error).__name__}", hint="run as root") from None
-    try:
+        content = decode_utf8(path.read_bytes())
         # The file describes every node, so try to parse only the few blocks that are needed.
-        return _as_mapping_or_empty(yaml.load("".join(_extract_top_level_blocks(content, keys)), Loader=_YAML_LOADER))  # noqa: S506
-    except (yaml.YAMLError, ValueError):
-        pass
-    try:
-        return _as_mapping_or_empty(yaml.load(content, Loader=_YAML_LOADER))  # noqa: S506
-    except (yaml.YAMLError, ValueError) as error:
-        mark = getattr(error, "problem_mark", None)
-        location = f" at line {mark.line + 1}" if mark else ""
+        with suppress(InvalidYamlError):
+            blocks = "".join(_extract_top_level_blocks(content.replace("\r\n", "\n"), keys))
+            return _as_mapping_or_empty(load_yaml(blocks, unique_keys=False))
+        return _as_mapping_or_empty(load_yaml(content, unique_keys=False))
+    except OSError as error:
+        raise SettingsError(f"{path} cannot be read: {error.strerror}", hint="run as root") from None
+    except InvalidYamlError as error:
         raise SettingsError(
-            f"{path} is not valid YAML{location}", hint="redeploy the environment so that Fuel rewrites the file"
+            f"{path} has invalid YAML at {error}", hint="redeploy the environment so that Fuel rewrites the file"
         ) from None
 
 

@@ -17,6 +17,7 @@ from oslo_policy import generator, policy
 from oslo_policy.policy import RuleDefault
 
 from configdb_sync.common.private_files import has_trusted_owner
+from configdb_sync.common.yaml_input import InvalidYamlError, compose_yaml
 from configdb_sync.errors import SettingsError
 
 _MAX_FILE_BYTES = 1024 * 1024
@@ -59,14 +60,9 @@ def read_policy_file(path: Path, defaults: Iterable[RuleDefault]) -> tuple[dict[
     if len(content) > _MAX_FILE_BYTES:
         raise SettingsError(f"the policy file {path} is larger than {_MAX_FILE_BYTES} bytes", hint=_FILE_HINT)
     try:
-        root_node = yaml.compose(content, Loader=yaml.SafeLoader)
-    except RecursionError:
-        raise _build_file_error(path, 1, "the YAML is nested too deeply") from None
-    except yaml.YAMLError as error:
-        error_position = getattr(error, "problem_mark", None)
-        raise _build_file_error(
-            path, 1 if error_position is None else error_position.line + 1, "invalid YAML"
-        ) from None
+        root_node = compose_yaml(content)
+    except InvalidYamlError as error:
+        raise SettingsError(f"the policy file {path} has invalid YAML at {error}", hint=error.hint) from None
     return _parse_rules(path, root_node, {rule.name: rule.check_str for rule in defaults}), get_file_stamp(file_stat)
 
 

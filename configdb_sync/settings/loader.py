@@ -15,9 +15,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Annotated, Any, get_origin, get_type_hints
 
-import yaml
-
 from configdb_sync.common.private_files import read_private_file
+from configdb_sync.common.yaml_input import InvalidYamlError, load_yaml
 from configdb_sync.errors import SettingsError
 from configdb_sync.settings import parsers
 from configdb_sync.settings.parsers import DEFAULT_LEVELS, Levels
@@ -317,35 +316,14 @@ def _is_scalar(value: Any) -> bool:
     return value is None or isinstance(value, (str, int, float, bool))
 
 
-def _check_unique_keys(path: Path, yaml_node: yaml.Node | None) -> None:
-    """Raise ``SettingsError`` for a duplicate key, because YAML would silently ignore one of the values (R7)."""
-    if not isinstance(yaml_node, yaml.MappingNode):
-        return
-    seen_keys = set()
-    for key_node, value_node in yaml_node.value:
-        if isinstance(key_node.value, str) and key_node.value in seen_keys:
-            raise SettingsError(
-                f"the settings file {path} sets {key_node.value[:60]!r} twice, at line {key_node.start_mark.line + 1}",
-                hint="remove one of the two lines",
-            )
-        seen_keys.add(key_node.value if isinstance(key_node.value, str) else id(key_node))
-        _check_unique_keys(path, value_node)
-
-
 def _read_settings_file(path: Path) -> dict[str, Any]:
     try:
         content = read_private_file(
             path, "the settings file", hint="set its path with --settings or CONFIGDB_SYNC_SETTINGS"
         )
-        file_settings = yaml.safe_load(content)
-        _check_unique_keys(path, yaml.compose(content, Loader=yaml.SafeLoader))
-    except yaml.YAMLError as error:
-        mark = getattr(error, "problem_mark", None)
-        line_suffix = f" at line {mark.line + 1}" if mark else ""
-        raise SettingsError(f"the settings file {path} has invalid YAML{line_suffix}", hint=_SYNTAX_HINT) from None
-    except (ValueError, RecursionError):
-        # An impossible date, or extremely deep nesting.
-        raise SettingsError(f"the settings file {path} has invalid YAML", hint=_SYNTAX_HINT) from None
+        file_settings = load_yaml(content)
+    except InvalidYamlError as error:
+        raise SettingsError(f"the settings file {path} has invalid YAML at {error}", hint=error.hint) from None
     if file_settings is None:
         return {}
     if not isinstance(file_settings, dict):

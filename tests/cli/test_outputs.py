@@ -15,7 +15,7 @@ from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 from configdb_sync.cli.schema import build_schema
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import OUTPUT_VERSION
-from configdb_sync.configdb import typed
+from configdb_sync.common.yaml_input import load_yaml
 from tests.cli.test_help import LEAF_COMMANDS
 from tests.support import outputs
 from tests.support.command_line import CommandLine, Result, create_command_line
@@ -149,6 +149,4 @@ def test_json_matches_a_strict_schema(synced_cli: CommandLine, command: str) -> 
 
 @pytest.mark.parametrize("command", [*VALUE_COMMANDS, "history list", "override list"])
 def test_yaml_equals_json(synced_cli: CommandLine, command: str) -> None:
-    assert (
-        typed.load_yaml(run_ok(synced_cli, command, "-f", "yaml").out) == run_ok(synced_cli, command, "-f", "json").json
-    )
+    assert load_yaml(run_ok(synced_cli, command, "-f", "yaml").out) == run_ok(synced_cli, command, "-f", "json").json

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 
 from configdb_sync.cli.tables import Table, TableOutput, format_csv, format_table, table_options
 from configdb_sync.common.jsonvalues import loads
-from configdb_sync.configdb import typed
+from configdb_sync.common.yaml_input import load_yaml
 
 
 class Run(msgspec.Struct):
@@ -161,12 +161,12 @@ def test_chosen_columns_keep_their_order_in_every_format() -> None:
     assert run_list(*options, "csv") == '"value","run.outcome"\n"\'=1+1","OK"\n-5,""\n'
     assert run_list(*options, "table") == run_list(*options, "text") == "value  run.outcome\n=1+1   OK\n-5\n"
     expected = {"version": 1, "environment": 5, "keys": [{"value": "=1+1", "run.outcome": "OK"}, {"value": -5}]}
-    assert loads(run_list(*options, "json")) == typed.load_yaml(run_list(*options, "yaml")) == expected
+    assert loads(run_list(*options, "json")) == load_yaml(run_list(*options, "yaml")) == expected
 
 
 def test_json_and_yaml_encode_the_declared_type() -> None:
     assert msgspec.json.decode(run_list("-f", "json"), type=RowList) == RowList(5, ROWS)
-    assert typed.load_yaml(run_list("-f", "yaml")) == loads(run_list("-f", "json"))
+    assert load_yaml(run_list("-f", "yaml")) == loads(run_list("-f", "json"))
 
 
 def test_unknown_column_error_lists_valid_columns() -> None:

@@ -19,7 +19,7 @@ from tests.support import fixtures
 # Errors for documents that Ruby accepts but that exceed our documented limits.
 _LIMIT_ERRORS = (
     "second YAML document",
-    "the tag ",
+    "this tag ",
     "outside the years",
     "does not exist in its month",
     "too many digits",

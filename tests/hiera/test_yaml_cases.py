@@ -76,9 +76,8 @@ def test_y05_symbol_tags_are_accepted_and_other_tags_rejected() -> None:
         ("tag:yaml.org,2002:python/tuple", "[1]"),
     ):
         error = read_expecting_error(f"a: 1\nc: 2\nd: !<{tag}> {value}\n")
-        assert error.line == 3
-        assert tag in error.message
-        assert "key d" in error.message
+        assert (error.line, error.column) == (3, 4)
+        assert tag not in str(error)
 
 
 def test_y05_core_tags_match_psych(ruby: RubyOracle) -> None:
@@ -154,7 +153,7 @@ def test_y14_keys_that_collide_in_json_are_rejected() -> None:
 def test_y14_keys_that_json_cannot_represent_are_rejected(key: str) -> None:
     error = read_expecting_error(f"a: 1\nb:\n  c: 2\n  {key}: x\n")
     assert error.line == 4
-    assert "key b" in error.message
+    assert error.column == (5 if key.startswith("?") else 3)
 
 
 def test_y14_integer_keys_keep_their_type(ruby: RubyOracle) -> None:
@@ -205,7 +204,7 @@ def test_symlink_copied_as_text_gets_a_hint(path: str) -> None:
 def test_y18_nan_and_infinity_are_rejected() -> None:
     error = read_expecting_error("a:\n  b:\n    - 1\n    - ratio: .nan\n")
     assert error.line == 4
-    assert "key a.b.1.ratio" in error.message
+    assert error.column == 14
     assert read_expecting_error("a: -.inf\n").line == 1
 
 
@@ -219,7 +218,7 @@ def test_y19_tabs_and_any_newline_are_accepted_but_only_utf8(ruby: RubyOracle) -
     assert read_values("a: 1\rb: 2\r") == {"a": 1, "b": 2}
     error = read_expecting_error("a: 1\nb: ü\n".encode("latin-1"))
     assert error.line == 2
-    assert "offset 8" in error.message
+    assert error.column == 4
     assert "error" in ruby.read(["b: ü\n".encode("latin-1")])[0]
     assert read_expecting_error("a: 1\n".encode("utf-16")).line == 1
 
@@ -247,7 +246,7 @@ def test_t06_nul_is_rejected() -> None:
     error = read_expecting_error('a: 1\nb:\n  - "x\\0y"\n')
     assert error.line == 3
     assert "NUL" in error.message
-    assert "key b.0" in error.message
+    assert error.column == 5
     assert read_expecting_error("a: x\0y\n").line == 1
     assert read_expecting_error('"a\\0": 1\n').line == 1
     with pytest.raises(DocumentError, match="NUL"):

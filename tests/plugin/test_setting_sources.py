@@ -118,7 +118,7 @@ def test_yaml_alias_to_another_top_level_block_is_resolved(master: Master) -> No
 
 def test_invalid_file_is_reported_without_its_content(master: Master) -> None:
     write_master_file(master, "etc/fuel/cluster/5/astute.yaml", "configdb-sync: {password: CANARY\nb: [\n")
-    with pytest.raises(SettingsError, match=r"astute.yaml is not valid YAML at line 2") as caught:
+    with pytest.raises(SettingsError, match=r"astute.yaml has invalid YAML at line 2") as caught:
         load_settings(master, staged=True)
     assert "CANARY" not in str(caught.value)
 

@@ -181,7 +181,7 @@ def test_misspelled_setting_gets_a_suggestion(settings_file: Path) -> None:
 def test_duplicate_setting_is_rejected(settings_file: Path, text: str) -> None:
     """YAML would silently use the last one (R7)."""
     settings_file.write_text(text)
-    with pytest.raises(SettingsError, match=r"sets '(tenant|username)' twice, at line [234]"):
+    with pytest.raises(SettingsError, match=r"at line [234], .* duplicate key"):
         read_settings({}, {}, settings_file)
 
 

@@ -124,7 +124,7 @@ def test_invalid_file_is_rejected_with_its_line(tmp_path: Path, text: str, line:
     path = write_policy(tmp_path, text)
     with pytest.raises(SettingsError) as raised:
         create_policy(path)
-    assert f"{path}, line {line}: " in raised.value.message
+    assert re.search(rf"{re.escape(str(path))}.* line {line}\b", raised.value.message)
     assert problem in raised.value.message
 
 
