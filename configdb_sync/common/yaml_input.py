@@ -19,26 +19,38 @@ from configdb_sync.common.jsonvalues import MAX_DEPTH
 
 QUOTING_HINT = "correct the YAML; a value with a special character, such as ! * % @ { [ or :, needs single quotes"
 TAG_REASON = "an unquoted ! starts a tag, and this tag is not supported"
+_MAX_ALIASED_VALUES = 100_000
+_SPECIAL_KEY_TAGS = frozenset({"tag:yaml.org,2002:merge", "tag:yaml.org,2002:value"})  # `<<` and `=`
 _MAX_NESTING = MAX_DEPTH + 10  # An overrides file adds a few levels around each value.
 
 
 @dataclass(frozen=True, slots=True)
 class Position:
-    """A place in a text. Both numbers start at 1, and ``column`` counts characters."""
+    """A place in a text. Both numbers start at 1, and ``column`` counts characters.
+
+    Only a line feed ends a line, as for ``grep -n``. The lines of YAML's marks and of ``str.splitlines`` also end at
+    CR, U+0085, U+2028 and others, so their numbers point past the line that the user has to fix.
+    """
 
     line: int
     column: int
 
     @classmethod
-    def from_mark(cls, mark: Any) -> Position:
-        """Return the position of one of libyaml's marks."""
-        return cls(mark.line + 1, mark.column + 1)
+    def from_mark(cls, mark: Any, text: str) -> Position:
+        """Return the position of one of libyaml's marks in ``text``, which has no byte order mark."""
+        return cls(1, 1).advance(text, 0, mark.index)
 
     @classmethod
     def from_byte_offset(cls, raw: bytes, offset: int) -> Position:
         """Return the position of a byte in UTF-8 text."""
         line_start = raw.rfind(b"\n", 0, offset) + 1
         return cls(raw.count(b"\n", 0, offset) + 1, len(raw[line_start:offset].decode("utf-8", "replace")) + 1)
+
+    def advance(self, text: str, start: int, end: int) -> Position:
+        """Return the position of the offset ``end`` in ``text``, given that this is the position of ``start``."""
+        if line_count := text.count("\n", start, end):
+            return Position(self.line + line_count, end - text.rfind("\n", start, end))
+        return Position(self.line, self.column + end - start)
 
     def __str__(self) -> str:
         return f"line {self.line}, column {self.column}"
@@ -67,7 +79,7 @@ def convert_yaml_error(error: yaml.YAMLError, text: str) -> InvalidYamlError:
     reason = ", ".join(str(part) for part in (error.context, error.problem) if part)
     if isinstance(error, ConstructorError):
         reason = "the value does not fit its tag or its place"
-    return InvalidYamlError(reason, Position.from_mark(mark) if mark else None)
+    return InvalidYamlError(reason, Position.from_mark(mark, text) if mark else None)
 
 
 def decode_utf8(raw: bytes) -> str:
@@ -79,10 +91,17 @@ def decode_utf8(raw: bytes) -> str:
     raise InvalidYamlError("the text is not UTF-8", position, "save the file as UTF-8")
 
 
+def decode_yaml(source: str | bytes) -> str:
+    """Return the text that the marks of a source refer to, without a byte order mark. Raises ``InvalidYamlError``."""
+    return decode_utf8(source.encode("utf-8", "surrogatepass") if isinstance(source, str) else source).lstrip("\ufeff")
+
+
 def load_yaml(source: str | bytes, *, unique_keys: bool = True) -> Any:
     """Parse one YAML document, allowing dates and keys of any type. Raises ``InvalidYamlError``.
 
-    Without ``unique_keys``, the last of two equal keys wins. That is meant for files that other programs read too.
+    Two keys of a mapping that are equal (``1`` and ``0x1``) or are the same in JSON (``1`` and ``"1"``) are an error,
+    because one of the values would be lost silently (R7). Without ``unique_keys``, the last of two equal keys wins.
+    That is meant for files that Fuel writes.
     """
     with _open_loader(source, _UniqueKeyLoader if unique_keys else _Loader) as loader:
         return loader.get_single_data()
@@ -101,31 +120,46 @@ def compose_yaml(source: str | bytes) -> yaml.Node | None:
 
 
 class _Loader(yaml.CSafeLoader):
+    def __init__(self, text: str) -> None:
+        super().__init__(text)
+        self._text = text
+
+    def _find_position(self, node: yaml.Node) -> Position:
+        return Position.from_mark(node.start_mark, self._text)
+
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
         if node.tag not in self.yaml_constructors:
-            raise InvalidYamlError(TAG_REASON, Position.from_mark(node.start_mark))
+            raise InvalidYamlError(TAG_REASON, self._find_position(node))
         try:
             return super().construct_object(node, deep=deep)
         except InvalidYamlError:
             raise
         except (ValueError, LookupError, AttributeError, TypeError, OverflowError):
             reason = "the value looks like a number, a date or another type, but is not a valid one"
-            raise InvalidYamlError(reason, Position.from_mark(node.start_mark), "quote the value") from None
+            raise InvalidYamlError(reason, self._find_position(node), "quote the value") from None
 
 
 class _UniqueKeyLoader(_Loader):
-    """Rejects duplicate keys, because one of the two values would be silently lost (R7)."""
+    def construct_document(self, node: yaml.Node) -> Any:
+        # Check all nodes first, because constructing a mapping copies the keys that it merges with `<<` into its node.
+        nodes = [node]
+        for parent in nodes:
+            if isinstance(parent, yaml.SequenceNode):
+                nodes += parent.value
+            elif isinstance(parent, yaml.MappingNode):
+                self._check_keys([key for key, _ in parent.value if isinstance(key, yaml.ScalarNode)])
+                nodes += [value for _, value in parent.value]
+        return super().construct_document(node)  # type: ignore[no-untyped-call]
 
-    def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Hashable, Any]:
-        seen_keys = set()
-        for key, _ in node.value if isinstance(node, yaml.MappingNode) else ():
-            if isinstance(key, yaml.ScalarNode):
-                if (key.tag, key.value) in seen_keys:
-                    raise InvalidYamlError(
-                        "a mapping has a duplicate key", Position.from_mark(key.start_mark), "remove one of the two"
-                    )
-                seen_keys.add((key.tag, key.value))
-        return super().construct_mapping(node, deep=deep)
+    def _check_keys(self, key_nodes: list[yaml.ScalarNode]) -> None:
+        seen_forms: set[Hashable] = set()
+        for node in key_nodes:
+            key = node.value if node.tag in _SPECIAL_KEY_TAGS else self.construct_object(node, deep=True)
+            if key in seen_forms or node.value in seen_forms:
+                raise InvalidYamlError(
+                    "a mapping has a duplicate key", self._find_position(node), "remove one of the two"
+                )
+            seen_forms.update((key, node.value))
 
 
 class _StringScalarLoader(_Loader):
@@ -136,9 +170,9 @@ class _StringScalarLoader(_Loader):
 @contextmanager
 def _open_loader(source: str | bytes, loader_class: type[_Loader]) -> Iterator[_Loader]:
     """Return a loader of a text. PyYAML's errors in the block become ``InvalidYamlError``."""
-    text = decode_utf8(source.encode("utf-8", "surrogatepass") if isinstance(source, str) else source)
+    text = decode_yaml(source)
     try:
-        _check_nesting(text)
+        _check_size(text)
         yield loader_class(text)
     except yaml.YAMLError as error:
         raise convert_yaml_error(error, text) from None
@@ -146,10 +180,30 @@ def _open_loader(source: str | bytes, loader_class: type[_Loader]) -> Iterator[_
         raise InvalidYamlError("merge keys are nested too deeply", Position(1, 1), "use fewer of them") from None
 
 
-def _check_nesting(text: str) -> None:
-    """Raise ``InvalidYamlError`` for nesting that would overflow the stack of PyYAML's C extension."""
-    depth = 0
+def _check_size(text: str) -> None:
+    """Raise ``InvalidYamlError`` for nesting that would overflow the stack of PyYAML's C extension, and alias bombs."""
+    max_aliased_count = _MAX_ALIASED_VALUES + len(text)
+    value_count = aliased_count = 0
+    open_collections: list[tuple[str | None, int]] = []
+    sizes_by_anchor: dict[str | None, int] = {}
     for event in yaml.parse(text, Loader=yaml.CSafeLoader):
-        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-        if depth > _MAX_NESTING:
-            raise InvalidYamlError("nested too deeply", Position.from_mark(event.start_mark), "use fewer levels")
+        if isinstance(event, yaml.ScalarEvent):
+            value_count += 1
+        elif isinstance(event, yaml.CollectionStartEvent):
+            if len(open_collections) >= _MAX_NESTING:
+                position = Position.from_mark(event.start_mark, text)
+                raise InvalidYamlError("nested too deeply", position, "use fewer levels")
+            open_collections.append((event.anchor, value_count))
+            # Until the collection ends, an alias to it is recursive, and so exceeds any limit.
+            sizes_by_anchor[event.anchor] = max_aliased_count + 1
+            value_count += 1
+        elif isinstance(event, yaml.CollectionEndEvent):
+            anchor, earlier_count = open_collections.pop()
+            sizes_by_anchor[anchor] = value_count - earlier_count
+        elif isinstance(event, yaml.AliasEvent):
+            size = sizes_by_anchor.get(event.anchor, 1)
+            value_count += size
+            aliased_count += size
+            if aliased_count > max_aliased_count:
+                position = Position.from_mark(event.start_mark, text)
+                raise InvalidYamlError("aliases expand to too many values", position, "use fewer aliases")

@@ -279,7 +279,7 @@ def _build_collision_error(duplicate: DuplicateKey) -> UnreadableDocumentError:
 
 
 def _find_first_content_line(text: str) -> int:
-    for line_number, line in enumerate(text.splitlines(), 1):
+    for line_number, line in enumerate(text.split("\n"), 1):
         if line.strip() and not line.lstrip().startswith("#") and line.strip() != "---":
             return line_number
     return 1

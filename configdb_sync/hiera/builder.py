@@ -121,7 +121,7 @@ class _ValueBuilder:
         if type(event) is not STREAM_END:
             raise build_document_error(
                 "found a second YAML document, but a Hiera file must have only one",
-                Position.from_mark(event.start_mark),
+                Position.from_mark(event.start_mark, self.text),
                 "merge the documents",
             )
         value = MERGE.text if self.children[0] is MERGE else self.children[0]
@@ -170,7 +170,7 @@ class _ValueBuilder:
             event = next_event()
 
     def _build_error(self, event: Any, reason: str, hint: str = QUOTING_HINT) -> UnreadableDocumentError:
-        return build_document_error(reason, Position.from_mark(event.start_mark), hint)
+        return build_document_error(reason, Position.from_mark(event.start_mark, self.text), hint)
 
     def _resolve_scalar(self, event: Any) -> Value:
         try:
@@ -280,7 +280,9 @@ class _ValueBuilder:
             keys_in_text = iter_keys(self.text, self.scalar_cache)
             position = next((Position(key.line, key.column) for key in keys_in_text if key.is_unsupported), None)
             raise build_document_error(
-                f"the mapping {error}", position or Position.from_mark(start_event.start_mark), "quote the key"
+                f"the mapping {error}",
+                position or Position.from_mark(start_event.start_mark, self.text),
+                "quote the key",
             ) from None
 
     def _build_mapping_with_merge_keys(self, keys: list[Value], values: list[Value]) -> dict[Any, Value]:

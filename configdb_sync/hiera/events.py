@@ -178,6 +178,7 @@ def _iter_keys_with_mapping(text: str, scalar_cache: ScalarCache) -> Iterator[tu
     """Yield each mapping key except merge keys, with the mapping that contains it."""
     values_by_anchor: dict[str, Any] = {}
     open_containers = [_OpenContainer(is_mapping=False, path=())]
+    start, offset = Position(1, 1), 0
     for event in iter_events(text):
         event_type = type(event)
         if event_type is MAPPING_END or event_type is SEQUENCE_END:
@@ -190,7 +191,9 @@ def _iter_keys_with_mapping(text: str, scalar_cache: ScalarCache) -> Iterator[tu
         path_segment: object = container.child_count
         if container.is_mapping:
             if container.child_count % 2 == 0:
-                position = _build_key_position(container, value, Position.from_mark(event.start_mark))
+                # Count from the previous key, because counting from the top would take quadratic time.
+                start, offset = start.advance(text, offset, event.start_mark.index), event.start_mark.index
+                position = _build_key_position(container, value, start)
                 container.current_key = position.text if position else "<<"
                 if position:
                     yield container, position

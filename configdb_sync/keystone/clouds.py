@@ -209,7 +209,7 @@ def _find_clouds_file(environ: Mapping[str, str]) -> Path:
 
 def _load_clouds(path: Path) -> dict[str, Any]:
     try:
-        content = load_yaml(path.read_bytes(), unique_keys=False)
+        content = load_yaml(path.read_bytes())
     except OSError as error:
         raise SettingsError(f"{path} cannot be read: {error.strerror}", hint="make the file readable") from None
     except InvalidYamlError as error:

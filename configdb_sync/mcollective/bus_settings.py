@@ -145,7 +145,7 @@ class BusSettings:
         return tuple(sorted((secret for secret in secrets if secret), key=len, reverse=True))
 
 
-_OPTION_PATTERN = re.compile(r"(.+?)\s*=\s*(.+)")
+_OPTION_PATTERN = re.compile(r"(.+?)\s*=\s*(.+)", re.ASCII)
 _TRUE_VALUES, _FALSE_VALUES = frozenset({"1", "y", "yes", "true", "t"}), frozenset({"0", "n", "no", "false", "f"})
 _MAX_POOL_SIZE = 64
 _IDENTITY_HINT = "use only letters, digits, dots, underscores and hyphens"
@@ -288,9 +288,10 @@ def _read_option_file(file: Path) -> list[tuple[str, str]]:
             f"cannot read the MCollective configuration {file}: {error.strerror}", hint="set the path with --mco-config"
         ) from error
     # The pre-shared key may contain arbitrary bytes, which must survive decoding.
-    lines = content.decode("utf-8", "surrogateescape").split("\n")
-    matches = (_OPTION_PATTERN.fullmatch(line.rstrip()) for line in lines if not line.lstrip().startswith("#"))
-    return [(match[1].strip(), match[2]) for match in matches if match]
+    # Strip the lines as bytes: for Ruby, U+2028 or a no-break space is part of a value.
+    lines = (line.strip().decode("utf-8", "surrogateescape") for line in content.split(b"\n"))
+    matches = (_OPTION_PATTERN.fullmatch(line) for line in lines if not line.startswith("#"))
+    return [(match[1], match[2]) for match in matches if match]
 
 
 def _format_option_name(name: str) -> str:

@@ -19,7 +19,6 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID
 
 _MAX_NAME_LENGTH = 200
-_MAX_ALIASED_VALUES = 100_000
 
 
 @dataclass(eq=False)
@@ -111,7 +110,6 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
     with add_location_to_errors(path):
         try:
             document = load_yaml(text)
-            _check_alias_expansion(document, len(text) + _MAX_ALIASED_VALUES)
             if isinstance(document, dict):
                 _reject_old_format(document)
                 _convert_until_dates_to_text(document.get("overrides"))
@@ -187,16 +185,6 @@ def _is_reference(value: Json) -> bool:
 
 def _is_literal_wrapper(value: Json) -> bool:
     return isinstance(value, dict) and value.keys() == {"literal"}
-
-
-def _check_alias_expansion(document: Json, max_values: int) -> None:
-    """Raise ``ValueError`` if YAML aliases make the document recursive or huge."""
-    all_values = [document]
-    for value in all_values:
-        if isinstance(value, (dict, list)):
-            all_values.extend(value.values() if isinstance(value, dict) else value)
-        if len(all_values) > max_values:
-            raise ValueError("its aliases expand to too many values")
 
 
 def _reject_old_format(document: Mapping[str, Json]) -> None:

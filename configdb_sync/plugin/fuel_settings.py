@@ -15,7 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from configdb_sync.common.yaml_input import InvalidYamlError, decode_utf8, load_yaml
+from configdb_sync.common.yaml_input import InvalidYamlError, decode_yaml, load_yaml
 from configdb_sync.errors import SettingsError
 from configdb_sync.http.urls import get_host
 from configdb_sync.keystone.clouds import get_master_defaults
@@ -140,10 +140,10 @@ def _get_list_of_mappings(path: Path, data: Mapping[str, Any], key: str) -> list
 def _read_yaml_keys(path: Path, keys: tuple[str, ...]) -> Mapping[str, Any]:
     """Parse a YAML file and return a mapping that includes the given top-level keys, if present."""
     try:
-        content = decode_utf8(path.read_bytes())
+        content = decode_yaml(path.read_bytes())
         # The file describes every node, so try to parse only the few blocks that are needed.
         with suppress(InvalidYamlError):
-            blocks = "".join(_extract_top_level_blocks(content.replace("\r\n", "\n"), keys))
+            blocks = "".join(_extract_top_level_blocks(re.sub(r"\r\n?", "\n", content), keys))
             return _as_mapping_or_empty(load_yaml(blocks, unique_keys=False))
         return _as_mapping_or_empty(load_yaml(content, unique_keys=False))
     except OSError as error:

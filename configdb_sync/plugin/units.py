@@ -183,7 +183,7 @@ class Systemd:
         """Run ``systemctl VERB [UNIT]``. Raises ``ServiceError`` if it fails."""
         process = self._call_systemctl(verb, *units)
         if process.returncode:
-            reason = (process.stderr.strip().splitlines() or ["no error output"])[0]
+            reason = process.stderr.strip().partition("\n")[0] or "no error output"
             raise ServiceError(
                 f"systemctl {' '.join([verb, *units])}: {reason}",
                 hint=f"see `journalctl -u {units[0]} -n 20`" if units else "run as root",

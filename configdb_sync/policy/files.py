@@ -17,7 +17,7 @@ from oslo_policy import generator, policy
 from oslo_policy.policy import RuleDefault
 
 from configdb_sync.common.private_files import has_trusted_owner
-from configdb_sync.common.yaml_input import InvalidYamlError, compose_yaml
+from configdb_sync.common.yaml_input import InvalidYamlError, Position, compose_yaml, decode_yaml
 from configdb_sync.errors import SettingsError
 
 _MAX_FILE_BYTES = 1024 * 1024
@@ -60,10 +60,12 @@ def read_policy_file(path: Path, defaults: Iterable[RuleDefault]) -> tuple[dict[
     if len(content) > _MAX_FILE_BYTES:
         raise SettingsError(f"the policy file {path} is larger than {_MAX_FILE_BYTES} bytes", hint=_FILE_HINT)
     try:
-        root_node = compose_yaml(content)
+        text = decode_yaml(content)
+        root_node = compose_yaml(text)
     except InvalidYamlError as error:
         raise SettingsError(f"the policy file {path} has invalid YAML at {error}", hint=error.hint) from None
-    return _parse_rules(path, root_node, {rule.name: rule.check_str for rule in defaults}), get_file_stamp(file_stat)
+    default_checks = {rule.name: rule.check_str for rule in defaults}
+    return _parse_rules(path, text, root_node, default_checks), get_file_stamp(file_stat)
 
 
 def _check_file_safety(path: Path, file_stat: os.stat_result) -> None:
@@ -79,16 +81,20 @@ def _check_file_safety(path: Path, file_stat: os.stat_result) -> None:
         )
 
 
-def _parse_rules(path: Path, root_node: yaml.Node | None, default_checks: Mapping[str, str]) -> dict[str, str]:
-    """Return the check string of each rule in a YAML node, by rule name. Raises ``SettingsError``."""
+def _parse_rules(
+    path: Path, text: str, root_node: yaml.Node | None, default_checks: Mapping[str, str]
+) -> dict[str, str]:
+    """Return the check string of each rule in the root node of ``text``, by rule name. Raises ``SettingsError``."""
     if root_node is None:
         return {}
     if not isinstance(root_node, yaml.MappingNode):
-        raise _build_file_error(path, root_node.start_mark.line + 1, "expected a mapping of rule names to rules")
+        raise _build_file_error(
+            path, Position.from_mark(root_node.start_mark, text).line, "expected a mapping of rule names to rules"
+        )
     checks: dict[str, str] = {}
     line_numbers: dict[str, int] = {}
     for name_node, check_node in root_node.value:
-        line_number = name_node.start_mark.line + 1
+        line_number = Position.from_mark(name_node.start_mark, text).line
         if name_node.tag != "tag:yaml.org,2002:str" or check_node.tag != "tag:yaml.org,2002:str":
             raise _build_file_error(path, line_number, "rule names and rules must be strings")
         name, check = str(name_node.value), str(check_node.value)

@@ -165,7 +165,7 @@ def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
         hint="restore the key file, which is not in backups, or run `configdb-sync admin encryption create-key FILE`",
     )
     keys = []
-    for line_number, line in enumerate(content.splitlines(), 1):
+    for line_number, line in enumerate(content.split(b"\n"), 1):
         if not line.strip() or line.startswith(b"#"):
             continue
         try:

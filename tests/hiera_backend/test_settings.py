@@ -94,7 +94,10 @@ def test_file_of_another_user_is_rejected(ruby: Driver, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [
-        ("CANARY: [", "not valid YAML (line 2)"),
+        ("CANARY: [", "not valid YAML (line 1)"),
+        ("# a\u2028# b\x85# c\r# d\r\nCANARY: @\n", "not valid YAML (line 2)"),
+        ("ttl: 1\n'ttl': 2\n", 'duplicate key "ttl"'),
+        ("login:\n  password: CANARY\n  password: CANARY\n", 'duplicate key "password"'),
         ("- CANARY", "must contain a mapping"),
         ("a: !ruby/object:CANARY {}", "not valid YAML"),
         ({"passwort": "CANARY"}, 'unknown setting "passwort"'),

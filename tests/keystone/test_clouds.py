@@ -75,7 +75,7 @@ def test_invalid_configuration_is_reported(environ: dict[str, str], tmp_path: Pa
     with pytest.raises(SettingsError, match="'auth' section of cloud 'bare' is not a mapping"):
         clouds.read({**environ, "OS_CLOUD": "bare"})
     (tmp_path / "clouds.yaml").write_text("clouds: [CANARY")
-    with pytest.raises(SettingsError, match=r"clouds\.yaml has invalid YAML at line 2") as caught:
+    with pytest.raises(SettingsError, match=r"clouds\.yaml has invalid YAML at line 1") as caught:
         clouds.read({**environ, "OS_CLOUD": "fuel"})
     assert "CANARY" not in str(caught.value)
 

@@ -82,8 +82,7 @@ def describe_command_failure(output: CommandOutput) -> str | None:
 
 def format_last_line(stderr: bytes) -> str:
     """Return the last line of ``stderr``, escaped and truncated."""
-    lines = decode_text(stderr).strip().splitlines()
-    text = escape_name(lines[-1]) if lines else ""
+    text = escape_name(decode_text(stderr).strip().rpartition("\n")[2])
     return text if len(text) <= _MAX_ERROR_LENGTH else f"{text[: _MAX_ERROR_LENGTH - 3]}..."
 
 

@@ -41,7 +41,7 @@ module ConfigdbHiera
 
     # Reads a settings file. `overrides` take precedence over it. Raises SettingsError.
     def self.load(path, overrides = {})
-      values = YamlFiles.parse(PrivateFiles.read(path, 'the settings file'))
+      values = YamlFiles.parse(PrivateFiles.read(path, 'the settings file'), true)
       raise SettingsError, "the settings file #{path} must contain a mapping" unless values.is_a?(Hash) || values.nil?
       new((values || {}).merge(overrides), path)
     rescue YamlFiles::UnreadableError => error

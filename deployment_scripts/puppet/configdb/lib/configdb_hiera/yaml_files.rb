@@ -10,6 +10,7 @@ module ConfigdbHiera
 
     # Tags of plain data. Other tags can make Psych instantiate any class.
     DATA_TAG = %r{\A(?:tag:yaml\.org,2002:[a-z]+|!|!binary|!float|!str|!ruby/sym|!ruby/symbol)\z}
+    LINE_BREAK = /\r\n|[\r\n\u0085\u2028\u2029]/
     MAX_BYTES = 64 * 1024 * 1024
 
     # Identifies one version of a file.
@@ -21,25 +22,41 @@ module ConfigdbHiera
     Entry = Struct.new(:stamp, :data)
 
     # Parses a YAML text. Raises UnreadableError, also for serialized Ruby objects.
-    def self.parse(text)
+    # With `unique_keys`, a duplicate key is an error too. Otherwise the last one wins, as in Hiera.
+    def self.parse(text, unique_keys = false)
       text = text.dup.force_encoding('UTF-8')
       raise UnreadableError, 'invalid UTF-8' unless text.valid_encoding?
       # YAML.safe_load is not an option: Ruby 1.9 lacks it, and Puppet 3 replaces it with an incompatible method.
       document = Psych.parse(text)
       return nil unless document
       check_tags(document)
+      check_unique_keys(document) if unique_keys
       document.to_ruby
     rescue UnreadableError, NoMemoryError, SignalException, SystemExit
       raise
     rescue Exception => error # In Ruby 1.9, Psych's syntax errors are not StandardErrors.
-      raise UnreadableError, error.respond_to?(:line) ? "line #{error.line}" : error.class.name
+      raise UnreadableError, error.respond_to?(:line) ? "line #{find_line_number(text, error.line)}" : error.class.name
     end
 
     def self.check_tags(node)
       raise UnreadableError, 'unsupported tag' if node.tag && node.tag !~ DATA_TAG
       node.children.each { |child| check_tags(child) } if node.children
     end
-    private_class_method :check_tags
+
+    def self.check_unique_keys(node)
+      if node.is_a?(Psych::Nodes::Mapping)
+        keys = node.children.each_slice(2).map(&:first).grep(Psych::Nodes::Scalar).map(&:value)
+        key, = keys.group_by { |name| name }.find { |_, names| names.size > 1 }
+        raise UnreadableError, "duplicate key #{key[0, 60].inspect}" if key
+      end
+      node.children.each { |child| check_unique_keys(child) } if node.children
+    end
+
+    # Converts a line number of the YAML parser to that of `grep -n`, for which only a line feed ends a line.
+    def self.find_line_number(text, yaml_line)
+      1 + text.scan(LINE_BREAK).first([yaml_line - 1, 0].max).count { |line_break| line_break.end_with?("\n") }
+    end
+    private_class_method :check_tags, :check_unique_keys, :find_line_number
 
     # Returns the Stamp of a file, or nil if it does not exist.
     def self.stamp(path)
