@@ -91,6 +91,13 @@ class StateError(ConfigDBSyncError):
     hint: str = field()
 
 
+@dataclass(eq=False)
+class NewerFormatError(StateError):
+    """Stored data was written by a newer version of configdb-sync. It was neither used nor changed (R8)."""
+
+    hint: str = "upgrade configdb-sync on this machine"
+
+
 class EnvironmentMismatchError(ConfigDBSyncError):
     """The requested environment does not match the nodes' facts (U4), or has unexpected levels (U6)."""
 

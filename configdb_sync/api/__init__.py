@@ -82,6 +82,7 @@ __all__ = [
     "Log",
     "LookupResult",
     "MissingKeyError",
+    "NewerFormatError",
     "NoSuchEntryError",
     "NoSuchKeyError",
     "NoSuchRuleError",

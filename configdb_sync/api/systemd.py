@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 
 from configdb_sync.api.session import Session
+from configdb_sync.common import formats
 from configdb_sync.common.private_files import write_file_atomically
 from configdb_sync.errors import SettingsError, StateError
 from configdb_sync.overrides.expiry import parse_duration
@@ -167,14 +168,16 @@ class _Service:
 
     def _load_fingerprints(self) -> dict[str, str]:
         try:
-            return msgspec.json.decode(self.session.state.services_file.read_bytes(), type=dict[str, str])
+            document = msgspec.json.decode(self.session.state.services_file.read_bytes(), type=dict)
+            return msgspec.convert(formats.SERVICE_FINGERPRINTS.read(document), dict[str, str])
         except (OSError, ValueError, msgspec.DecodeError):
             return {}
 
     def _save_fingerprint(self, fingerprint: str) -> None:
         path = self.session.state.services_file
+        document = formats.SERVICE_FINGERPRINTS.stamp(self._load_fingerprints() | {self.name: fingerprint})
         try:
-            write_file_atomically(path, json.dumps(self._load_fingerprints() | {self.name: fingerprint}) + "\n")
+            write_file_atomically(path, json.dumps(document) + "\n")
         except OSError as error:
             raise ServiceError(
                 f"{path} cannot be written: {error.strerror}", hint="check the state directory"

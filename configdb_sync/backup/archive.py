@@ -18,10 +18,10 @@ from typing import IO, Annotated
 
 import msgspec
 
+from configdb_sync.common import formats
 from configdb_sync.common.private_files import create_private_file, open_private_file
 from configdb_sync.errors import StateError
 
-FORMAT_VERSION = 1
 MANIFEST_NAME = "manifest.json"
 MAX_MANIFEST_BYTES = 1 << 20
 
@@ -54,15 +54,15 @@ class BackupManifest(msgspec.Struct, frozen=True):
     version: str
     created: str
     parts: Mapping[str, BackupFile]
-    # Existing backups use this name, and changing it would take a new FORMAT_VERSION and a second reader.
+    # Existing backups use this name, and changing it would take a new format version and a second reader.
     external_databases: Mapping[str, str] = msgspec.field(name="elsewhere")
-    format: int = FORMAT_VERSION
+    format: int = formats.BACKUP.version
 
 
 class _ManifestHeader(msgspec.Struct):
     """The only field that manifests of all formats share."""
 
-    format: int
+    format: Annotated[int, msgspec.Meta(ge=1)]
 
 
 def encode_manifest(manifest: BackupManifest) -> bytes:
@@ -73,12 +73,7 @@ def encode_manifest(manifest: BackupManifest) -> bytes:
 def decode_manifest(content: bytes) -> BackupManifest:
     """Parse a manifest. Raises ``StateError`` if it is invalid or has an unsupported format."""
     try:
-        format_version = msgspec.json.decode(content, type=_ManifestHeader).format
-        if format_version != FORMAT_VERSION:
-            raise StateError(
-                f"the backup has format {format_version}, but this version only reads format {FORMAT_VERSION}",
-                hint=_NEWER_VERSION_HINT,
-            )
+        formats.BACKUP.check_version(msgspec.json.decode(content, type=_ManifestHeader).format)
         manifest = msgspec.json.decode(content, type=BackupManifest)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         raise StateError("the backup has an invalid manifest", hint=_BAD_BACKUP_HINT) from None

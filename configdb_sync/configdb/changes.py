@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TypeAlias
 
+from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import Json, Loads, is_json_equal, loads
-from configdb_sync.common.names import LevelPath, suggest_names
+from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath, suggest_names
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import (
     VALUES,
@@ -86,9 +87,23 @@ def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels:
 
 
 def read_document(client: ConfigDBClient, address: DocumentAddress, kind: str) -> dict[str, Json]:
-    """Return the stored document at an address. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
+    """Return the stored document at an address. ``kind`` is ``VALUES`` or ``OVERRIDES``.
+
+    Raises ``NewerFormatError`` for records that a newer version wrote.
+    """
     document, _ = client.get_with_etag(address.env, address.levels, address.definition, kind)
+    if stored_format := get_stored_format(address, kind):
+        stored_format.check(document)
     return document
+
+
+def get_stored_format(address: DocumentAddress, kind: str) -> formats.StoredFormat | None:
+    """Return the format of a document of the records data source, or None for any other document."""
+    if address.data_source != RECORDS_DATA_SOURCE:
+        return None
+    if kind == VALUES:
+        return formats.NODE_RECORDS if address.levels else formats.ENVIRONMENT_RECORDS
+    return formats.LEDGER if address.levels else formats.RULES
 
 
 def read_inherited(client: ConfigDBClient, address: DocumentAddress) -> dict[str, Json]:
@@ -116,14 +131,22 @@ def update_document(
     If the server supports ETags and another client writes in between, start again. The history shows ``reason`` if the
     user gave none. Pass ``reread`` if ``transform`` sends requests itself: on a server without ETags, the document is
     then read once more, which detects a write that happened during those requests.
+
+    Raises ``NewerFormatError`` for records that a newer version wrote.
     """
     put_document = client.put_values if kind == VALUES else client.put_overrides
+    stored_format = get_stored_format(address, kind)
     rejected_change: DocumentEdit | None = None
     for _ in range(_MAX_WRITE_ATTEMPTS):
         current_document, etag = client.get_with_etag(address.env, address.levels, address.definition, kind, parse)
         if rejected_change is not None and is_json_equal(current_document, rejected_change.after):
             return rejected_change  # the write succeeded but its response was lost, so the retry was rejected
-        change = DocumentEdit(address, kind, current_document, transform(current_document), reason)
+        if stored_format is not None:
+            stored_format.check(current_document)
+        new_document = transform(current_document)
+        if stored_format is not None and not is_json_equal(current_document, new_document):
+            new_document = stored_format.stamp(new_document)
+        change = DocumentEdit(address, kind, current_document, new_document, reason)
         if is_json_equal(change.before, change.after):
             return change
         if reread and etag is None and not is_json_equal(read_document(client, address, kind), current_document):

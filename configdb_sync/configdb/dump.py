@@ -16,10 +16,10 @@ from typing import TypeVar
 
 import msgspec
 
-from configdb_sync.common import jsonvalues
+from configdb_sync.common import formats, jsonvalues
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json, is_json_equal
 from configdb_sync.common.names import LevelPath, format_level_path, format_names
-from configdb_sync.configdb.changes import require_environment
+from configdb_sync.configdb.changes import read_document, require_environment
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, Component, DocumentAddress, DocumentEdit, StoredEnvironment
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, SettingsError
@@ -28,7 +28,6 @@ from configdb_sync.store.keyring import Keyring
 
 T = TypeVar("T")
 
-FORMAT_VERSION = 2
 MANIFEST_FILE = "environment.json"
 _DUMP_HINT = "use a directory written by `configdb-sync admin dump DIRECTORY`"
 
@@ -120,7 +119,7 @@ class EnvironmentExport:
             for component in self._client.list_components()
             if component.id in self._environment.components
         )
-        return Manifest(FORMAT_VERSION, self._environment.id, self._environment.levels, components)
+        return Manifest(formats.DUMP.version, self._environment.id, self._environment.levels, components)
 
     def iter_documents(self) -> Iterator[DumpEntry]:
         """Yield the non-empty documents, level by level."""
@@ -172,7 +171,7 @@ class EnvironmentImport:
 
     def _write_if_different(self, address: DocumentAddress, kind: str, document: dict[str, Json]) -> bool:
         """Write a document and notify the observer, unless it is already stored. Return whether it was written."""
-        stored_document, _ = self._client.get_with_etag(address.env, address.levels, address.definition, kind)
+        stored_document = read_document(self._client, address, kind)
         if is_json_equal(stored_document, document):
             return False
         put_document = self._client.put_values if kind == VALUES else self._client.put_overrides
@@ -310,10 +309,11 @@ def open_dump(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest
     manifest_path = directory / MANIFEST_FILE
     if not manifest_path.is_file():
         raise SettingsError(f"{directory} is not a dump: it has no {MANIFEST_FILE}", hint=_DUMP_HINT)
+    formats.DUMP.check(_read_file(manifest_path, cipher, dict[str, Json]), f"the dump {directory}")
     manifest = _read_file(manifest_path, cipher, Manifest)
-    if manifest.format_version != FORMAT_VERSION:
+    if manifest.format_version != formats.DUMP.version:
         raise InvalidDumpError(
-            f"{manifest_path} has format {manifest.format_version}, but only format {FORMAT_VERSION} is supported",
+            f"{manifest_path} has format {manifest.format_version}, which is no longer supported",
             hint="load the dump with the version of configdb-sync that wrote it",
         )
     _check_file_names(directory, manifest)

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
+from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import Document, Json, dumps, loads
 from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath, natural_sort_key
 from configdb_sync.configdb import changes
@@ -121,7 +122,7 @@ def remove_from_index(client: ConfigDBClient, address: DocumentAddress, node_ids
 def _read_records(client: ConfigDBClient, environment_id: int, definitions: Mapping[str, Definition]) -> Document:
     if RECORDS_DATA_SOURCE not in definitions:
         return {}
-    return client.get_values(environment_id, (), definitions[RECORDS_DATA_SOURCE].id)
+    return formats.ENVIRONMENT_RECORDS.read(client.get_values(environment_id, (), definitions[RECORDS_DATA_SOURCE].id))
 
 
 def _parse_index(records: Document) -> _Index:

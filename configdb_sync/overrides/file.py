@@ -12,6 +12,7 @@ from typing import Annotated, Literal
 import msgspec
 from msgspec import UNSET, Meta
 
+from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.yaml_input import InvalidYamlError, load_yaml, load_yaml_as_strings
 from configdb_sync.configdb import typed
@@ -111,6 +112,7 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
         try:
             document = load_yaml(text)
             if isinstance(document, dict):
+                formats.OVERRIDES_FILE.check(document, f"the overrides file {path}" if path else None)
                 _reject_old_format(document)
                 _convert_until_dates_to_text(document.get("overrides"))
             content = msgspec.convert(document, FileContent)

@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 import msgspec
 
+from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, hash_value
 from configdb_sync.hiera.keys import KeyPath
 
-_FORMAT_VERSION = 1
 _DIGEST_LENGTH = 24
 
 
@@ -74,13 +74,16 @@ class Ledger:
 
     @classmethod
     def from_document(cls, document: Document) -> Ledger:
-        """Parse the stored document.
+        """Parse the stored document. Raises ``NewerFormatError``.
 
         An unreadable ledger counts as empty. That loses nothing: the node's blocks then count as raw overrides, which
         are never changed, and the rules on them are reported as blocked.
         """
+        formats.LEDGER.check(document)
         try:
-            return msgspec.convert(document, cls) if document.get("version") == _FORMAT_VERSION else cls()
+            return (
+                msgspec.convert(document, cls) if document.get(formats.LEDGER.key) == formats.LEDGER.version else cls()
+            )
         except msgspec.ValidationError:
             return cls()
 
@@ -88,7 +91,7 @@ class Ledger:
         """Return the document to store."""
         if self == Ledger():
             return {}
-        return {"version": _FORMAT_VERSION, **msgspec.json.decode(msgspec.json.encode(self, order="deterministic"))}
+        return formats.LEDGER.stamp(msgspec.json.decode(msgspec.json.encode(self, order="deterministic")))
 
     @property
     def blocks(self) -> frozenset[BlockDigest]:

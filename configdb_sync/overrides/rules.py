@@ -10,6 +10,7 @@ from typing import Annotated, Literal, TypeAlias, get_args
 
 import msgspec
 
+from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps, hash_value, loads
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath, format_level_path, natural_sort_key
@@ -23,7 +24,6 @@ ScopeKind: TypeAlias = Literal["all", "role", "node"]
 """The kinds of scope, from the lowest precedence to the highest."""
 
 _Time: TypeAlias = Annotated[datetime, msgspec.Meta(tz=True)]
-_FORMAT_VERSION = 1
 
 
 @dataclass(eq=False)
@@ -215,11 +215,12 @@ class RuleSet:
 
     @classmethod
     def from_document(cls, document: Document) -> RuleSet:
-        """Parse the stored document. Raises ``DamagedRulesError``."""
+        """Parse the stored document. Raises ``DamagedRulesError`` or ``NewerFormatError``."""
         if not document:
             return NO_RULES
-        if document.get("version") != _FORMAT_VERSION:
-            raise DamagedRulesError("the rules document in ConfigDB is damaged or was written by a newer version")
+        formats.RULES.check(document)
+        if document.get(formats.RULES.key) != formats.RULES.version:
+            raise DamagedRulesError("the rules document in ConfigDB is damaged: it has no valid version")
         try:
             return msgspec.convert(document, cls)
         except msgspec.ValidationError as error:
@@ -227,7 +228,7 @@ class RuleSet:
 
     def to_document(self) -> dict[str, Json]:
         """Return the document to store."""
-        return {"version": _FORMAT_VERSION, **loads(dumps(msgspec.to_builtins(self)))}
+        return formats.RULES.stamp(loads(dumps(msgspec.to_builtins(self))))
 
     def apply(self, change: Change, max_history: int) -> RuleSet:
         """Return the rule set after a change, with at most ``max_history`` history entries."""

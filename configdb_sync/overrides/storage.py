@@ -14,7 +14,7 @@ from functools import cache, partial
 
 import msgspec
 
-from configdb_sync.common import failpoints
+from configdb_sync.common import failpoints, formats
 from configdb_sync.common.jsonvalues import Document, ObjectReader, is_json_equal
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import HIERARCHY_KEY, RECORDS_DATA_SOURCE, LevelPath, parse_level_path
@@ -212,6 +212,7 @@ class OverrideStorage:
         for node in nodes:
             node_documents = read_level(node.levels)
             records, ledger_document = node_documents.pop(RECORDS_DATA_SOURCE, ({}, {}))
+            formats.NODE_RECORDS.check(records)
             values = {name: level_values for name, (level_values, _) in node_documents.items()}
             try:
                 source_order = layer_builder.order_sources(values, hierarchy.from_json(records.get(HIERARCHY_KEY)))

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
 
+from configdb_sync.common import formats
 from configdb_sync.common.names import HIERARCHY_KEY, RECORDS_DATA_SOURCE, LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.document_cache import DocumentCache
@@ -44,6 +45,7 @@ def read_node_settings(
             if records_definition is None
             else cache.read(node_levels[node_id], records_definition.id, "values", etags)
         )
+        formats.NODE_RECORDS.check(node_records)
         try:
             return layer_builder.build(
                 node_id, node_levels[node_id], documents, from_json(node_records.get(HIERARCHY_KEY))

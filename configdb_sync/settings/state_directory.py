@@ -13,10 +13,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from configdb_sync.common import formats
 from configdb_sync.common.private_files import find_path_risk
 from configdb_sync.errors import StateError
 
 SYSTEM_STATE_PATH = Path("/var/lib/configdb-sync")
+_FORMAT_FILE_NAME = "format"
 _OTHER_DIRECTORY_HINT = "choose another directory with --state DIR"
 
 
@@ -123,7 +125,15 @@ def open_state(path: Path) -> StateDirectory:
             f"the state directory {path} contains passwords, but is accessible to other users (mode {mode:04o})",
             hint=f"chmod 0700 {path}",
         )
+    _check_format(path)
     return StateDirectory(path)
+
+
+def _check_format(path: Path) -> None:
+    """Raise ``NewerFormatError`` for a newer layout, whose files would seem to be missing. Format 1 has no marker."""
+    with contextlib.suppress(OSError, ValueError):
+        version = int((path / _FORMAT_FILE_NAME).read_bytes())
+        formats.STATE_DIRECTORY.check_version(version, f"the state directory {path}")
 
 
 def _check_path_safety(path: Path) -> None:

@@ -7,6 +7,7 @@ import fcntl
 import functools
 import logging
 import os
+import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,6 +16,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 from sqlalchemy.exc import DBAPIError
 
+from configdb_sync.common.formats import StoredFormat
 from configdb_sync.errors import StateError
 from configdb_sync.store import encryption, engine, schema
 from configdb_sync.store.database import COMMITS, Database, OutcomeUnknownError
@@ -22,6 +24,7 @@ from configdb_sync.store.encryption import EncryptedTable, EncryptionState
 
 _MIGRATIONS = Path(__file__).parent / "migrations"
 _SCHEMA_LOCK_KEY = 0x636F6E66  # arbitrary, but the same in all processes
+_REVISION = re.compile(r"v(\d{4})")
 _LOG = logging.getLogger(__name__)
 
 
@@ -37,6 +40,11 @@ class TableSet:
     head: str
     version_table: str
     encrypted_tables: tuple[EncryptedTable, ...] = ()
+
+    @property
+    def stored_format(self) -> StoredFormat:
+        """The format of the tables and of the data in their columns. Its version is the number of ``head``."""
+        return StoredFormat("the database", int(self.head.removeprefix("v")))
 
 
 STORE_TABLES = TableSet(_MIGRATIONS, "v0005", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
@@ -143,8 +151,11 @@ def _migrate(database: Database, tables: TableSet) -> None:
     """Upgrade the tables to the newest revision if needed, and recreate their encryption triggers."""
 
     def upgrade_if_needed() -> None:
-        if _read_schema_version(database, tables) == tables.head:
+        revision = _read_schema_version(database, tables)
+        if revision == tables.head:
             return
+        if match := _REVISION.fullmatch(revision or ""):
+            tables.stored_format.check_version(int(match[1]), database.description)
         with _lock_sqlite_and_enable_wal(database), database.transaction() as connection:
             if database.is_postgresql:
                 lock_schema(connection)

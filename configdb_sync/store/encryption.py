@@ -23,6 +23,7 @@ from configdb_sync.store.keyring import (
     EncryptionKey,
     Keyring,
     build_missing_key_error,
+    check_ciphertext_version,
     get_key_id,
     is_encrypted,
 )
@@ -66,6 +67,7 @@ class ColumnCipher:
     def decrypt(self, stored_value: bytes) -> bytes:
         """Return the plaintext of a stored value. Raises ``EncryptionKeyError``."""
         if not is_encrypted(stored_value):
+            check_ciphertext_version(stored_value, self.description)
             return stored_value
         if self.keyring is None:
             raise build_missing_key_error(self.description, get_key_id(stored_value), None)

@@ -11,6 +11,7 @@ import fcntl
 import hashlib
 import hmac
 import os
+import re
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -19,15 +20,20 @@ from typing import TYPE_CHECKING, Any
 
 from sqlalchemy.exc import DontWrapMixin
 
+from configdb_sync.common import formats
 from configdb_sync.common.private_files import create_private_file, read_private_file
-from configdb_sync.errors import SettingsError, StateError
+from configdb_sync.errors import NewerFormatError, SettingsError, StateError
 
 if TYPE_CHECKING:
     from cryptography.fernet import Fernet
 
 
-MAGIC = b"\xc5CS1"
+_SIGNATURE = b"\xc5CS"
+MAGIC = _SIGNATURE + str(formats.CIPHERTEXT.version).encode("ascii")
 """The prefix of every ciphertext, followed by the key ID. No plaintext (zlib, JSON or a key count) starts with it."""
+_CIPHERTEXT_VERSION = re.compile(_SIGNATURE + rb"(\d)")
+_KEY_FILE_VERSION = re.compile(rb"format (\d{1,9})\b")
+"""The first line of a key file. Format 1 has no such line."""
 KEY_ID_DIGITS = 8
 _MAX_FILE_BYTES = 1 << 16
 
@@ -81,7 +87,7 @@ class Keyring:
         """All keys, starting with the primary one."""
         if self._read_file_signature() != self._loaded_signature:
             # Keep the loaded keys while the file is unreadable.
-            with contextlib.suppress(SettingsError):
+            with contextlib.suppress(SettingsError, NewerFormatError):
                 self._load()
         return self._keys
 
@@ -138,6 +144,12 @@ def is_encrypted(content: bytes) -> bool:
     return content.startswith(MAGIC)
 
 
+def check_ciphertext_version(content: bytes, description: str) -> None:
+    """Raise ``NewerFormatError`` for the ciphertext of a newer version, which must not be mistaken for plaintext."""
+    if match := _CIPHERTEXT_VERSION.match(content):
+        formats.CIPHERTEXT.check_version(int(match[1]), f"the encrypted data in {description}")
+
+
 def get_key_id(ciphertext: bytes) -> str:
     """Return the ID of the key that produced a ciphertext."""
     return ciphertext[len(MAGIC) : len(MAGIC) + KEY_ID_DIGITS // 2].hex()
@@ -164,6 +176,8 @@ def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
         limit=_MAX_FILE_BYTES,
         hint="restore the key file, which is not in backups, or run `configdb-sync admin encryption create-key FILE`",
     )
+    if match := _KEY_FILE_VERSION.match(content):
+        formats.KEY_FILE.check_version(int(match[1]), f"the key file {path}")
     keys = []
     for line_number, line in enumerate(content.split(b"\n"), 1):
         if not line.strip() or line.startswith(b"#"):

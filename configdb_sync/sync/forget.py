@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
+from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import Document, Json, hash_document
 from configdb_sync.common.names import (
     HIERARCHY_KEY,
@@ -279,6 +280,7 @@ class RemovedNodeCleaner:
 
         local_records = self._records.get(node.id, {})
         stored_records, ledger_document = read_documents(RECORDS_DATA_SOURCE)
+        stored_records = formats.NODE_RECORDS.read(stored_records)
         ledger = Ledger.from_document(ledger_document)
         data_sources = {*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY_KEY}
         for data_source in sorted(data_sources):

@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
+from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, Document, Json, is_json_equal
 from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath, format_records_component_name
 from configdb_sync.configdb.addresses import Addresses, read_recorded_levels
@@ -317,8 +318,9 @@ class _OtherEnvironment:
         return self._level_values[level]
 
     def get_records(self, levels: LevelPath) -> dict[str, Json]:
-        """Return the records document at a level."""
-        return self._client.get_values(self._environment.id, levels, self._records_definition.id)
+        """Return the records document at a level. Raises ``NewerFormatError``."""
+        stored_format = formats.NODE_RECORDS if levels else formats.ENVIRONMENT_RECORDS
+        return stored_format.read(self._client.get_values(self._environment.id, levels, self._records_definition.id))
 
     def get_values(self, levels: LevelPath, data_source: str) -> dict[str, Json]:
         """Return the values of a data source at a level."""

@@ -6,6 +6,7 @@ import threading
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
 
+from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Document, Json, is_json_equal
 from configdb_sync.common.names import (
     RECORDS_DATA_SOURCE,
@@ -75,6 +76,7 @@ class RemoteEnvironment:
         recorded_tenant = None
         if self._records_id is not None:
             self._root_records = self._client.get_values(self._environment_id, (), self._records_id)
+            formats.ENVIRONMENT_RECORDS.check(self._root_records)
             if isinstance(self._root_records.get("tenant"), str):
                 recorded_tenant = self._root_records["tenant"]
             self._load_recorded_levels(addresses.read_recorded_levels(self._root_records))
@@ -292,7 +294,9 @@ class RemoteEnvironment:
         self._load_definitions(self._environment, [component, records_component])
         if self._records_id is not None:
             document = addresses.with_recorded_levels({"tenant": self._tenant}, self._addresses.levels)
-            self._client.put_values(self._environment_id, (), self._records_id, document)
+            self._client.put_values(
+                self._environment_id, (), self._records_id, formats.ENVIRONMENT_RECORDS.stamp(document)
+            )
             self._recorded_levels = self._addresses.levels
 
     def _add_data_sources(self, environment: StoredEnvironment, data_sources: Collection[str]) -> None:

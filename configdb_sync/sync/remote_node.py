@@ -10,6 +10,7 @@ from collections.abc import Collection, Mapping
 from functools import cached_property
 from typing import Literal, NamedTuple
 
+from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json, hash_document, is_json_equal
 from configdb_sync.common.names import HIERARCHY_KEY, LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
@@ -166,7 +167,9 @@ class RemoteNode:
             if definition_id is None or not self._may_have_documents or (etags and etags.values == EMPTY_DIGEST):
                 self._records = {}
             else:
-                self._records = self._client.get_values(self._environment_id, self.levels, definition_id)
+                self._records = formats.NODE_RECORDS.read(
+                    self._client.get_values(self._environment_id, self.levels, definition_id)
+                )
         return self._records
 
     def has_same_or_no_records(self, records: dict[str, Json], hierarchy: Json = None) -> bool:
@@ -194,7 +197,7 @@ class RemoteNode:
         if (
             self._records is None
             and etags is not None
-            and etags.values == hash_document({**records, HIERARCHY_KEY: hierarchy})
+            and etags.values == hash_document(formats.NODE_RECORDS.stamp({**records, HIERARCHY_KEY: hierarchy}))
         ):
             return False
         return not is_json_equal(self._get_records_document().get(HIERARCHY_KEY), hierarchy)
@@ -214,7 +217,9 @@ class RemoteNode:
         hierarchy = self._get_records_document().get(HIERARCHY_KEY) if hierarchy is None else hierarchy
         document = records if hierarchy is None else {**records, HIERARCHY_KEY: hierarchy}
         if not is_json_equal(document, self._get_records_document()):
-            self._client.put_values(self._environment_id, self.levels, definition_id, document)
+            self._client.put_values(
+                self._environment_id, self.levels, definition_id, formats.NODE_RECORDS.stamp(document)
+            )
             self._records = document
 
     def get_outer_levels(self, data_source: str) -> tuple[LevelDocuments, ...]:
@@ -249,7 +254,7 @@ class RemoteNode:
 def _hash_possible_records_documents(records: dict[str, Json], hierarchy: Json) -> list[str]:
     """Return the possible digests of a node's records document: without the hierarchy, then with it."""
     documents = [records] if hierarchy is None else [records, {**records, HIERARCHY_KEY: hierarchy}]
-    return [hash_document(document) for document in documents]
+    return [hash_document(formats.NODE_RECORDS.stamp(document)) for document in documents]
 
 
 class _DirectoryOverrides(NamedTuple):

@@ -14,6 +14,7 @@ from typing import TextIO
 
 import msgspec
 
+from configdb_sync.common import formats
 from configdb_sync.common.private_files import find_path_risk
 from configdb_sync.errors import SettingsError
 
@@ -25,6 +26,7 @@ _EARLIEST_TIME = "0001-01-01T00:00:00.000000"
 class UsageRecord(msgspec.Struct, kw_only=True):
     """One request. ``route`` is the path template that matched, and ``path`` the resource below the tenant."""
 
+    version: int = formats.USAGE_LOG.version
     time: str
     request_id: str = ""
     endpoint: str = ""
@@ -35,6 +37,12 @@ class UsageRecord(msgspec.Struct, kw_only=True):
     status: int
     bytes: int
     seconds: float
+
+
+class _UsageHeader(msgspec.Struct):
+    """The only field that records of all versions share."""
+
+    version: int = 1
 
 
 class TenantUsage(msgspec.Struct):
@@ -103,7 +111,8 @@ def log_usage(record: UsageRecord) -> None:
 def summarize_usage(paths: Iterable[Path], since: str | None = None, until: str | None = None) -> UsageReport:
     """Sum the records with ``since <= time < until``. Both are ISO 8601 times in UTC, or prefixes such as ``2026-11``.
 
-    Raises ``SettingsError`` if a time is invalid, the period is empty, or a file cannot be read.
+    Raises ``SettingsError`` if a time is invalid, the period is empty, or a file cannot be read, and
+    ``NewerFormatError``.
     """
     start = None if since is None else _expand_time_prefix(since, "since")
     end = None if until is None else _expand_time_prefix(until, "until")
@@ -115,8 +124,10 @@ def summarize_usage(paths: Iterable[Path], since: str | None = None, until: str 
     totals: dict[str | None, TenantUsage] = {}
     invalid_lines = 0
     for path in paths:
+        description = f"the usage log {path}"
         for line in _read_lines(path):
             try:
+                formats.USAGE_LOG.check_version(msgspec.json.decode(line, type=_UsageHeader).version, description)
                 record = msgspec.json.decode(line, type=UsageRecord)
             except (msgspec.DecodeError, UnicodeError, RecursionError):
                 invalid_lines += 1

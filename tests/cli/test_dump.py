@@ -193,7 +193,7 @@ def test_invalid_document_is_detected_before_any_write(
         assert client.list_components() == []
 
 
-@pytest.mark.parametrize("text", ["{", "[]", "{}", '{"format": 3}', '{"format": 2, "environment": 1, "levels": [1]}'])
+@pytest.mark.parametrize("text", ["{", "[]", "{}", '{"format": 1}', '{"format": 2, "environment": 1, "levels": [1]}'])
 def test_invalid_manifest_is_rejected(destination: ConfigDBCommands, dump_directory: Path, text: str) -> None:
     (dump_directory / "environment.json").write_text(text)
     with pytest.raises(InvalidDumpError):

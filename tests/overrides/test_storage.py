@@ -24,7 +24,7 @@ def test_damaged_rules_document_raises_an_error_and_leaves_overrides_in_place(cl
     damaged_documents: list[dict[str, Any]] = [
         {},
         {"version": 1},
-        intact_document | {"version": 99},
+        intact_document | {"version": "1"},
         intact_document | {"rules": [{"key": []}]},
     ]
     for document in damaged_documents:

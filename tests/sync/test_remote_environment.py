@@ -55,7 +55,7 @@ def test_environment_is_created_once(client: ConfigDBClient, monkeypatch: pytest
     assert remote.applied_change == remote.planned_change
     assert remote.records_id is not None
     expected_records = {"tenant": "t", "levels": [["cluster", "%{deployment_id}"], ["nodes", "%{fqdn}"]]}
-    assert client.get_values(ENV, (), remote.records_id) == expected_records
+    assert client.get_values(ENV, (), remote.records_id) == {"version": 1, **expected_records}
     for name in ("create_component", "create_environment", "put_values", "attach_component", "add_definition"):
         monkeypatch.setattr(ConfigDBClient, name, None)  # Any further write would fail.
     remote.create_missing(DATA_SOURCES)
@@ -112,7 +112,11 @@ def test_invalid_recorded_levels_are_replaced(client: ConfigDBClient, invalid_le
     assert remote.records_id is not None
     client.put_values(ENV, (), remote.records_id, {"levels": invalid_levels, "tenant": "admin"})
     load_environment(client, levels=(("nodes", "%{fqdn}"),)).create_missing(DATA_SOURCES)
-    assert client.get_values(ENV, (), remote.records_id) == {"levels": [["nodes", "%{fqdn}"]], "tenant": "admin"}
+    assert client.get_values(ENV, (), remote.records_id) == {
+        "version": 1,
+        "levels": [["nodes", "%{fqdn}"]],
+        "tenant": "admin",
+    }
     with pytest.raises(EnvironmentMismatchError, match=r"nodes=%\{fqdn\}"):
         load_environment(client)
 
