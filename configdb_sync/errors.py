@@ -98,6 +98,10 @@ class NewerFormatError(StateError):
     hint: str = "upgrade configdb-sync on this machine"
 
 
+class DamagedStateError(StateError):
+    """A part of the state is corrupt or lost. Trying again does not help (R8)."""
+
+
 class EnvironmentMismatchError(ConfigDBSyncError):
     """The requested environment does not match the nodes' facts (U4), or has unexpected levels (U6)."""
 

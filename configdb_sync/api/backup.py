@@ -14,15 +14,10 @@ def create_backup(session: Session, path: Path) -> BackupManifest:
     return state_copy.create_backup(path.absolute(), _locate_state_files(session), session.clock.now())
 
 
-def restore_backup(session: Session, path: Path, *, replace: bool = False) -> BackupManifest:
-    """Restore the state from a backup, and return its manifest. Raises the errors of ``state_copy.restore_backup``."""
+def restore_backup(session: Session, path: Path, *, replace: bool = False) -> state_copy.RestoreResult:
+    """Restore the state from a backup. Raises the errors of ``state_copy.restore_backup``."""
     return state_copy.restore_backup(
-        path,
-        session.state.path,
-        _locate_state_files(session),
-        replace=replace,
-        wait=session.settings.wait,
-        clock=session.clock,
+        path, _locate_state_files(session), replace=replace, wait=session.settings.wait, clock=session.clock
     )
 
 

@@ -12,9 +12,12 @@ from configdb_sync.api import sources
 from configdb_sync.api.arguments import Names
 from configdb_sync.api.session import Session
 from configdb_sync.api.workspace import Workspace
+from configdb_sync.backup.state_copy import verify_secrets
+from configdb_sync.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.masking import is_secret_name
 from configdb_sync.common.names import natural_sort_key
+from configdb_sync.common.staging import list_abandoned_directories
 from configdb_sync.configdb.connect import CATALOG
 from configdb_sync.errors import BusError, ConfigDBSyncError, NodeError, StateError
 from configdb_sync.http import urls
@@ -99,7 +102,7 @@ def run_checks(
     nodes that must reply within ``discovery_timeout`` seconds. The default is the environment's nodes if they are
     known, else all that reply.
     """
-    yield _run_check("state directory", lambda: str(session.state.path))
+    yield _run_check("state directory", lambda: _check_state_directory(session))
     yield _run_check("database", lambda: _check_database(session))
     yield _run_check("Keystone", lambda: _check_keystone(session))
     yield _run_check("ConfigDB", lambda: _check_configdb(session, environment_id))
@@ -147,8 +150,27 @@ def _build_failed_check(name: str, error: ConfigDBSyncError) -> HealthCheck:
     return HealthCheck(name, "failed", message, error.hint, get_exit_code(error))
 
 
+def _check_state_directory(session: Session) -> str:
+    """Check the tokens and keys, and name the directories that encryption does not cover (U30)."""
+    state = session.state
+    verify_secrets(state)
+    if abandoned_paths := list_abandoned_directories(state.path):
+        raise StateError(
+            f"an interrupted command left {', '.join(map(str, abandoned_paths))}, which may contain passwords in clear"
+            " text",
+            hint="repeat that backup, restore or dump, or delete the directory",
+        )
+    if kept_names := [path.name for path in state.list_kept_directories()]:
+        return (
+            f"{state.path}; a restore kept unusable databases in {', '.join(kept_names)}, which may contain passwords"
+            " in clear text"
+        )
+    return str(state.path)
+
+
 def _check_database(session: Session) -> str:
-    """Open the state database, and return its redacted URL. Raises ``StateError``."""
+    """Verify the state database, and return its redacted URL. Raises ``StateError`` (R8)."""
+    verify_database(session.database_url, STATE_DATABASE)
     with closing(session.open_database()) as database:
         encryption_note = " (encrypted)" if database.cipher.enabled else ""
     return _redact_setting("database", session.settings.database or session.state.database_url) + encryption_note
@@ -172,6 +194,8 @@ def _check_keystone(session: Session) -> str | None:
 
 def _check_configdb(session: Session, environment_id: int | None) -> str:
     """Connect to ConfigDB, and return a description of the server and of the environment, if one is given."""
+    # A server on this machine may use the embedded ConfigDB's database, so verify it whatever the client connects to.
+    verify_database(session.configdb_database_url, CONFIGDB_DATABASE)
     with session.open_client() as client:
         description = f"{client.get_capabilities().server_name} at {client.base_url.removesuffix(':')}"
         if session.settings.configdb_insecure:

@@ -33,13 +33,7 @@ def write_dump(
     with session.open_client() as client:
         level_paths = [Config(environment_id, session).resolve_level(level) for level in levels]
         export = dump.EnvironmentExport(client, environment_id, level_paths)
-        writer = dump.DumpWriter(directory, session.keyring if encrypt else None)
-        document_count = 0
-        for entry in export.iter_documents():
-            writer.write_entry(entry)
-            document_count += entry.document_count
-        writer.write_manifest(export.manifest)
-    return document_count
+        return dump.write_dump(directory, export, session.keyring if encrypt else None, session.state.path)
 
 
 def load_dump(

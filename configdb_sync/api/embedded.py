@@ -26,5 +26,5 @@ def _create_transport(database_url: str, workers: int) -> Transport:
     # Deferred: commands that use a remote ConfigDB do not need the server.
     from configdb_sync.configdb_server.app import create_app
 
-    application = create_app(database_url, connections=workers)
+    application = create_app(database_url, connections=workers, in_process=True)
     return InProcessTransport(application, application.close)

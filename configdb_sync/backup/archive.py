@@ -5,11 +5,9 @@ The manifest lists the size and digest of every file. Archives are treated as un
 
 from __future__ import annotations
 
-import contextlib
 import gzip
 import hashlib
 import io
-import os
 import tarfile
 import zlib
 from collections.abc import Iterator, Mapping
@@ -93,31 +91,18 @@ def describe_file(path: Path) -> BackupFile:
 
 
 def write(path: Path, manifest: BackupManifest, paths_by_name: Mapping[str, Path]) -> None:
-    """Atomically write an archive with mode 0600. ``paths_by_name`` maps member names to source paths.
+    """Write an archive to a new file with mode 0600. ``paths_by_name`` maps member names to source paths.
 
-    Raises ``StateError`` if ``path`` exists or cannot be written.
+    Raises ``OSError``.
     """
-    temporary_path = path.with_name(f".{path.name}.{os.getpid()}")
-    try:
-        if path.exists():
-            raise StateError(f"{path} already exists", hint="choose another file name")
-        with (
-            create_private_file(temporary_path) as file,
-            tarfile.open(fileobj=file, mode="w:gz", compresslevel=6, format=tarfile.USTAR_FORMAT) as tar,
-        ):
-            _add_member(tar, MANIFEST_NAME, io.BytesIO(content := encode_manifest(manifest)), len(content))
-            for name, source_path in paths_by_name.items():
-                with source_path.open("rb") as source_file:
-                    _add_member(tar, name, source_file, manifest.parts[name].size)
-        # Unlike a rename, a hard link fails if the target exists.
-        os.link(temporary_path, path)
-    except OSError as error:
-        raise StateError(
-            f"the backup {path} cannot be written: {error.strerror or error}", hint="choose another file name"
-        ) from None
-    finally:
-        with contextlib.suppress(OSError):
-            temporary_path.unlink(missing_ok=True)
+    with (
+        create_private_file(path) as file,
+        tarfile.open(fileobj=file, mode="w:gz", compresslevel=6, format=tarfile.USTAR_FORMAT) as tar,
+    ):
+        _add_member(tar, MANIFEST_NAME, io.BytesIO(content := encode_manifest(manifest)), len(content))
+        for name, source_path in paths_by_name.items():
+            with source_path.open("rb") as source_file:
+                _add_member(tar, name, source_file, manifest.parts[name].size)
 
 
 def _add_member(tar: tarfile.TarFile, name: str, source: IO[bytes], size: int) -> None:

@@ -34,9 +34,10 @@ class DoctorReport(msgspec.Struct):
 def doctor(session: Session, *, environment: int | None, output_format: str, **selection: Any) -> ExitCode:
     """Show all settings and test every connection.
 
-    Prints each setting with its origin, then checks the database, Keystone, ConfigDB, Nailgun, the broker and the
-    nodes. Nodes have 5 seconds to reply, unless --mco-timeout is given. With --node or --role, only those nodes are
-    checked. Nothing is changed, except that the state directory is created if it is missing.
+    Prints each setting with its origin, reads the databases in full to find damage, and checks Keystone, ConfigDB,
+    Nailgun, the broker and the nodes. Nodes have 5 seconds to reply, unless --mco-timeout is given. With --node or
+    --role, only those nodes are checked. Nothing is changed, except that the state directory is created if it is
+    missing.
     """
     environment_id = environment or session.settings.env
     if environment_id is not None:

@@ -52,7 +52,15 @@ RULES_NAMES = frozenset({"rules-written", "render-announced", "render-written"})
 ENCRYPTION_NAMES = frozenset({"database-marked", "rows-converted", "database-converted"})
 """The steps of encrypting a database. ``rows-converted`` is reached after each batch of rows."""
 
-_ALL_NAMES = RUN_NAMES | TENANT_NAMES | TAKEOVER_NAMES | RULES_NAMES | ENCRYPTION_NAMES
+RESTORE_NAMES = frozenset(
+    {"backup-unpacked", "backup-verified", "database-kept", "secrets-restored", "database-emptied", "database-restored"}
+)
+"""The steps of a restore. Those that name a database can be reached once for each."""
+
+EXPORT_NAMES = frozenset({"backup-written", "dump-file-written"})
+"""The steps at which a backup or a dump is still in its staging directory."""
+
+_ALL_NAMES = RESTORE_NAMES | EXPORT_NAMES | RUN_NAMES | TENANT_NAMES | TAKEOVER_NAMES | RULES_NAMES | ENCRYPTION_NAMES
 
 _SIGNALS = {"KILL": signal.SIGKILL, "STOP": signal.SIGSTOP}
 

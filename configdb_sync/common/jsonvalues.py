@@ -14,12 +14,15 @@ import re
 import zlib
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 from enum import Enum
 from json.decoder import scanstring  # type: ignore[attr-defined]  # public, yet not in the stubs
 from json.encoder import encode_basestring_ascii
 from typing import Any, Final, TypeAlias
 
 import msgspec
+
+from configdb_sync.errors import DamagedStateError
 
 Json: TypeAlias = Any
 """None, bool, int, float, str, or a list or dict of these. A recursive alias would need a cast at every use."""
@@ -225,9 +228,25 @@ def _iter_chunks(value: Json, depth: int) -> Iterator[str]:
         yield "]"
 
 
+@dataclass(eq=False)
+class DamagedValueError(DamagedStateError, ValueError):
+    """A stored value does not match its checksum (R8)."""
+
+    message: str = "a database contains a damaged value"
+    hint: str = "run `configdb-sync doctor` to find it, and restore a backup"
+
+
+def decompress(body: bytes) -> bytes:
+    """Return the content of a stored, zlib-compressed value. Raises ``DamagedValueError``."""
+    try:
+        return zlib.decompress(body)
+    except zlib.error:
+        raise DamagedValueError from None
+
+
 def decompress_json(body: bytes) -> dict[str, Json]:
-    """Reverse ``compress_json``, keeping the key order."""
-    document: dict[str, Json] = json.loads(zlib.decompress(body))
+    """Reverse ``compress_json``, keeping the key order. Raises ``DamagedValueError``."""
+    document: dict[str, Json] = json.loads(decompress(body))
     return document
 
 

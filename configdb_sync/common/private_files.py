@@ -115,6 +115,15 @@ def create_private_file(path: Path) -> Iterator[IO[bytes]]:
         os.fsync(file.fileno())
 
 
+def sync_directory(path: Path) -> None:
+    """Write a directory's entries to disk, so that they survive a power failure. Raises ``OSError``."""
+    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
 def _build_read_error(path: Path, description: str, error: OSError, hint: str) -> SettingsError:
     return SettingsError(f"cannot read {description} {path}: {error.strerror}", hint=hint)
 

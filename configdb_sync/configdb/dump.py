@@ -16,9 +16,10 @@ from typing import TypeVar
 
 import msgspec
 
-from configdb_sync.common import formats, jsonvalues
+from configdb_sync.common import failpoints, formats, jsonvalues
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json, is_json_equal
 from configdb_sync.common.names import LevelPath, format_level_path, format_names
+from configdb_sync.common.staging import create_staging_directory
 from configdb_sync.configdb.changes import read_document, require_environment
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, Component, DocumentAddress, DocumentEdit, StoredEnvironment
@@ -56,6 +57,8 @@ class Manifest(msgspec.Struct, frozen=True):
     components: tuple[DumpComponent, ...]
     files: tuple[str, ...] = ()
     """The names of the dump's other files, so that a load can detect a missing one."""
+    digests: dict[str, str] = msgspec.field(default_factory=dict)
+    """The SHA-256 of those files by name, so that a load can detect a damaged one (R8). A file need not have one."""
 
 
 class DumpEntry(msgspec.Struct, frozen=True):
@@ -250,42 +253,43 @@ def _iter_level_paths(client: ConfigDBClient, environment: StoredEnvironment) ->
             )
 
 
-class DumpWriter:
-    """Writes a dump to a new or empty directory. With a ``keyring``, the files are encrypted (U30)."""
+def write_dump(directory: Path, export: EnvironmentExport, keyring: Keyring | None, state_path: Path) -> int:
+    """Write a dump to a new or empty directory, and return the number of documents.
 
-    def __init__(self, directory: Path, keyring: Keyring | None = None) -> None:
-        """Create the directory. Raises ``SettingsError`` if that fails or it is not empty."""
-        try:
-            directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-            if any(directory.iterdir()):
+    The files appear only once all of them are written, so a dump that failed or was killed can be repeated. With a
+    ``keyring``, they are encrypted (U30). Raises ``SettingsError`` if the directory is unusable or not empty.
+    """
+    try:
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        with create_staging_directory(directory, "dump", state_path) as staging_directory:
+            if any(path.name != staging_directory.name for path in directory.iterdir()):
                 raise SettingsError(f"{directory} is not empty", hint="choose a new directory")
             directory.chmod(0o700)
-        except OSError as error:
-            raise SettingsError(
-                f"cannot use the directory {directory}: {error.strerror}", hint="choose another directory"
-            ) from error
-        self._directory = directory
-        self._keyring = keyring
-        self._file_names: list[str] = []
+            digests, document_count = {}, 0
+            for entry in export.iter_documents():
+                name = _build_file_name(entry.levels, entry.data_source)
+                digests[name] = _write_file(staging_directory / name, entry, keyring)
+                document_count += entry.document_count
+            manifest = msgspec.structs.replace(export.manifest, files=tuple(digests), digests=digests)
+            _write_file(staging_directory / MANIFEST_FILE, manifest, keyring)
+            # The manifest comes last, so that an interrupted dump cannot be mistaken for a complete one.
+            for name in (*digests, MANIFEST_FILE):
+                (staging_directory / name).rename(directory / name)
+    except OSError as error:
+        raise SettingsError(
+            f"cannot use the directory {directory}: {error.strerror}", hint="choose another directory"
+        ) from error
+    return document_count
 
-    def write_entry(self, entry: DumpEntry) -> None:
-        """Write the documents of one data source at one level."""
-        name = _build_file_name(entry.levels, entry.data_source)
-        self._write_file(name, entry)
-        self._file_names.append(name)
 
-    def write_manifest(self, manifest: Manifest) -> None:
-        """Write the manifest. Do this last, so that an interrupted dump cannot be mistaken for a complete one."""
-        self._write_file(MANIFEST_FILE, msgspec.structs.replace(manifest, files=tuple(self._file_names)))
-
-    def _write_file(self, name: str, content: msgspec.Struct) -> None:
-        path = self._directory / name
-        json_bytes = f"{json.dumps(msgspec.to_builtins(content), indent=1, allow_nan=False)}\n".encode("ascii")
-        try:
-            with os.fdopen(os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "wb") as file:
-                file.write(json_bytes if self._keyring is None else self._keyring.encrypt(json_bytes))
-        except OSError as error:
-            raise SettingsError(f"cannot write {path}: {error.strerror}", hint="choose a new directory") from error
+def _write_file(path: Path, content: msgspec.Struct, keyring: Keyring | None) -> str:
+    """Write a new file with mode 0600, and return its SHA-256. Raises ``OSError``."""
+    json_bytes = f"{json.dumps(msgspec.to_builtins(content), indent=1, allow_nan=False)}\n".encode("ascii")
+    file_bytes = json_bytes if keyring is None else keyring.encrypt(json_bytes)
+    with os.fdopen(os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "wb") as file:
+        file.write(file_bytes)
+    failpoints.hit("dump-file-written")
+    return hashlib.sha256(file_bytes).hexdigest()
 
 
 class DumpFiles:
@@ -325,6 +329,7 @@ def open_dump(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest
                 f"{directory} has a document for {entry.data_source!r}, which {MANIFEST_FILE} does not list",
                 hint=_DUMP_HINT,
             )
+    _check_digests(directory, manifest)
     return manifest, entries
 
 
@@ -341,6 +346,17 @@ def _check_file_names(directory: Path, manifest: Manifest) -> None:
             f"{directory} has files that do not belong to the dump: {format_names(extra_names)}",
             hint="move them out of the directory",
         )
+
+
+def _check_digests(directory: Path, manifest: Manifest) -> None:
+    """Raise ``InvalidDumpError`` if a file has changed. All files must be readable."""
+    for name in manifest.files:
+        digest = hashlib.sha256((directory / name).read_bytes()).hexdigest()
+        if digest != manifest.digests.get(name, digest):
+            raise InvalidDumpError(
+                f"{directory / name} is damaged or was modified, so nothing was loaded",
+                hint=f'use another dump; if you edited the file, remove it from "digests" in {MANIFEST_FILE}',
+            )
 
 
 def _build_file_name(levels: LevelPath, data_source: str) -> str:

@@ -32,6 +32,7 @@ from configdb_sync.configdb_server.messages import (
 )
 from configdb_sync.configdb_server.routes import HEALTH_PATH, METRICS_PATH, match_route
 from configdb_sync.configdb_server.schema import open_configdb
+from configdb_sync.errors import DamagedStateError, StateError
 from configdb_sync.store.database import Database
 from configdb_sync.store.keyring import EncryptionKeyError
 from configdb_sync.web.access import Access, Caller, OpenAccess, has_token
@@ -95,6 +96,7 @@ class ConfigDBApplication:
     clock: Callable[[], datetime]
     behind_proxy: bool = field(kw_only=True)
     metrics_source: MetricsSource | None = field(default=None, kw_only=True)
+    in_process: bool = field(default=False, kw_only=True)
     content_reader: ContentReader = field(default_factory=ContentReader, init=False)
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
@@ -104,6 +106,8 @@ class ConfigDBApplication:
         try:
             response = self._dispatch(Request(environ, populate_request=False))
         except Exception as error:
+            if self.in_process and isinstance(error, StateError):
+                raise
             response = render_error(_log_and_convert_error(error))
         response.headers[PRODUCT_HEADER] = PRODUCT
         return response(environ, start_response)
@@ -150,6 +154,9 @@ def _log_and_convert_error(error: Exception) -> HTTPError:
         case RequestError():
             headers = [("ETag", f'"{error.etag}"')] if isinstance(error, StaleETagError) else []
             return http_error(STATUS_CODES[type(error)], error.message, *headers)
+        case DamagedStateError():
+            log.error("%s", error)
+            return http_error(500, "the server's database is damaged; run `configdb-sync doctor` on the server")
         case EncryptionKeyError():
             log.error("%s", error)
             return http_error(503, f"the server cannot decrypt the stored data: {error.message}")
@@ -184,6 +191,7 @@ def create_app(
     connections: int = 8,
     behind_proxy: bool = False,
     metrics_source: MetricsSource | None = None,
+    in_process: bool = False,
 ) -> ConfigDBApplication:
     """Migrate the database and return the WSGI application. Raises ``StateError`` if the database cannot be used.
 
@@ -196,10 +204,18 @@ def create_app(
         connections: The size of the database connection pool.
         behind_proxy: Whether to take the client's address from X-Forwarded-For.
         metrics_source: The source of ``/metrics``, or None to disable it.
+        in_process: Whether to raise a ``StateError`` to the caller, who owns the database, instead of responding.
     """
     database = open_configdb(database_url, connections=connections)
     return ConfigDBApplication(
-        database, access, roles, limits, clock, behind_proxy=behind_proxy, metrics_source=metrics_source
+        database,
+        access,
+        roles,
+        limits,
+        clock,
+        behind_proxy=behind_proxy,
+        metrics_source=metrics_source,
+        in_process=in_process,
     )
 
 

@@ -25,6 +25,7 @@ from configdb_sync.common.jsonvalues import (
     Json,
     check_depth,
     combine_digests,
+    decompress,
     describe_type,
     dumps,
     hash_value,
@@ -178,7 +179,7 @@ def build_content_row(content: DocumentContent) -> dict[str, Any]:
 
 def decompress_body(body: bytes | None) -> str:
     """Return the JSON text in a ``body`` column. For None, which means never written, return ``{}``."""
-    return "{}" if body is None else zlib.decompress(body).decode("ascii")
+    return "{}" if body is None else decompress(body).decode("ascii")
 
 
 def load_body(body: bytes | None) -> dict[str, Any]:
@@ -197,7 +198,7 @@ def unpack_digests(data: bytes) -> dict[str, str]:
     """Return the digests in a ``key_digests`` column, by key."""
     count = int.from_bytes(data[:_COUNT_BYTES], "big")
     keys_start = _COUNT_BYTES + _DIGEST_BYTES * count
-    keys = json.loads(zlib.decompress(data[keys_start:]))
+    keys = json.loads(decompress(data[keys_start:]))
     digest_starts = range(_COUNT_BYTES, keys_start, _DIGEST_BYTES)
     return {key: data[start : start + _DIGEST_BYTES].hex() for key, start in zip(keys, digest_starts, strict=True)}
 

@@ -311,7 +311,7 @@ class ApiSession:
         elif status >= 500:
             can_wait = retry_after is None or retry_after <= self._policy.max_retry_after
             error_class = errors.UnavailableError if can_wait else errors.ThrottledError
-            hint = "check the server's log and try again"
+            hint = "check the server's log" if status == 500 else "check the server's log and try again"
         elif status >= 400:
             error_class, hint = errors.RequestRejectedError, None
         return error_class(message, hint=hint, request_id=_get_request_id(response))

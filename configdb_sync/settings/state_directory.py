@@ -9,17 +9,21 @@ import contextlib
 import os
 import secrets
 import stat
+import tempfile
 from collections.abc import Mapping
 from dataclasses import dataclass
+from datetime import datetime
 from pathlib import Path
 
 from configdb_sync.common import formats
-from configdb_sync.common.private_files import find_path_risk
-from configdb_sync.errors import StateError
+from configdb_sync.common.private_files import create_private_file, find_path_risk, sync_directory
+from configdb_sync.errors import DamagedStateError, StateError
 
 SYSTEM_STATE_PATH = Path("/var/lib/configdb-sync")
 _FORMAT_FILE_NAME = "format"
+_KEPT_PREFIX = "replaced-"
 _OTHER_DIRECTORY_HINT = "choose another directory with --state DIR"
+_DAMAGED_SECRET_HINT = "restore a backup, or remove the file to generate a new secret"  # noqa: S105  # not a secret
 
 
 @dataclass(frozen=True)
@@ -78,6 +82,16 @@ class StateDirectory:
     def services_file(self) -> Path:
         """The path of the file that records the settings of this machine's services."""
         return self.path / "services.json"
+
+    def create_kept_directory(self, now: datetime) -> Path:
+        """Create a directory for the unusable databases that a restore replaces (R8). Raises ``OSError``."""
+        path = Path(tempfile.mkdtemp(prefix=f"{_KEPT_PREFIX}{now:%Y%m%dT%H%M%S}-", dir=self.path))
+        sync_directory(self.path)
+        return path
+
+    def list_kept_directories(self) -> list[Path]:
+        """Return the directories from ``create_kept_directory``. Only the operator deletes them."""
+        return sorted(self.path.glob(f"{_KEPT_PREFIX}*"))
 
 
 def locate_state(configured_path: str | None, environ: Mapping[str, str], *, is_root: bool) -> Path:
@@ -141,26 +155,40 @@ def _check_path_safety(path: Path) -> None:
         raise StateError(f"the state directory {path} is unsafe: {risk}", hint=_OTHER_DIRECTORY_HINT)
 
 
-def _read_or_create_secret(path: Path) -> bytes:
+def read_secret(path: Path) -> bytes:
+    """Return a token or key of the state. Raises ``DamagedStateError`` if it is damaged, else ``StateError``."""
     try:
-        if not path.exists():
-            _create_atomically(path, secrets.token_urlsafe(32).encode("ascii"))
         if stat.S_IMODE(path.stat().st_mode) & 0o077:
             raise StateError(f"{path} is accessible to other users", hint=f"chmod 0600 {path}")
         content = path.read_bytes().strip()
     except OSError as error:
-        raise StateError(f"cannot use {path}: {error.strerror}", hint=_OTHER_DIRECTORY_HINT) from error
+        raise _build_file_error(path, error) from error
     if len(content) < 16:
-        raise StateError(f"{path} has fewer than 16 characters", hint="remove the file to generate a new secret")
+        raise DamagedStateError(f"{path} has fewer than 16 characters", hint=_DAMAGED_SECRET_HINT)
+    if not content.isascii() or not content.decode("ascii").isprintable():
+        raise DamagedStateError(f"{path} is damaged: it is not one line of ASCII text", hint=_DAMAGED_SECRET_HINT)
     return content
+
+
+def _read_or_create_secret(path: Path) -> bytes:
+    try:
+        if not path.exists():
+            _create_atomically(path, secrets.token_urlsafe(32).encode("ascii"))
+    except OSError as error:
+        raise _build_file_error(path, error) from error
+    return read_secret(path)
+
+
+def _build_file_error(path: Path, error: OSError) -> StateError:
+    return StateError(f"cannot use {path}: {error.strerror}", hint=_OTHER_DIRECTORY_HINT)
 
 
 def _create_atomically(path: Path, content: bytes) -> None:
     # Write a temporary file and link it into place. If two processes do this at once, the first link wins.
     temporary_path = path.with_name(f".{path.name}.{os.getpid()}.{secrets.token_hex(4)}")
     try:
-        temporary_path.touch(mode=0o600, exist_ok=False)
-        temporary_path.write_bytes(content)
+        with create_private_file(temporary_path) as file:
+            file.write(content)
         with contextlib.suppress(FileExistsError):
             os.link(temporary_path, path)
     finally:

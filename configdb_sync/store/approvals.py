@@ -19,7 +19,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.common.clock import Clock
-from configdb_sync.common.jsonvalues import combine_digests
+from configdb_sync.common.jsonvalues import combine_digests, decompress
 from configdb_sync.errors import SettingsError
 from configdb_sync.store.database import Database
 from configdb_sync.store.schema import WITHHELD
@@ -68,7 +68,7 @@ def encode_changes(changes: Iterable[UnsafeChange]) -> bytes:
 
 def decode_changes(body: bytes) -> tuple[UnsafeChange, ...]:
     """Reverse ``encode_changes``."""
-    rows = msgspec.convert(json.loads(zlib.decompress(body)), list[_ChangeRow])
+    rows = msgspec.convert(json.loads(decompress(body)), list[_ChangeRow])
     return tuple(UnsafeChange(*row) for row in rows)
 
 

@@ -18,7 +18,7 @@ from sqlalchemy.exc import DBAPIError
 
 from configdb_sync.common.formats import StoredFormat
 from configdb_sync.errors import StateError
-from configdb_sync.store import encryption, engine, schema
+from configdb_sync.store import encryption, engine, schema, sqlite_files
 from configdb_sync.store.database import COMMITS, Database, OutcomeUnknownError
 from configdb_sync.store.encryption import EncryptedTable, EncryptionState
 
@@ -191,7 +191,7 @@ def _lock_sqlite_and_enable_wal(database: Database) -> Iterator[None]:
         yield
         return
     # Switching to WAL needs exclusive access, so processes take turns. The kernel releases the lock if one dies.
-    lock_descriptor = os.open(f"{database.url.database}.lock", os.O_CREAT | os.O_RDWR, 0o600)
+    lock_descriptor = os.open(f"{database.url.database}{sqlite_files.LOCK_SUFFIX}", os.O_CREAT | os.O_RDWR, 0o600)
     try:
         fcntl.flock(lock_descriptor, fcntl.LOCK_EX)
         with database.connect() as connection:

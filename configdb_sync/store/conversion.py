@@ -7,7 +7,6 @@ batches. Each stored value identifies its own format, so an interrupted conversi
 from __future__ import annotations
 
 import hashlib
-import zlib
 from collections import Counter
 from collections.abc import Mapping
 from typing import Any
@@ -16,6 +15,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.common import failpoints
+from configdb_sync.common.jsonvalues import decompress
 from configdb_sync.store import encryption
 from configdb_sync.store.bootstrap import TableSet, lock_schema
 from configdb_sync.store.database import Database
@@ -169,7 +169,7 @@ def _move_blob_to_new_address(
     connection: Connection, table: EncryptedTable, old_address: str, values: Mapping[str, Any]
 ) -> None:
     """Move a blob from its plain address, the digest of its content, to its keyed address, or back."""
-    digest = hashlib.sha256(zlib.decompress(values["body"])).hexdigest()
+    digest = hashlib.sha256(decompress(values["body"])).hexdigest()
     new_address = encryption.get_cipher(connection.dialect).derive_address(digest)
     column_name = table.primary_key[0]
     column = table.table.c[column_name]

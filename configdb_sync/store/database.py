@@ -2,7 +2,8 @@
 
 Reads run without a transaction. Each write runs in one transaction (BEGIN IMMEDIATE on SQLite), and is retried from the
 start after a conflict with another writer. Errors never show parameter values, which may be passwords. PostgreSQL
-restarts and failovers are tolerated (R2; ``docs/design/storage.md``).
+restarts and failovers are tolerated (R2; ``docs/design/storage.md``). Any operation on a damaged database raises
+``DamagedStateError`` (R8).
 """
 
 from __future__ import annotations

@@ -17,6 +17,7 @@ from sqlalchemy import Connection, Dialect
 from sqlalchemy.sql import operators
 from sqlalchemy.types import TypeDecorator
 
+from configdb_sync.common.jsonvalues import DamagedValueError
 from configdb_sync.store.keyring import (
     KEY_ID_DIGITS,
     MAGIC,
@@ -147,7 +148,11 @@ class EncryptedText(TypeDecorator[str]):
         """Decrypt a stored value."""
         if value is None or not value.startswith(_TEXT_PREFIX):
             return value
-        return get_cipher(dialect).decrypt(MAGIC + bytes.fromhex(value[len(_TEXT_PREFIX) :])).decode("ascii")
+        try:
+            ciphertext = MAGIC + bytes.fromhex(value[len(_TEXT_PREFIX) :])
+        except ValueError:
+            raise DamagedValueError from None
+        return get_cipher(dialect).decrypt(ciphertext).decode("ascii")
 
 
 def get_ciphertext_prefix(column: sa.ColumnElement[Any], key: EncryptionKey | None) -> str | bytes:

@@ -7,7 +7,6 @@ A PostgreSQL URL may list several servers, one of which is the primary. Both lib
 
 from __future__ import annotations
 
-import contextlib
 import re
 import sqlite3
 import threading
@@ -21,12 +20,13 @@ from sqlalchemy import Engine, ExceptionContext, event
 from sqlalchemy.exc import ArgumentError, DBAPIError, NoSuchModuleError, OperationalError
 
 from configdb_sync.common.clock import Clock
-from configdb_sync.common.private_files import create_private_file
 from configdb_sync.errors import StateError
+from configdb_sync.store import damage, sqlite_files
 
 _MULTI_HOST_URL = re.compile(r"(?P<head>[^/?#]+://(?:[^/?#]*@)?)(?P<servers>[^/?#@]*,[^/?#@]*)(?P<rest>.*)", re.DOTALL)
 _KEY_FILE_PARAMETER = "key_file"
-_BUSY_SECONDS = 30
+BUSY_SECONDS = 30
+"""How long a connection waits for a locked SQLite database."""
 _MAX_WAL_ATTEMPTS = 8
 
 _LIBPQ_DEFAULTS = {
@@ -120,14 +120,16 @@ def build_connect_args(url: sqlalchemy.URL) -> dict[str, Any]:
 def create_engine(url: sqlalchemy.URL, description: str, pool_size: int) -> Engine:
     """Create an engine with a pool of ``pool_size``, which can grow to twice that size.
 
-    Raises ``StateError`` if the driver is not installed, or the SQLite file cannot be created.
+    Raises ``StateError`` if the driver is not installed, or the SQLite file cannot be created. This function
+    and the engine raise ``DamagedDatabaseError`` for a damaged database (R8).
     """
     is_postgresql = url.get_backend_name() == "postgresql"
     if is_postgresql:
         connect_args, pool_options = build_connect_args(url), {"pool_timeout": 30}
     else:
-        _create_sqlite_file(Path(url.database or ""), description)
-        connect_args = {"timeout": _BUSY_SECONDS, "check_same_thread": False}
+        if not sqlite_files.has_database(url, description):
+            sqlite_files.create_database(Path(url.database or ""), description)
+        connect_args = {"timeout": BUSY_SECONDS, "check_same_thread": False}
         pool_options = {"pool_timeout": 60, "pool_use_lifo": True}
     try:
         engine = sqlalchemy.create_engine(
@@ -143,23 +145,19 @@ def create_engine(url: sqlalchemy.URL, description: str, pool_size: int) -> Engi
             f"the database driver {error.name} is not installed",
             hint="pip install 'configdb-sync[postgresql]'",
         ) from None
+
+    def raise_if_damaged(context: ExceptionContext) -> None:
+        if reason := damage.describe_damage(context.original_exception):
+            raise damage.build_damage_error(url, description, reason)
+
+    event.listen(engine, "handle_error", raise_if_damaged)
     if is_postgresql:
         event.listen(engine, "connect", _set_up_postgresql)
         event.listen(engine, "handle_error", _discard_standby_connection)
     else:
-        event.listen(engine, "connect", _set_up_sqlite)
+        # SQLAlchemy passes only the driver's own error classes from this listener to "handle_error".
+        event.listen(engine, "connect", damage.detect_damage(url, description)(_set_up_sqlite))
     return engine
-
-
-def _create_sqlite_file(path: Path, description: str) -> None:
-    # The database contains passwords. SQLite would apply the umask, and its log files inherit the mode.
-    try:
-        with contextlib.suppress(FileExistsError), create_private_file(path):
-            pass
-    except OSError as error:
-        raise StateError(
-            f"cannot use {description} {path}: {error.strerror}", hint="choose a file in an existing directory"
-        ) from None
 
 
 def _set_up_sqlite(connection: Any, _record: object) -> None:

@@ -22,7 +22,7 @@ from sqlalchemy.exc import DontWrapMixin
 
 from configdb_sync.common import formats
 from configdb_sync.common.private_files import create_private_file, read_private_file
-from configdb_sync.errors import NewerFormatError, SettingsError, StateError
+from configdb_sync.errors import DamagedStateError, NewerFormatError, SettingsError, StateError
 
 if TYPE_CHECKING:
     from cryptography.fernet import Fernet
@@ -40,6 +40,10 @@ _MAX_FILE_BYTES = 1 << 16
 
 class EncryptionKeyError(StateError, DontWrapMixin):
     """A key is missing, or encrypted data is corrupt."""
+
+
+class CorruptCiphertextError(EncryptionKeyError, DamagedStateError):
+    """Encrypted data fails its authentication (R8)."""
 
 
 @dataclass(frozen=True)
@@ -116,7 +120,7 @@ class Keyring:
         try:
             return key.fernet.decrypt(urlsafe_b64encode(ciphertext[len(key.prefix) :]))
         except _import_fernet().InvalidToken:
-            raise EncryptionKeyError(
+            raise CorruptCiphertextError(
                 f"{description} contains data that was encrypted with key {key_id}, but is corrupt or was modified",
                 hint="restore the data from a backup",
             ) from None

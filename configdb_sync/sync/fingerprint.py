@@ -14,7 +14,13 @@ from typing import Any
 
 import msgspec
 
-from configdb_sync.common.jsonvalues import EMPTY_DIGEST, compress_json, decompress_json, dumps_canonical
+from configdb_sync.common.jsonvalues import (
+    EMPTY_DIGEST,
+    DamagedValueError,
+    compress_json,
+    decompress_json,
+    dumps_canonical,
+)
 from configdb_sync.common.package import __version__
 from configdb_sync.configdb.model import Etags
 from configdb_sync.inventory.nodes import Node
@@ -42,10 +48,10 @@ def encode_fingerprint(fingerprint: NodeFingerprint) -> bytes:
 
 
 def decode_fingerprint(body: bytes) -> NodeFingerprint | None:
-    """Deserialize a fingerprint. Return None if another version stored it in a different format."""
+    """Deserialize a fingerprint. Return None if it is damaged, or another version stored it in a different format."""
     try:
         return msgspec.convert(decompress_json(body), NodeFingerprint)
-    except msgspec.ValidationError:
+    except (msgspec.ValidationError, DamagedValueError):
         return None
 
 

@@ -18,7 +18,7 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
-from configdb_sync.backup import archive, state_copy
+from configdb_sync.backup import archive, sqlite_copy
 from configdb_sync.backup.archive import BackupFile, BackupManifest
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.configdb_server.schema import open_configdb
@@ -249,7 +249,7 @@ def test_snapshot_is_consistent_across_databases(tmp_path: Path) -> None:
         snapshots = []
         for attempt in range(20):
             copies = [tmp_path / f"{attempt}-{path.name}" for path in paths]
-            state_copy.snapshot_databases(dict(zip(paths, copies, strict=True)))
+            sqlite_copy.snapshot_databases(dict(zip(paths, copies, strict=True)))
             counters = []
             for copy in copies:
                 assert copy.stat().st_mode & 0o777 == 0o600
@@ -303,18 +303,5 @@ def test_corrupt_database_is_rejected(tmp_path: Path, cli: CommandLine) -> None:
     (tmp_path / "x").write_bytes(b"SQLite format 3\0" + b"x" * 5000)
     result = cli("admin", "restore", write_backup(tmp_path, archive.CONFIGDB_DATABASE_NAME, tmp_path / "x"))
     assert result.code == ExitCode.USAGE
-    assert "not a valid SQLite database" in result.err
+    assert "in the backup is damaged" in result.err
     assert list(cli.state.iterdir()) == []
-
-
-def test_failed_write_overwrites_nothing_and_leaves_no_partial_file(tmp_path: Path) -> None:
-    source = tmp_path / "mask.key"
-    source.write_bytes(MASK_KEY)
-    manifest = BackupManifest("0.1.0", "now", {"mask.key": BackupFile(len(MASK_KEY) + 5, "0" * 64)}, {})
-    with pytest.raises(StateError):
-        archive.write(tmp_path / "a.tgz", manifest, {"mask.key": source})
-    assert [path.name for path in tmp_path.iterdir()] == ["mask.key"]
-    (tmp_path / "a.tgz").symlink_to("elsewhere")
-    with pytest.raises(StateError):
-        archive.write(tmp_path / "a.tgz", BackupManifest("0.1.0", "now", {}, {}), {})
-    assert sorted(path.name for path in tmp_path.iterdir()) == ["a.tgz", "mask.key"]

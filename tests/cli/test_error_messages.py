@@ -311,7 +311,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ("doctor --configdb embeded", USAGE, "--configdb", "'embeded'", "'embedded', 'catalog'"),
     (f"doctor --configdb http://u:{CANARY}@h", USAGE, "--configdb", "not shown", "without credentials"),
     (f"{STATUS} --database mysql://u:{CANARY}@h/d", USAGE, "database", "mysql", "sqlite:// or postgresql://"),
-    (f"{STATUS} --configdb-database sqlite:///TMP/no-database", USAGE, "TMP/no-database", "not a database", "URL"),
+    (f"{STATUS} --configdb-database sqlite:///TMP/no-database", USAGE, "TMP/no-database", "not a database", "backup"),
     (f"{STATUS} --key-file TMP/none", USAGE, "key file", "TMP/none", "encryption create-key"),
     (f"{STATUS} --key-file TMP/key-file", USAGE, "key file", "line 1", "your copy"),
     (f"{ENVIRON_PREFIX}TENNANT=a {STATUS}", USAGE, "variable", "TENNANT'", "did you mean CONFIGDB_SYNC_TENANT"),

@@ -59,6 +59,7 @@ PREPARATIONS = {
     "override apply FILE": "override export --output {directory}/file",
     "config rm-override": "config override -r astute --node 2 --set debug=true",
     "tenant recover": "tenant delete acme",
+    "admin restore": "admin backup {directory}/file",
     "admin load": "admin dump {directory}/directory",
 }
 """For suggestions that start with these words, the command that must run first."""

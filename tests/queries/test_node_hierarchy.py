@@ -166,7 +166,8 @@ def test_hierarchy_and_sync_records_do_not_overwrite_each_other(cli: CommandLine
     sync(cli, nodes_dir)
     write_hiera_yaml(nodes_dir, REVERSED)
     # Simulate another master, which has only the records in ConfigDB.
-    (cli.state / "configdb-sync.sqlite").unlink()
+    for path in cli.state.glob("configdb-sync.sqlite*"):
+        path.unlink()
     sync(cli, nodes_dir)
     assert cli("config", "rm-override", *address).code == ExitCode.OK
     sync(cli, nodes_dir)

@@ -93,6 +93,7 @@ def test_opening_waits_for_a_concurrent_backup(tmp_path: Path, begin_sql: str) -
     """SQLite can switch to WAL only when no other connection is active, and does not wait for that by itself."""
     path = tmp_path / "test.sqlite"
     with closing(sqlite3.connect(path, isolation_level=None, check_same_thread=False)) as backup_connection:
+        backup_connection.execute("VACUUM")  # writes the header
         for statement in begin_sql.split(";"):
             backup_connection.execute(statement).fetchall()
         timer = threading.Timer(0.1, backup_connection.execute, ["ROLLBACK"])

@@ -24,6 +24,7 @@ def backup(session: Session, *, file: Path) -> None:
 
     Writes the databases, tokens and keys to FILE, which must not exist. This is safe while services and runs are
     active. FILE contains passwords and is readable only by its owner. The settings file is not included.
+    If the state is damaged, the command fails and writes no FILE.
     """
     manifest = create_backup(session, file)
     show_message(f"Created {file} with {', '.join(manifest.parts) or 'no files'}.")
@@ -37,11 +38,18 @@ def backup(session: Session, *, file: Path) -> None:
 def restore(session: Session, *, file: Path, replace: bool) -> None:
     """Restore the state from a file.
 
-    The backup FILE is verified completely before anything is changed.
+    The backup FILE is verified completely before anything is changed. A damaged database is kept in the state
+    directory, and can only be replaced while the services are stopped.
     """
-    manifest = restore_backup(session, file, replace=replace)
+    result = restore_backup(session, file, replace=replace)
+    manifest = result.manifest
     file_list = ", ".join(manifest.parts) or "no files"
     show_message(f"Restored {file_list} to {session.state.path} from the backup of {manifest.created}.")
+    if result.kept_directory is not None:
+        show_message(
+            f"The files of the unusable database were kept in {result.kept_directory}. They may contain passwords in"
+            " clear text, so delete them when you no longer need them."
+        )
     show_message("To make running services use the restored tokens, run `configdb-sync admin services apply`.")
     _show_external_database_hints(manifest, "restored", "pg_restore -d NAME FILE")
 

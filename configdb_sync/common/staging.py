@@ -1,0 +1,99 @@
+"""Private directories for the unfinished work of a backup, restore or dump, which may be plaintext (U30).
+
+A killed process cannot remove its directory. So the process holds a lock on it, and the state directory contains it or
+a link to it. A later command can then find the directory, and tell that it is abandoned.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import shutil
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Literal
+
+from configdb_sync.errors import StateError
+
+Purpose = Literal["backup", "restore", "dump"]
+
+_PREFIX = ".configdb-sync-"
+
+
+@contextlib.contextmanager
+def create_staging_directory(parent: Path, purpose: Purpose, state_path: Path) -> Iterator[Path]:
+    """Yield a new directory in ``parent`` with mode 0700, and remove it afterward.
+
+    Directories that were abandoned by the same kind of work are removed first. Raises ``OSError`` or ``StateError``.
+    """
+    for directory in {parent, state_path}:
+        remove_abandoned_directories(directory, purpose)
+    with contextlib.ExitStack() as stack:
+        while True:
+            path = Path(tempfile.mkdtemp(prefix=f"{_PREFIX}{purpose}-", dir=parent.absolute()))
+            # Until the directory is locked, another process may take it for abandoned.
+            if stack.enter_context(_try_lock(path)) and path.exists():
+                break
+        entry = state_path / path.name
+        stack.callback(_remove, entry, path)
+        if not entry.exists():
+            entry.symlink_to(path)
+        yield path
+
+
+def list_abandoned_directories(directory: Path) -> list[Path]:
+    """Return the abandoned staging directories that are in ``directory``, or linked from it."""
+    return [path for _, path in _iter_abandoned(directory, None) if path.exists()]
+
+
+def remove_abandoned_directories(directory: Path, purpose: Purpose | None = None) -> list[Path]:
+    """Remove and return the directories that ``list_abandoned_directories`` finds. Raises ``StateError``."""
+    removed_paths = []
+    for entry, path in _iter_abandoned(directory, purpose):
+        if path.exists():
+            removed_paths.append(path)
+        try:
+            _remove(entry, path)
+        except OSError as error:
+            raise StateError(
+                f"cannot remove {path}, which an interrupted command left behind: {error.strerror}",
+                hint="delete that directory; it may contain passwords",
+            ) from None
+    return removed_paths
+
+
+def _iter_abandoned(directory: Path, purpose: Purpose | None) -> Iterator[tuple[Path, Path]]:
+    """Yield this user's entries in ``directory`` with the directories that they stand for, while those are locked."""
+    for entry in sorted(directory.glob(f"{_PREFIX}{purpose or '*'}-*")):
+        try:
+            path = entry.readlink() if entry.is_symlink() else entry
+            if entry.lstat().st_uid != os.geteuid() or path.name != entry.name:
+                continue
+        except FileNotFoundError:
+            continue
+        with _try_lock(path) as is_locked:
+            if is_locked or not os.path.lexists(path):
+                yield entry, path
+
+
+@contextlib.contextmanager
+def _try_lock(path: Path) -> Iterator[bool]:
+    """Lock a directory unless another process has locked or removed it, and yield whether that succeeded."""
+    with contextlib.ExitStack() as stack:
+        try:
+            descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
+            stack.callback(os.close, descriptor)
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except (BlockingIOError, FileNotFoundError, NotADirectoryError):
+            is_locked = False
+        else:
+            is_locked = True
+        yield is_locked
+
+
+def _remove(entry: Path, path: Path) -> None:
+    with contextlib.suppress(FileNotFoundError):
+        shutil.rmtree(path)
+    entry.unlink(missing_ok=True)

@@ -1,0 +1,85 @@
+"""Tells a damaged database from one that is only unavailable (R8).
+
+Waiting repairs an outage, but never damage. Every error about a damaged database is built here.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import sqlite3
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import sqlalchemy as sa
+
+from configdb_sync.errors import DamagedStateError
+
+_CORRUPT = "its contents are corrupt"
+_WRONG_TABLES = "its tables do not match its schema version"
+
+_REASONS_BY_SQLITE_CODE = {
+    sqlite3.SQLITE_CORRUPT: _CORRUPT,
+    sqlite3.SQLITE_NOTADB: "the file is not a database",
+}
+_REASONS_BY_SQLITE_MESSAGE = {
+    "no such table": _WRONG_TABLES,
+    "no such column": _WRONG_TABLES,
+    "has no column named": _WRONG_TABLES,
+    "already exists": _WRONG_TABLES,
+    "unsupported file format": _CORRUPT,
+    "Could not decode to UTF-8": _CORRUPT,
+}
+"""SQLite has no error codes for these."""
+_REASONS_BY_SQLSTATE = {
+    "XX001": _CORRUPT,
+    "XX002": _CORRUPT,
+    "58P01": "one of its files is missing",
+    "42P01": _WRONG_TABLES,
+    "42P07": _WRONG_TABLES,
+    "42703": _WRONG_TABLES,
+}
+
+
+@dataclass(eq=False)
+class DamagedDatabaseError(DamagedStateError):
+    """A database is damaged. ``reason`` is the part of the message that says how."""
+
+    reason: str = field(kw_only=True)
+
+
+def build_damage_error(url: sa.URL, description: str, reason: str) -> DamagedDatabaseError:
+    """Return the error that names a damaged database and the way out."""
+    if url.get_backend_name() == "sqlite":
+        location = url.database or ""
+        hint = (
+            "restore a backup with `configdb-sync admin restore FILE --replace`; without a backup, move"
+            f" {Path(location).name}* to another directory to start with an empty database"
+        )
+    else:
+        location = url.set(drivername=url.get_backend_name(), query={}).render_as_string(hide_password=True)
+        hint = "restore a backup into a new database with pg_restore"
+    return DamagedDatabaseError(f"{description} {location} is damaged: {reason}", hint=hint, reason=reason)
+
+
+def describe_damage(error: BaseException) -> str | None:
+    """Return the damage that a driver's error shows, or None. The driver's message may quote data and is not used."""
+    if isinstance(error, UnicodeDecodeError):  # SQLite's own message quoted the corrupt bytes
+        return _CORRUPT
+    if not isinstance(error, sqlite3.DatabaseError):
+        return _REASONS_BY_SQLSTATE.get(getattr(error, "sqlstate", None) or "")
+    primary_code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF
+    if primary_code == sqlite3.SQLITE_ERROR:
+        return next((reason for text, reason in _REASONS_BY_SQLITE_MESSAGE.items() if text in str(error)), None)
+    return _REASONS_BY_SQLITE_CODE.get(primary_code)
+
+
+@contextlib.contextmanager
+def detect_damage(url: sa.URL, description: str) -> Iterator[None]:
+    """Raise ``DamagedDatabaseError`` instead of a driver's error that shows damage. Other errors propagate."""
+    try:
+        yield
+    except Exception as error:
+        if (reason := describe_damage(error)) is None:
+            raise
+        raise build_damage_error(url, description, reason) from None
