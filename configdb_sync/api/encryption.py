@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
@@ -10,11 +11,16 @@ from pathlib import Path
 from sqlalchemy.exc import DBAPIError
 
 from configdb_sync.api.session import Session
+from configdb_sync.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
+from configdb_sync.common.staging import remove_abandoned_directories
 from configdb_sync.configdb_server import schema as configdb_schema
 from configdb_sync.errors import SettingsError, StateError
 from configdb_sync.store import bootstrap, conversion, keyring
 from configdb_sync.store.database import Database
 from configdb_sync.store.engine import parse_database_url, split_key_file
+from configdb_sync.store.sqlite_files import has_database
+
+_LOG = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -66,6 +72,11 @@ def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tu
     Yields each database's description and its number of converted rows. Raises ``SettingsError`` or ``StateError``.
     """
     _require_key_file(session)
+    for path in remove_abandoned_directories(session.state.path):
+        _LOG.warning("removed %s, which an interrupted command left behind", path)
+    # Rewriting a damaged database would destroy what can still be salvaged from it (R8).
+    verify_database(session.database_url, STATE_DATABASE)
+    verify_database(session.configdb_database_url, CONFIGDB_DATABASE)
     for database_info in _iter_existing_databases(session):
         database = bootstrap.open_and_migrate(
             database_info.url, database_info.tables, description=database_info.description, is_converting=True
@@ -110,8 +121,7 @@ def _iter_existing_databases(session: Session) -> Iterator[_EncryptableDatabase]
             configdb_schema.open_configdb,
         ),
     ):
-        url = parse_database_url(database_info.url, database_info.description)
-        if url.get_backend_name() != "sqlite" or Path(url.database or "").is_file():
+        if has_database(parse_database_url(database_info.url, database_info.description), database_info.description):
             yield database_info
 
 

@@ -84,6 +84,8 @@ def convert(session: Session, *, to_clear: bool) -> None:
             show_message(f"{'Decrypted' if to_clear else 'Encrypted'} {format_count(row_count, 'row')} of {database}.")
         else:
             show_message(f"Nothing to {'decrypt' if to_clear else 'encrypt'} in {database}.")
+    for path in () if to_clear else session.state.list_kept_directories():
+        show_message(f"{path} has databases that a restore replaced. They were not encrypted, so delete them.")
 
 
 @encryption.command("drop-key", example="configdb-sync admin encryption drop-key 3f9c2a71")
