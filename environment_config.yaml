@@ -205,7 +205,9 @@ attributes:
   hiera_username:
     type: text
     label: User for the nodes
-    description: A user with read-only access to ConfigDB. Leave it empty to use the user above.
+    description: >-
+      A user who can only read this environment in ConfigDB, with the role configdb-node-ID for the environment's ID.
+      Leave it empty to use the user above.
     weight: 320
     value: ''
     regex: *word

@@ -14,6 +14,8 @@ from configdb_sync.configdb_server import app
 from configdb_sync.configdb_server.messages import ServerLimits
 from configdb_sync.errors import SettingsError
 from configdb_sync.keystone import clouds
+from configdb_sync.policy.enforcer import Policy
+from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.gauges import render_gauges
 from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess, limit_invalid_tokens
@@ -27,11 +29,14 @@ class ServiceOptions:
     """The options that the ConfigDB server and the tenant service share.
 
     ``refused_rate`` is the number of invalid tokens per second that one address may send, over all workers.
+    ``operator_projects`` lists Keystone project IDs, and names in the login's domain, separated by commas (T16).
     """
 
     auth: Literal["token", "keystone", "none"] = "token"
     token_file: Path | None = None
     metrics_token_file: Path | None = None
+    operator_projects: str = "admin,services"
+    policy_file: Path | None = None
     refused_rate: float = 10
     tls_cert: Path | None = None
     tls_key: Path | None = None
@@ -43,6 +48,11 @@ class ServiceOptions:
     def transport(self) -> GunicornOptions:
         """The options of the web server."""
         return GunicornOptions(self.tls_cert, self.tls_key, self.behind_proxy, self.workers, self.threads)
+
+    def create_keystone_access(self, cloud: clouds.Cloud, session: Session, endpoint: str) -> Access:
+        """Return the Keystone authentication of an endpoint, whose name must be unique within the process."""
+        projects = [project.strip() for project in self.operator_projects.split(",")]
+        return KeystoneAccess(cloud, projects, session.clock, name=f"configdb-sync-{endpoint}")
 
     def limit_invalid_tokens(self, access: Access, session: Session) -> Access:
         """Wrap one worker's authentication so that it enforces its share of ``refused_rate``."""
@@ -77,26 +87,28 @@ def run_configdb_server(
         token_path = options.token_file or session.state.token_file
     metrics_token = None if options.metrics_token_file is None else read_token(options.metrics_token_file)
 
-    # Each worker calls the next two functions after the fork.
+    # Each worker calls the next three functions after the fork.
     def create_access() -> Access:
         if options.auth == "none":
-            return OpenAccess()
+            return OpenAccess(options.write_role)
         if cloud is None:
-            return options.limit_invalid_tokens(TokenAccess(token, realm="configdb"), session)
-        return options.limit_invalid_tokens(
-            KeystoneAccess(cloud, None, session.clock, name="configdb-sync-configdb"), session
-        )
+            return options.limit_invalid_tokens(TokenAccess(token, options.write_role, realm="configdb"), session)
+        return options.limit_invalid_tokens(options.create_keystone_access(cloud, session, "configdb"), session)
+
+    def create_policy() -> Policy:
+        return Policy(session.clock, build_default_rules(options.write_role, options.read_role), options.policy_file)
 
     def create_metrics_source() -> app.MetricsSource:
         get_database = functools.cache(lambda: open_store(session.database_url, connections=1))
         return app.MetricsSource(lambda: render_gauges(get_database(), session.clock), metrics_token)
 
+    create_policy()  # Reports an invalid policy before the fork.
     settings = app.ServerSettings(
         listen=parse_listen_address(options.listen),
         transport=options.transport,
         access=create_access,
         database_url=session.configdb_database_url,
-        roles=None if cloud is None else app.KeystoneRoles(options.write_role, options.read_role),
+        policy=create_policy,
         unauthenticated=options.auth == "none",
         limits=ServerLimits(max_body_bytes=options.body_limit * 1024 * 1024, max_versions=options.versions),
         metrics_source=create_metrics_source,

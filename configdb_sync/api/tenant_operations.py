@@ -12,14 +12,14 @@ __all__ = ["check_service_url", "render_policy_sample", "summarize_usage", "vali
 
 def render_policy_sample() -> str:
     """Return a policy file with all default rules commented out."""
-    from configdb_sync.policy import files, tenant_rules  # Deferred: it loads oslo.policy.
+    from configdb_sync.policy import files, rules  # Deferred: it loads oslo.policy.
 
-    return files.render_sample(tenant_rules.NAMESPACE)
+    return files.render_sample(rules.NAMESPACE)
 
 
 def validate_policy_file(path: Path) -> dict[str, str]:
-    """Return the rules of a policy file. Raises ``SettingsError`` if the service would reject it."""
-    from configdb_sync.policy import files, tenant_rules  # Deferred: it loads oslo.policy.
+    """Return the rules of a policy file. Raises ``SettingsError`` if the services would reject it."""
+    from configdb_sync.policy import files, rules  # Deferred: it loads oslo.policy.
 
-    rules, _stamp = files.read_policy_file(path, tenant_rules.build_default_rules())
-    return rules
+    checks, _stamp = files.read_policy_file(path, rules.build_default_rules())
+    return checks

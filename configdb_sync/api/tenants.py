@@ -38,7 +38,15 @@ from configdb_sync.tenants.results import (
     TenantPurge,
     TenantTransfer,
 )
-from configdb_sync.tenants.rows import ChangeInfo, EnvironmentHolding, Resource, StatusRow, Tenant, build_change_info
+from configdb_sync.tenants.rows import (
+    ChangeInfo,
+    EnvironmentHolding,
+    Resource,
+    StatusRow,
+    Tenant,
+    build_change_info,
+    require_existing_tenant,
+)
 from configdb_sync.tenants.status import Status, format_status
 from configdb_sync.tenants.tokens import derive_token
 
@@ -212,8 +220,14 @@ class Tenants:
         return [TenantAuditEntry(**{**vars(entry), "time": from_microseconds(entry.time)}) for entry in entries]
 
     def get_token(self, tenant_id: str) -> str:
-        """Return a tenant's token for the public endpoint. Its users need the token if there is no Keystone."""
-        return derive_token(self._session.state.read_tenants_key(), validate_tenant_id(tenant_id))
+        """Return a tenant's token for the public endpoint. Its users need the token if there is no Keystone.
+
+        The tenant must exist. A later tenant with the same ID has a different token (T16).
+        """
+        validate_tenant_id(tenant_id)
+        with self._open_registry() as registry:
+            tenant = require_existing_tenant(registry.find_tenant(tenant_id), tenant_id)
+        return derive_token(self._session.state.read_tenants_key(), tenant)
 
     def _open_registry(self) -> closing[Registry]:
         return closing(Registry(open_registry(self._session.database_url), max_listed=_NO_LIMIT))

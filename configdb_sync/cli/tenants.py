@@ -362,7 +362,7 @@ def repair(tenants: Tenants) -> None:
 def show_token(tenants: Tenants, *, tenant: str) -> None:
     """Print a tenant's token for the public endpoint.
 
-    The tenant's users need it if the service does not use Keystone.
+    The tenant's users need it if the service does not use Keystone. It stops working when the tenant is purged.
     """
     click.echo(tenants.get_token(tenant))
 
@@ -401,7 +401,7 @@ def show_usage(*, files: tuple[Path, ...], since: str | None, until: str | None,
 @tenant_group.command("policy", example="configdb-sync tenant policy /etc/configdb-sync/policy.yaml")
 @click.argument("file", required=False, type=click.Path(path_type=Path))
 def show_policy(*, file: Path | None) -> None:
-    """Print the default policy rules, or validate FILE."""
+    """Print the default policy of both services, or validate FILE."""
     if file is None:
         click.echo(render_policy_sample(), nl=False)
     else:

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Any
 from werkzeug.exceptions import HTTPException
 from werkzeug.wrappers import Request, Response
 
+from configdb_sync.common.clock import SystemClock
+from configdb_sync.configdb_server.authorization import authorize
 from configdb_sync.configdb_server.contents import ContentReader
 from configdb_sync.configdb_server.errors import (
     DataConflictError,
@@ -30,18 +32,20 @@ from configdb_sync.configdb_server.messages import (
     decode_header,
     render_error,
 )
-from configdb_sync.configdb_server.routes import HEALTH_PATH, METRICS_PATH, match_route
+from configdb_sync.configdb_server.routes import METRICS_PATH, OPEN_PATHS, match_route
 from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import DamagedStateError, StateError
+from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.store.database import Database
 from configdb_sync.store.keyring import EncryptionKeyError
-from configdb_sync.web.access import Access, Caller, OpenAccess, has_token
+from configdb_sync.web.access import ANONYMOUS, METRICS_CALLER, Access, Caller, OpenAccess, has_token
 from configdb_sync.web.errors import INTERNAL_ERROR_MESSAGE, HTTPError, http_error
 from configdb_sync.web.requests import get_client_address
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIEnvironment
 
+    from configdb_sync.policy.enforcer import Policy
     from configdb_sync.web.service import GunicornOptions, ListenAddress
 
 log = logging.getLogger(__name__)
@@ -55,8 +59,6 @@ STATUS_CODES: dict[type[RequestError], int] = {
     InvalidDataError: 422,
 }
 
-_READ_METHODS = frozenset({"GET", "HEAD"})
-
 
 @dataclass(frozen=True)
 class MetricsSource:
@@ -67,31 +69,12 @@ class MetricsSource:
 
 
 @dataclass(frozen=True)
-class KeystoneRoles:
-    """The Keystone role for full access and, optionally, one for read-only access.
-
-    Reading requires a role too, because the documents contain every password of the cloud, and any user can get a
-    token.
-    """
-
-    write: str
-    read: str | None = None
-
-    def check(self, caller: Caller, *, writing: bool) -> None:
-        """Raise ``HTTPError`` 403 unless the caller has a sufficient role."""
-        accepted_roles = [self.write] if writing or self.read is None else [self.read, self.write]
-        if caller.roles.isdisjoint(role.lower() for role in accepted_roles):
-            action = "change" if writing else "read"
-            raise http_error(403, f"user {caller.name!r} needs the role {' or '.join(accepted_roles)} to {action} data")
-
-
-@dataclass(frozen=True)
 class ConfigDBApplication:
     """The ConfigDB server as a thread-safe WSGI application. All of its state is in the database."""
 
     database: Database
     access: Access
-    roles: KeystoneRoles | None
+    policy: Policy | None
     limits: ServerLimits
     clock: Callable[[], datetime]
     behind_proxy: bool = field(kw_only=True)
@@ -117,31 +100,26 @@ class ConfigDBApplication:
         self.database.close()
 
     def _dispatch(self, http_request: Request) -> Response:
-        # Authorize before routing, so that a client without access cannot probe URLs.
-        author = self._authorize_and_get_author(http_request) if self._needs_authorization(http_request) else ""
-        handler, path_arguments = match_route(http_request.method, _decode_path(http_request))
+        # Authenticate before routing, so that a client without a token cannot probe URLs.
+        caller = self._authenticate(http_request)
+        route, arguments = match_route(http_request.method, _decode_path(http_request))
         render_metrics = self.metrics_source.render if self.metrics_source else None
+        # With Keystone, the history's author is the user. Otherwise the client may name one in a header.
+        author = (caller.user_id is None and decode_header(http_request.headers, AUTHOR_HEADER)) or caller.name
         request = ConfigDBRequest(
             http_request, self.database, self.limits, author, self.clock, self.content_reader, render_metrics
         )
-        return handler(request, **path_arguments)
+        if self.policy is not None:
+            request = authorize(self.policy, caller, request, route, arguments)
+        return route.handler(request, **arguments)
 
-    def _needs_authorization(self, request: Request) -> bool:
+    def _authenticate(self, request: Request) -> Caller:
         path = request.environ.get("PATH_INFO")
-        if path == METRICS_PATH:
-            return self.metrics_source is not None and not has_token(request.environ, self.metrics_source.token)
-        return path != HEALTH_PATH
-
-    def _authorize_and_get_author(self, request: Request) -> str:
-        """Check the caller's access, and return the author to record in the history.
-
-        With Keystone, the author is the user. Otherwise the client may name one in a header.
-        """
-        caller = self.access.authenticate(request.environ)
-        if self.roles is None:
-            return decode_header(request.headers, AUTHOR_HEADER) or caller.name
-        self.roles.check(caller, writing=request.method not in _READ_METHODS)
-        return caller.name
+        if path in OPEN_PATHS:
+            return ANONYMOUS
+        if path == METRICS_PATH and self.metrics_source and has_token(request.environ, self.metrics_source.token):
+            return METRICS_CALLER
+        return self.access.authenticate(request.environ)
 
 
 def _log_and_convert_error(error: Exception) -> HTTPError:
@@ -185,7 +163,7 @@ def create_app(
     database_url: str,
     *,
     access: Access = OpenAccess(),  # noqa: B008  # frozen
-    roles: KeystoneRoles | None = None,
+    policy: Policy | None = None,
     limits: ServerLimits = ServerLimits(),  # noqa: B008  # frozen
     clock: Callable[[], datetime] = _get_current_time,
     connections: int = 8,
@@ -198,7 +176,7 @@ def create_app(
     Args:
         database_url: An SQLite or PostgreSQL URL.
         access: The authentication method. The default lets everyone in, and is meant for in-process use.
-        roles: The roles that Keystone users need, or None without Keystone.
+        policy: Decides what a caller may do. By default, the default rules apply (T16).
         limits: Size limits.
         clock: Returns the timezone-aware time to record for a change.
         connections: The size of the database connection pool.
@@ -206,11 +184,16 @@ def create_app(
         metrics_source: The source of ``/metrics``, or None to disable it.
         in_process: Whether to raise a ``StateError`` to the caller, who owns the database, instead of responding.
     """
+    # With open access everyone is an operator, so commands can do without oslo.policy, which is slow to load.
+    if policy is None and not isinstance(access, OpenAccess):
+        from configdb_sync.policy import enforcer
+
+        policy = enforcer.Policy(SystemClock(), build_default_rules())
     database = open_configdb(database_url, connections=connections)
     return ConfigDBApplication(
         database,
         access,
-        roles,
+        policy,
         limits,
         clock,
         behind_proxy=behind_proxy,
@@ -221,13 +204,13 @@ def create_app(
 
 @dataclass(frozen=True)
 class ServerSettings:
-    """The settings of a server process. Each worker calls the factories ``access`` and ``metrics_source``."""
+    """The settings of a server process. The callables are factories, which each worker calls."""
 
     listen: ListenAddress
     transport: GunicornOptions
     access: Callable[[], Access]
     database_url: str
-    roles: KeystoneRoles | None = None
+    policy: Callable[[], Policy] | None = None
     unauthenticated: bool = False
     limits: ServerLimits = field(default_factory=ServerLimits)
     metrics_source: Callable[[], MetricsSource] | None = None
@@ -251,7 +234,7 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
         application = create_app(
             settings.database_url,
             access=settings.access(),
-            roles=settings.roles,
+            policy=None if settings.policy is None else settings.policy(),
             limits=settings.limits,
             connections=options.threads,
             behind_proxy=options.behind_proxy,

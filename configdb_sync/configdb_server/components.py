@@ -39,12 +39,22 @@ from configdb_sync.web.responses import ApiResponse, json_response
 
 _COMPONENTS = schema.components
 _DEFINITIONS = schema.resource_definitions
+_LINKS = schema.environment_components
 _SELECT_DEFINITIONS = select(_DEFINITIONS).order_by(_DEFINITIONS.c.id)
 
 
 def list_components(request: ConfigDBRequest) -> ApiResponse:
-    """List all components with their definitions, ordered by ID."""
-    return conditional_json_response(request.query(_fetch_components), request.read_preconditions())
+    """List the components with their definitions, ordered by ID. Some callers only see those of some environments."""
+
+    def fetch_visible_components(connection: Connection) -> list[ComponentResponse]:
+        components = _fetch_components(connection)
+        if request.visible_environments is None:
+            return components
+        query = select(_LINKS.c.component_id).where(_LINKS.c.environment_id.in_(request.visible_environments))
+        visible_ids = set(connection.scalars(query))
+        return [component for component in components if component.id in visible_ids]
+
+    return conditional_json_response(request.query(fetch_visible_components), request.read_preconditions())
 
 
 def create_component(request: ConfigDBRequest) -> ApiResponse:

@@ -237,7 +237,7 @@ def write_document(
     }
     for statement in _build_write_statements(request.database.dialect, kind):
         connection.execute(statement, parameters)
-    if authorship.comment == PURGE_COMMENT and _is_records_document(connection, location):
+    if authorship.comment == PURGE_COMMENT and is_records_document(connection, location):
         _prune_versions(connection, row.id, kind, new_version - 1)
     elif new_version > request.limits.max_versions and new_version % _PRUNE_INTERVAL == 0:
         _prune_versions(connection, row.id, kind, new_version - request.limits.max_versions)
@@ -291,7 +291,7 @@ def _insert_document_row(connection: Connection, location: DocumentLocation) -> 
     )
 
 
-def _is_records_document(connection: Connection, location: DocumentLocation) -> bool:
+def is_records_document(connection: Connection, location: DocumentLocation) -> bool:
     """Return whether a document belongs to the data source in which configdb-sync keeps its own bookkeeping."""
     definitions = schema.resource_definitions
     name: str | None = connection.scalar(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from datetime import datetime
 from typing import TypeVar
@@ -82,6 +82,8 @@ class ConfigDBRequest:
     clock: Callable[[], datetime]
     content_reader: ContentReader
     render_metrics: Callable[[], bytes] | None
+    visible_environments: Collection[int] | None = None
+    """The IDs of the environments that a list may cover, or None for all of them."""
 
     @property
     def environ(self) -> Environ:

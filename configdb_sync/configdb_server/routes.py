@@ -1,8 +1,9 @@
-"""The route table of the ConfigDB API, compatible with tuning-box."""
+"""The route table of the ConfigDB API, compatible with tuning-box. Each route names its policy rule (T16)."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field
 from typing import Any
 
 from werkzeug.exceptions import MethodNotAllowed, NotFound
@@ -17,11 +18,31 @@ from configdb_sync.configdb_server.document_paths import (
     parse_id_or_name,
     parse_levels,
 )
+from configdb_sync.policy.rules import ConfigDBRule
 from configdb_sync.web.errors import build_method_error, http_error
 
 Handler = Callable[..., Response]
 
-HEALTH_PATH = "/healthz"
+
+@dataclass(frozen=True)
+class Route:
+    """The methods, URL pattern, handler and policy rule of a route. GET implies HEAD."""
+
+    methods: tuple[str, ...]
+    pattern: str
+    handler: Handler
+    rule: ConfigDBRule | None
+    """None opens the route to everyone."""
+    query_rules: Mapping[str, ConfigDBRule] = field(default_factory=dict, hash=False)
+    """The first of these query parameters that a request has selects its rule, instead of ``rule``."""
+    is_filtered: bool = False
+    """Whether the handler limits its response to ``ConfigDBRequest.visible_environments``."""
+
+    def select_rule(self, parameter_names: Collection[str]) -> ConfigDBRule | None:
+        """Return the policy rule for a request with these query parameters, or None if the route is open."""
+        return next((rule for name, rule in self.query_rules.items() if name in parameter_names), self.rule)
+
+
 METRICS_PATH = "/metrics"
 
 _COMPONENT = "/components/<id:component_id>"
@@ -29,43 +50,62 @@ _DEFINITION = "/resource_definitions/<id:definition_id>"
 _ENVIRONMENT = "/environments/<id:environment_id>"
 _LEVEL = f"{_ENVIRONMENT}/hierarchy_levels/<id_or_name:level>"
 _DOCUMENT = f"{_ENVIRONMENT}/<document:path>"
-_KEYS = "keys/<any(set,delete,get):operation>"
+_GET_KEYS = "keys/<any(get):operation>"
+_CHANGE_KEYS = "keys/<any(set,delete):operation>"
 
+_GET, _POST, _PUT, _DELETE = ("GET",), ("POST",), ("PUT",), ("DELETE",)
 _UPDATE = ("PATCH", "PUT")
 
-ROUTES: tuple[tuple[tuple[str, ...], str, Handler], ...] = (
-    (("GET",), HEALTH_PATH, monitoring.check_health),
-    (("GET",), METRICS_PATH, monitoring.show_metrics),
-    (("GET",), "/components", components.list_components),
-    (("POST",), "/components", components.create_component),
-    (("GET",), _COMPONENT, components.show_component),
-    (_UPDATE, _COMPONENT, components.update_component),
-    (("DELETE",), _COMPONENT, components.delete_component),
-    (("DELETE",), f"{_COMPONENT}/empty", components.delete_empty_component),
-    (("GET",), "/resource_definitions", components.list_definitions),
-    (("POST",), "/resource_definitions", components.create_definition),
-    (("GET",), _DEFINITION, components.show_definition),
-    (_UPDATE, _DEFINITION, components.update_definition),
-    (("DELETE",), _DEFINITION, components.delete_definition),
-    (_UPDATE, f"{_DEFINITION}/{_KEYS}", components.run_key_operation),
-    (("GET",), "/environments", environments.list_environments),
-    (("POST",), "/environments", environments.create_environment),
-    (("GET",), _ENVIRONMENT, environments.show_environment),
-    (_UPDATE, _ENVIRONMENT, environments.update_environment),
-    (("DELETE",), _ENVIRONMENT, environments.delete_environment),
-    (("GET",), f"{_ENVIRONMENT}/hierarchy_levels", environments.list_levels),
-    (("GET",), _LEVEL, environments.show_level),
-    (_UPDATE, _LEVEL, environments.update_level),
-    (("GET",), f"{_ENVIRONMENT}/overrides", overrides.list_overrides),
-    (("GET",), f"{_ENVIRONMENT}/etags", documents.list_etags),
-    (("GET",), f"{_ENVIRONMENT}/<levels:levels>/etags", documents.list_etags),
-    (("GET",), _DOCUMENT, documents.get_document),
-    (("PUT",), _DOCUMENT, documents.put_document),
-    (_UPDATE, f"{_DOCUMENT}/{_KEYS}", documents.run_key_operation),
-    (("GET",), f"{_DOCUMENT}/history", documents.list_versions),
-    (("POST",), f"{_DOCUMENT}/history/<version>/revert", documents.revert_document),
+ROUTES = (
+    Route(_GET, "/healthz", monitoring.check_health, None),
+    Route(_GET, METRICS_PATH, monitoring.show_metrics, ConfigDBRule.METRICS),
+    Route(_GET, "/components", components.list_components, ConfigDBRule.LIST_COMPONENTS, is_filtered=True),
+    Route(_POST, "/components", components.create_component, ConfigDBRule.CHANGE_STRUCTURE),
+    Route(_GET, _COMPONENT, components.show_component, ConfigDBRule.GET_CATALOG),
+    Route(_UPDATE, _COMPONENT, components.update_component, ConfigDBRule.CHANGE_STRUCTURE),
+    Route(_DELETE, _COMPONENT, components.delete_component, ConfigDBRule.CHANGE_STRUCTURE),
+    Route(_DELETE, f"{_COMPONENT}/empty", components.delete_empty_component, ConfigDBRule.CHANGE_STRUCTURE),
+    Route(_GET, "/resource_definitions", components.list_definitions, ConfigDBRule.GET_CATALOG),
+    Route(_POST, "/resource_definitions", components.create_definition, ConfigDBRule.CHANGE_STRUCTURE),
+    Route(_GET, _DEFINITION, components.show_definition, ConfigDBRule.GET_CATALOG),
+    Route(_UPDATE, _DEFINITION, components.update_definition, ConfigDBRule.CHANGE_STRUCTURE),
+    Route(_DELETE, _DEFINITION, components.delete_definition, ConfigDBRule.CHANGE_STRUCTURE),
+    Route(_UPDATE, f"{_DEFINITION}/{_GET_KEYS}", components.run_key_operation, ConfigDBRule.GET_CATALOG),
+    Route(_UPDATE, f"{_DEFINITION}/{_CHANGE_KEYS}", components.run_key_operation, ConfigDBRule.CHANGE_STRUCTURE),
+    Route(_GET, "/environments", environments.list_environments, ConfigDBRule.GET_CATALOG),
+    Route(_POST, "/environments", environments.create_environment, ConfigDBRule.CHANGE_STRUCTURE),
+    Route(_GET, _ENVIRONMENT, environments.show_environment, ConfigDBRule.GET),
+    Route(_UPDATE, _ENVIRONMENT, environments.update_environment, ConfigDBRule.CHANGE_STRUCTURE),
+    Route(_DELETE, _ENVIRONMENT, environments.delete_environment, ConfigDBRule.CHANGE_STRUCTURE),
+    Route(_GET, f"{_ENVIRONMENT}/hierarchy_levels", environments.list_levels, ConfigDBRule.GET),
+    Route(_GET, _LEVEL, environments.show_level, ConfigDBRule.GET),
+    Route(_UPDATE, _LEVEL, environments.update_level, ConfigDBRule.CHANGE_STRUCTURE),
+    Route(_GET, f"{_ENVIRONMENT}/overrides", overrides.list_overrides, ConfigDBRule.GET),
+    Route(_GET, f"{_ENVIRONMENT}/etags", documents.list_etags, ConfigDBRule.GET_EFFECTIVE),
+    Route(_GET, f"{_ENVIRONMENT}/<levels:levels>/etags", documents.list_etags, ConfigDBRule.GET_EFFECTIVE),
+    Route(
+        _GET,
+        f"{_ENVIRONMENT}/<document(values):path>",
+        documents.get_document,
+        ConfigDBRule.GET,
+        {"version": ConfigDBRule.GET_HISTORY, "effective": ConfigDBRule.GET_EFFECTIVE},
+    ),
+    Route(
+        _GET,
+        f"{_ENVIRONMENT}/<document(overrides):path>",
+        documents.get_document,
+        ConfigDBRule.GET,
+        {"version": ConfigDBRule.GET_HISTORY},
+    ),
+    Route(_PUT, _DOCUMENT, documents.put_document, ConfigDBRule.CHANGE_DOCUMENT),
+    Route(_UPDATE, f"{_DOCUMENT}/{_GET_KEYS}", documents.run_key_operation, ConfigDBRule.GET),
+    Route(_UPDATE, f"{_DOCUMENT}/{_CHANGE_KEYS}", documents.run_key_operation, ConfigDBRule.CHANGE_DOCUMENT),
+    Route(_GET, f"{_DOCUMENT}/history", documents.list_versions, ConfigDBRule.GET_HISTORY),
+    Route(_POST, f"{_DOCUMENT}/history/<version>/revert", documents.revert_document, ConfigDBRule.CHANGE_DOCUMENT),
 )
-"""The methods, URL pattern and handler of each route. GET implies HEAD."""
+
+OPEN_PATHS = frozenset(route.pattern for route in ROUTES if route.rule is None)
+"""The URLs that need no token."""
 
 _SEGMENT = r"[^/\n]+"
 _LEVEL_PAIR = rf"(?!resources/){_SEGMENT}/{_SEGMENT}"
@@ -100,15 +140,18 @@ class _LevelsConverter(BaseConverter):
 class _DocumentConverter(BaseConverter):
     """Matches ``[level/value/...]resources/<ID or name>/<kind>``. The name may contain slashes."""
 
-    regex = f"(?:{_LEVEL_PAIR}/)*resources/(?:{_SEGMENT}/)+(?:values|overrides)"
     part_isolating = False
+
+    def __init__(self, url_map: Map, kind: str = "values|overrides") -> None:
+        super().__init__(url_map)
+        self.regex = f"(?:{_LEVEL_PAIR}/)*resources/(?:{_SEGMENT}/)+(?:{kind})"
 
     def to_python(self, value: str) -> DocumentPath:
         return parse_document_path(value)
 
 
 _URL_MAP = Map(
-    [Rule(pattern, endpoint=handler, methods=methods) for methods, pattern, handler in ROUTES],
+    [Rule(route.pattern, endpoint=route, methods=route.methods) for route in ROUTES],
     merge_slashes=False,
     converters={
         "id": _IdConverter,
@@ -119,8 +162,8 @@ _URL_MAP = Map(
 ).bind("")
 
 
-def match_route(method: str, path: str) -> tuple[Handler, Mapping[str, Any]]:
-    """Return the handler for a decoded path, and its keyword arguments. Raises ``HTTPError`` 400, 404 or 405."""
+def match_route(method: str, path: str) -> tuple[Route, Mapping[str, Any]]:
+    """Return the route for a decoded path, and its handler's arguments. Raises ``HTTPError`` 400, 404 or 405."""
     try:
         return _URL_MAP.match(path, method=method)
     except NotFound:

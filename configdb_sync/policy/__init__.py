@@ -1,1 +1,1 @@
-"""Authorization with oslo.policy (T12): an enforcer that any service can use, and the default rules."""
+"""Authorization with oslo.policy (T12, T16): the enforcer and the default rules of both services."""

@@ -1,4 +1,4 @@
-"""Decide requests by a service's default rules and the operator's policy file.
+"""Decide requests by the default rules and the operator's policy file.
 
 The file is checked for changes every few seconds. An invalid file is logged and ignored.
 """
@@ -7,18 +7,19 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from cachetools import LRUCache
 from oslo_config import cfg
 from oslo_policy import policy
-from oslo_policy.policy import RuleDefault
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.errors import SettingsError
-from configdb_sync.policy.files import find_referenced_rules, get_file_stamp, read_policy_file
+from configdb_sync.policy.files import find_ownership_rules, get_file_stamp, read_policy_file
+from configdb_sync.policy.rules import DefaultRule
 from configdb_sync.web.access import Caller
 
 log = logging.getLogger(__name__)
@@ -34,7 +35,7 @@ class _LoadedPolicy:
     enforcer: policy.Enforcer
     ownership_rules: frozenset[str]
     file_stamp: tuple[int, ...] | None
-    decisions: LRUCache[tuple[str, Caller, bool], bool]
+    decisions: LRUCache[tuple[str, Caller, bool, int | None], bool]
 
 
 class Policy:
@@ -43,7 +44,7 @@ class Policy:
     Raises ``SettingsError`` if the file is invalid.
     """
 
-    def __init__(self, clock: Clock, defaults: Sequence[RuleDefault], path: Path | None = None) -> None:
+    def __init__(self, clock: Clock, defaults: Sequence[DefaultRule], path: Path | None = None) -> None:
         self._clock = clock
         self._path = path
         self._defaults = defaults
@@ -56,18 +57,27 @@ class Policy:
         """Return whether a rule depends on the caller being a user of the tenant."""
         return rule in self._get_rules().ownership_rules
 
-    def is_allowed(self, rule: str, caller: Caller, *, is_owner: bool) -> bool:
-        """Return whether a rule allows a request. ``is_owner`` means that the caller is a user of the tenant."""
-        rules, cache_key = self._get_rules(), (rule, caller, is_owner)
+    def is_allowed(self, rule: str, caller: Caller, *, is_owner: bool = False, environment: int | None = None) -> bool:
+        """Return whether a rule allows a request.
+
+        ``is_owner`` means that the caller is a user of the tenant in the URL. ``environment`` is the ID of the only
+        environment that the request concerns. If it is None, every check that uses it fails.
+        """
+        rules, cache_key = self._get_rules(), (rule, caller, is_owner, environment)
         with self._decisions_lock:
             is_allowed = rules.decisions.get(cache_key)
             if is_allowed is None:
-                credentials = {"roles": sorted(caller.roles), "user_name": caller.name}
-                if caller.project is not None:
-                    credentials["project_id"] = caller.project
-                is_allowed = rules.decisions[cache_key] = rules.enforcer.authorize(
-                    rule, {"own": str(is_owner)}, credentials
+                target = _omit_none({"own": is_owner, "environment": environment})
+                credentials = _omit_none(
+                    {
+                        "roles": sorted(caller.roles),
+                        "user_id": caller.user_id,
+                        "user_name": caller.name,
+                        "project_id": caller.project,
+                        "is_operator_project": caller.is_operator_project,
+                    }
                 )
+                is_allowed = rules.decisions[cache_key] = rules.enforcer.authorize(rule, target, credentials)
             return is_allowed
 
     def _get_rules(self) -> _LoadedPolicy:
@@ -87,7 +97,7 @@ class Policy:
             return self._rules
 
     def _load_rules(self) -> _LoadedPolicy:
-        checks_by_rule = {rule.name: rule.check_str for rule in self._defaults}
+        checks_by_rule = {rule.name: rule.check for rule in self._defaults}
         file_stamp = None
         if self._path is not None:
             file_checks, file_stamp = read_policy_file(self._path, self._defaults)
@@ -95,14 +105,13 @@ class Policy:
         configuration = cfg.ConfigOpts()
         configuration([], project="configdb-sync", default_config_files=[], default_config_dirs=[])
         enforcer = policy.Enforcer(configuration)
-        enforcer.register_defaults(self._defaults)
+        enforcer.register_defaults([policy.RuleDefault(rule.name, rule.check) for rule in self._defaults])
         enforcer.set_rules(policy.Rules.from_dict(checks_by_rule), overwrite=True, use_conf=False)
-        ownership_rules = frozenset(name for name in checks_by_rule if _depends_on_ownership(checks_by_rule, name))
-        return _LoadedPolicy(enforcer, ownership_rules, file_stamp, LRUCache(_MAX_CACHED_DECISIONS))
+        return _LoadedPolicy(
+            enforcer, find_ownership_rules(checks_by_rule), file_stamp, LRUCache(_MAX_CACHED_DECISIONS)
+        )
 
 
-def _depends_on_ownership(checks_by_rule: Mapping[str, str], rule_name: str) -> bool:
-    """Return whether a rule, or any rule that it refers to, may use the ``%(own)s`` attribute."""
-    return any(
-        "own" in checks_by_rule.get(rule, "") for rule in {rule_name, *find_referenced_rules(checks_by_rule, rule_name)}
-    )
+def _omit_none(attributes: dict[str, Any]) -> dict[str, Any]:
+    # oslo.policy compares strings, so None would match the text "None".
+    return {name: value for name, value in attributes.items() if value is not None}

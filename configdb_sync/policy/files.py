@@ -14,18 +14,19 @@ from pathlib import Path
 import yaml
 from oslo_config import cfg
 from oslo_policy import generator, policy
-from oslo_policy.policy import RuleDefault
 
 from configdb_sync.common.private_files import has_trusted_owner
 from configdb_sync.common.yaml_input import InvalidYamlError, Position, compose_yaml, decode_yaml
 from configdb_sync.errors import SettingsError
+from configdb_sync.policy.rules import OWN_TENANT_RULE, ConfigDBRule, DefaultRule
 
 _MAX_FILE_BYTES = 1024 * 1024
 _FILE_HINT = f"use a readable file of at most {_MAX_FILE_BYTES} bytes"
 _RULE_REFERENCE = re.compile(r"rule:([^\s()]+)")
 _REMOTE_CHECK = re.compile(r"\bhttps?:", re.IGNORECASE)
 _TARGET_ATTRIBUTE = re.compile(r"%\(([^)]*)\)")
-_VALID_PLACEHOLDER = re.compile(r"%\(own\)s|%%")
+_ATTRIBUTES = ("own", "environment")
+_VALID_PLACEHOLDER = re.compile(rf"%\((?:{'|'.join(_ATTRIBUTES)})\)s|%%")
 _MAX_DEPTH = 50
 """The limit on a rule's parentheses and references, each of which is a level of recursion in oslo.policy."""
 
@@ -33,7 +34,7 @@ _MAX_DEPTH = 50
 def render_sample(namespace: str) -> str:
     """Return a policy file with all default rules commented out.
 
-    ``namespace`` names an ``oslo.policy.policies`` entry point, through which a service adds its routes to the rules.
+    ``namespace`` names an ``oslo.policy.policies`` entry point, which adds the services' routes to the rules.
     """
     with contextlib.redirect_stdout(io.StringIO()) as sample:
         generator.generate_sample(["--namespace", namespace], cfg.ConfigOpts())
@@ -45,7 +46,7 @@ def get_file_stamp(file_stat: os.stat_result) -> tuple[int, ...]:
     return (file_stat.st_mtime_ns, file_stat.st_size, file_stat.st_ino, file_stat.st_mode, file_stat.st_uid)
 
 
-def read_policy_file(path: Path, defaults: Iterable[RuleDefault]) -> tuple[dict[str, str], tuple[int, ...]]:
+def read_policy_file(path: Path, defaults: Iterable[DefaultRule]) -> tuple[dict[str, str], tuple[int, ...]]:
     """Return the rules of a YAML policy file, and the file's stamp.
 
     Raises ``SettingsError``, with a line number, for anything that oslo.policy would misread or fail on later.
@@ -64,7 +65,7 @@ def read_policy_file(path: Path, defaults: Iterable[RuleDefault]) -> tuple[dict[
         root_node = compose_yaml(text)
     except InvalidYamlError as error:
         raise SettingsError(f"the policy file {path} has invalid YAML at {error}", hint=error.hint) from None
-    default_checks = {rule.name: rule.check_str for rule in defaults}
+    default_checks = {rule.name: rule.check for rule in defaults}
     return _parse_rules(path, text, root_node, default_checks), get_file_stamp(file_stat)
 
 
@@ -118,7 +119,32 @@ def _parse_rules(
             raise _build_file_error(
                 path, line_numbers[name], f"rule {name!r} depends on more than {_MAX_DEPTH} other rules"
             )
+    _reject_tenants_in_configdb_rules(path, all_checks, line_numbers)
     return checks
+
+
+def _reject_tenants_in_configdb_rules(
+    path: Path, checks_by_rule: Mapping[str, str], line_numbers: Mapping[str, int]
+) -> None:
+    """Raise ``SettingsError`` if a rule of the ConfigDB API tries to admit a tenant's users, which it cannot (T16)."""
+    ownership_rules = find_ownership_rules(checks_by_rule)
+    for rule in map(str, ConfigDBRule):
+        if rule in ownership_rules:
+            culprits = {rule, *find_referenced_rules(checks_by_rule, rule)} & ownership_rules & line_numbers.keys()
+            raise _build_file_error(
+                path,
+                min(line_numbers[name] for name in culprits),
+                f"rule {rule!r} depends on {OWN_TENANT_RULE!r}, but the ConfigDB API cannot limit a request to one"
+                " tenant; send tenants' users to the tenant API",
+            )
+
+
+def find_ownership_rules(checks_by_rule: Mapping[str, str]) -> frozenset[str]:
+    """Return the rules that depend, directly or indirectly, on the caller being a user of the tenant."""
+    direct_rules = {OWN_TENANT_RULE, *(name for name, check in checks_by_rule.items() if "%(own)s" in check)}
+    return frozenset(
+        name for name in checks_by_rule if direct_rules & {name, *find_referenced_rules(checks_by_rule, name)}
+    )
 
 
 def _find_rule_problem(rule_name: str, check_string: str, default_checks: Mapping[str, str]) -> str | None:
@@ -141,12 +167,14 @@ def _find_evaluation_problem(check_string: str) -> str | None:
     """Return why a rule would fail or misbehave when it is evaluated, or None."""
     if _REMOTE_CHECK.search(check_string):
         return "is an HTTP check, which is not supported"
-    unknown_attributes = [attribute for attribute in _TARGET_ATTRIBUTE.findall(check_string) if attribute != "own"]
+    unknown_attributes = [
+        attribute for attribute in _TARGET_ATTRIBUTE.findall(check_string) if attribute not in _ATTRIBUTES
+    ]
     if unknown_attributes:
-        return f"uses the attribute {unknown_attributes[0]!r}, but only '%(own)s' is available"
+        return f"uses the attribute {unknown_attributes[0]!r}, but only '%(own)s' and '%(environment)s' are available"
     literal_text = _VALID_PLACEHOLDER.sub("", check_string)
     if "%" in literal_text:
-        return "has a '%' that is not part of '%(own)s'; write '%%' for a literal percent sign"
+        return "has a '%' that is not part of an attribute; write '%%' for a literal percent sign"
     if literal_text.count("(") > _MAX_DEPTH:
         return f"has more than {_MAX_DEPTH} parentheses; split it into several rules"
     return None

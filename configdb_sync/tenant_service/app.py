@@ -11,7 +11,7 @@ from wsgiref.types import StartResponse, WSGIEnvironment
 from configdb_sync.common.clock import generate_request_id
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.policy.enforcer import Policy
-from configdb_sync.policy.tenant_rules import OPERATOR_RULE
+from configdb_sync.policy.rules import OPERATOR_RULE
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE, translate_error
 from configdb_sync.tenant_service.messages import respond
@@ -23,8 +23,8 @@ from configdb_sync.tenant_service.status_page import pages
 from configdb_sync.tenants import usage
 from configdb_sync.tenants.errors import ResourceMovedError
 from configdb_sync.tenants.representations import format_microseconds
-from configdb_sync.tenants.rows import read_microseconds
-from configdb_sync.web.access import Access, Caller, TokenBuckets
+from configdb_sync.tenants.rows import MICROSECONDS_PER_SECOND, read_microseconds
+from configdb_sync.web.access import ANONYMOUS, Access, Caller, TokenBuckets, build_forbidden_error
 from configdb_sync.web.errors import (
     INTERNAL_ERROR_MESSAGE,
     MAX_METHOD_LENGTH,
@@ -45,8 +45,6 @@ from configdb_sync.web.responses import ApiResponse
 from configdb_sync.web.service import CURRENT_REQUEST, LoggedRequest
 
 log = logging.getLogger(__name__)
-
-_ANONYMOUS = Caller("nobody", admin=False)
 
 
 def build_error_response(error: HTTPError, request_id: str) -> ApiResponse:
@@ -126,18 +124,23 @@ class TenantsApplication:
     def _dispatch(self, environ: WSGIEnvironment, target: RequestTarget, match: Match, request_id: str) -> ApiResponse:
         """Authenticate, authorize and validate a request, then call its handler."""
         route = self._select_route(match, environ["REQUEST_METHOD"])
-        caller = _ANONYMOUS if route.rules is None else self._authenticate(environ, route, match, target)
+        caller = ANONYMOUS if route.rules is None else self._authenticate(environ, route, match, target)
         parse_parameters = pages.parse_form_query if route.is_page else parse_query
         parameters = parse_parameters(target.query, frozenset(route.query.__struct_fields__))
-        caller = self._authorize(caller, route, match, parameters)
+        self._authorize(caller, route, match, parameters)
+        is_operator = not self.public and self.policy.is_allowed(OPERATOR_RULE, caller)
+        if route.is_page and route.rules is not None and match.tenant is None and not is_operator:
+            raise http_error(404, NOT_FOUND_MESSAGE)  # These pages show all tenants.
         query = convert_query(parameters, route.query)
         conditions = read_preconditions(environ) if route.is_conditional else Preconditions()
-        request = Request(request_id, environ, self.context, ROUTER, match, query, conditions, caller, self.public)
+        request = Request(
+            request_id, environ, self.context, ROUTER, match, query, conditions, caller, self.public, is_operator
+        )
         try:
             return route.handler(request)
         except ResourceMovedError as error:
             # A tenant's users must not learn the new owner (T12). They cannot reach admin-only routes, such as moves.
-            if route.is_public and not caller.admin:
+            if route.is_public and not is_operator:
                 raise
             location = replace(match, tenant=error.owner).build_url(target.query)
             raise http_error(301, error.message, ("Location", location)) from None
@@ -170,34 +173,41 @@ class TenantsApplication:
     def _get_rate_limit_key(self, caller: Caller) -> str:
         """Return the key of the rate limit. On the public endpoint, all users of a tenant share it."""
         if not self.public:
-            return caller.name
+            return caller.user_id or caller.name
         return f"tenant {caller.tenant}" if caller.tenant is not None else f"project {caller.project}"
 
-    def _authorize(self, caller: Caller, route: Route, match: Match, parameter_names: Collection[str]) -> Caller:
-        """Enforce the route's policy rule, and return the caller with ``admin`` set. Raises ``HTTPError`` 403."""
+    def _authorize(self, caller: Caller, route: Route, match: Match, parameter_names: Collection[str]) -> None:
+        """Enforce the route's policy rule. Raises ``HTTPError`` 401 or 403."""
         rule = route.select_rule(parameter_names, public=self.public)
         if rule is None:
-            return caller
+            return
         is_owner = match.tenant is not None and self._is_user_of_tenant(caller, match.tenant, rule)
-        if not self.policy.is_allowed(rule, caller, is_owner=is_owner):
+        if not self.policy.is_allowed(rule, caller, is_owner=is_owner, environment=match.environment):
             if self.public:
                 # The same message whether or not the tenant exists.
                 raise http_error(403, "this token does not give access to the requested tenant")
-            raise http_error(403, f"the policy rule {rule!r} does not allow this user to make this request")
-        is_operator = not self.public and self.policy.is_allowed(OPERATOR_RULE, caller, is_owner=is_owner)
-        if route.is_page and match.tenant is None and not is_operator:
-            raise http_error(404, NOT_FOUND_MESSAGE)  # These pages show all tenants.
-        return caller if caller.admin is is_operator else replace(caller, admin=is_operator)
+            raise build_forbidden_error(rule, caller)
 
     def _is_user_of_tenant(self, caller: Caller, tenant_id: str, rule: str) -> bool:
-        """Return whether the caller is a user of the tenant. Queries the registry only if ``rule`` needs it."""
+        """Return whether the caller is a user of the tenant. Queries the registry only if ``rule`` needs it.
+
+        Raises ``HTTPError`` 401 for a Keystone token from the time of a purged tenant with that ID (T16).
+        """
         if caller.tenant is not None:
             return caller.tenant == tenant_id
         # oslo.policy compares strings, so a token without a project would match a project named "None".
         if caller.project is None or not self.policy.needs_ownership(rule):
             return False
         tenant = self.context.registry.find_tenant(tenant_id)
-        return caller.project == (tenant_id if tenant is None else tenant.project)
+        if caller.project != (tenant_id if tenant is None else tenant.project):
+            return False
+        issued_at = caller.issued_at * MICROSECONDS_PER_SECOND
+        if tenant is None or issued_at < tenant.created_at:
+            purged_at = self.context.registry.find_purge_time(tenant_id)
+            if purged_at is not None and issued_at < purged_at:
+                challenge = ("WWW-Authenticate", 'Keystone realm="tenants"')
+                raise http_error(401, "the token was issued before this tenant was purged; log in again", challenge)
+        return True
 
     def _record_usage(
         self, method: str, match: Match | None, response: ApiResponse, request_id: str, seconds: float

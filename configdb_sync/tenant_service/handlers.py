@@ -250,9 +250,11 @@ def move_resources(request: Request[MoveQuery]) -> ApiResponse:
 
 
 def read_audit_page(request: Request[NumberedPageQuery]) -> AuditPage:
-    """Return the requested page of the audit trail."""
+    """Return the requested page of the audit trail. Only operators see a purged tenant under a reused ID (T16)."""
     limit = request.context.limits.select_page_size(request.query.limit)
-    page = request.context.registry.list_audit_entries(request.match.tenant, request.query.marker, limit)
+    page = request.context.registry.list_audit_entries(
+        request.match.tenant, request.query.marker, limit, include_purged=request.is_operator
+    )
     return representations.build_audit_page(request.match.tenant, page, limit)
 
 

@@ -1,60 +1,72 @@
-"""The tenant service's part of authorization (T12): the routes that each rule guards, and token-based access."""
+"""The routes that each policy rule guards, and the tenant service's token-based access (T12, T16)."""
 
 from __future__ import annotations
 
+from collections import defaultdict
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from oslo_policy.policy import DocumentedRuleDefault, Operation, RuleDefault
 
-from configdb_sync.policy.tenant_rules import (
-    METRICS_ROLE,
-    build_default_rules,
-)
+from configdb_sync.configdb_server import routes as configdb_routes
+from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.tenant_service.routes import ROUTES
-from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.errors import InvalidNameError
+from configdb_sync.tenants.paths import ResourcePath, validate_tenant_id
+from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.tokens import derive_token
-from configdb_sync.web.access import Access, Caller, check_token, has_token
+from configdb_sync.web.access import METRICS_CALLER, Access, Caller, check_token, has_token
 from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import Environ
 
 
-def _list_guarded_operations(rule_name: str) -> list[Operation]:
-    return [
-        Operation(path=route.path, method=route.method)
-        for route in ROUTES
-        if any(
-            rules is not None and rule_name in (rules.admin, rules.public) for rules in (route.rules, route.value_rules)
-        )
-    ]
+def _iter_guarded_operations() -> Iterator[tuple[str | None, Operation]]:
+    """Yield each route of both services with each of its rules."""
+    for route in ROUTES:
+        for rules in filter(None, (route.rules, route.value_rules)):
+            for rule in (rules.admin, rules.public):
+                yield rule, Operation(path=route.path, method=route.method)
+    for configdb_route in configdb_routes.ROUTES:
+        for rule in (configdb_route.rule, *configdb_route.query_rules.values()):
+            for method in configdb_route.methods:
+                yield rule, Operation(path=configdb_route.pattern, method=method)
 
 
 def list_rules() -> list[RuleDefault]:
     """Return the default rules with the routes that they guard. This is the entry point for oslo.policy's tools."""
+    operations_by_rule = defaultdict(list)
+    for rule_name, operation in _iter_guarded_operations():
+        operations_by_rule[rule_name].append(operation)
     return [
-        DocumentedRuleDefault(rule.name, rule.check_str, rule.description or "", operations)
-        if (operations := _list_guarded_operations(rule.name))
-        else rule
+        DocumentedRuleDefault(rule.name, rule.check, rule.description, operations_by_rule[rule.name])
+        if rule.name in operations_by_rule
+        else RuleDefault(rule.name, rule.check, rule.description)
         for rule in build_default_rules()
     ]
 
 
 @dataclass(frozen=True)
 class TenantTokenAccess:
-    """Authenticates a tenant's users by the tenant's token."""
+    """Authenticates a tenant's users by the tenant's token. Nothing is cached, so a purge takes effect at once."""
 
     key: bytes = field(repr=False)
+    registry: Registry
 
-    def derive_token(self, tenant_id: str) -> str:
-        """Return a tenant's token."""
-        return derive_token(self.key, tenant_id)
+    def read_token(self, tenant_id: str) -> str:
+        """Return a tenant's token, or one that nobody has if the tenant does not exist."""
+        try:
+            tenant = self.registry.find_tenant(validate_tenant_id(tenant_id))
+        except InvalidNameError:
+            tenant = None
+        return derive_token(self.key, tenant)
 
     def authenticate(self, environ: Environ, resource: ResourcePath | None = None) -> Caller:
         """Return a user of the tenant in the URL. Raises ``HTTPError`` 401."""
         if resource is None:
             challenge = ("WWW-Authenticate", 'Bearer realm="tenants"')
             raise http_error(401, "a tenant's token is only valid for that tenant's URLs", challenge)
-        check_token(environ, self.derive_token(resource.tenant))
-        return Caller("token", admin=False, tenant=resource.tenant)
+        check_token(environ, self.read_token(resource.tenant))
+        return Caller("token", tenant=resource.tenant)
 
 
 @dataclass(frozen=True)
@@ -67,5 +79,5 @@ class MetricsAccess:
     def authenticate(self, environ: Environ, resource: ResourcePath | None = None) -> Caller:
         """Return the caller. Raises ``HTTPError``."""
         if resource is None and has_token(environ, self.token):
-            return Caller("metrics", admin=False, roles=frozenset({METRICS_ROLE}))
+            return METRICS_CALLER
         return self.fallback.authenticate(environ, resource)

@@ -181,6 +181,8 @@ class Request(Generic[QueryT]):
     conditions: Preconditions
     caller: Caller
     is_public: bool
+    is_operator: bool
+    """Whether the caller may learn of other tenants."""
 
     @property
     def resource(self) -> ResourcePath:

@@ -18,7 +18,7 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import SettingsError
 from configdb_sync.http.proxy_check import find_proxy_problem
 from configdb_sync.policy.enforcer import Policy
-from configdb_sync.policy.tenant_rules import build_default_rules
+from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.tenant_service import metrics
 from configdb_sync.tenant_service.app import TenantsApplication, build_error_response
 from configdb_sync.tenant_service.context import ApiLimits, ServiceContext
@@ -60,7 +60,7 @@ class TenantsService:
     documents: Callable[[LazyClient], ServiceApi | None] = lambda _client: None
     usage_log: Path | None = None
     public: ListenAddress | None = None
-    public_access: Callable[[], Access] | None = None
+    public_access: Callable[[Registry], Access] | None = None
     status_page: Callable[[Registry], StatusPage] | None = None
     policy: Callable[[], Policy] = lambda: Policy(SystemClock(), build_default_rules())
     rate: float = 0.0
@@ -140,7 +140,9 @@ def _create_application(
     if service.public is None or service.public_access is None:
         return admin, admin
     _, public_port = ports
-    return admin, PortDispatcher(public_port, admin, create_endpoint(service.public_access(), public=True))
+    return admin, PortDispatcher(
+        public_port, admin, create_endpoint(service.public_access(context.registry), public=True)
+    )
 
 
 def _create_context(service: TenantsService, metrics_directory: Path) -> ServiceContext:

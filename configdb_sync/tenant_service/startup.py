@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import closing
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from configdb_sync.api.serve import ServiceOptions, read_token
@@ -12,7 +14,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.http.session import RetryPolicy
 from configdb_sync.keystone import clouds
 from configdb_sync.policy.enforcer import Policy
-from configdb_sync.policy.tenant_rules import build_default_rules
+from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.tenant_service import service
 from configdb_sync.tenant_service.context import ApiLimits
@@ -25,7 +27,7 @@ from configdb_sync.tenants.results import DEFAULT_RETENTION_DAYS
 from configdb_sync.tenants.rows import MICROSECONDS_PER_DAY
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.status_drivers import DEFAULT_DRIVERS, DriverServices, load_drivers
-from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess
+from configdb_sync.web.access import Access, OpenAccess, TokenAccess
 from configdb_sync.web.service import JsonFormatter, TextFormatter, install_formatter, parse_listen_address
 
 _REQUEST_RETRY_POLICY = RetryPolicy(attempts=2, max_elapsed=5.0)
@@ -49,7 +51,6 @@ class TenantServiceOptions(ServiceOptions):
     drivers: str = ",".join(DEFAULT_DRIVERS)
     max_age: float = 10
     usage_log: Path | None = None
-    policy_file: Path | None = None
     rate: float = 100
     admin_rate: float = 0
     metrics_tenants: int = 100
@@ -86,15 +87,15 @@ def run_tenant_service(
         return StatusPage(
             history=StatusHistory(registry.database, session.clock, session.settings.levels),
             sessions=authentication.create_admin_sessions,
-            public_sessions=authentication.create_public_sessions if options.public_page else None,
+            public_sessions=partial(authentication.create_public_sessions, registry) if options.public_page else None,
             secure=options.tls_cert is not None or options.behind_proxy,
         )
 
     # Each worker creates these objects again. Creating them here reports invalid logins and policies before the fork.
     authentication.create_admin_access()
-    authentication.create_public_access()
     create_policy()
-    session.open_database().close()  # Creates the run tables, which the status drivers read.
+    with closing(session.open_registry(connections=1)) as registry:
+        authentication.create_public_access(registry)
     config = service.TenantsService(
         admin=parse_listen_address(options.admin, "--admin"),
         access=authentication.create_admin_access,
@@ -133,13 +134,13 @@ class _Authentication:
             access = MetricsAccess(access, read_token(self.options.metrics_token_file))
         return access if self.options.auth == "none" else self.options.limit_invalid_tokens(access, self.session)
 
-    def create_public_access(self) -> Access:
+    def create_public_access(self, registry: Registry) -> Access:
         access: Access
         if self.options.auth == "keystone":
             cloud = clouds.read(self._get_public_environ())
-            access = KeystoneAccess(cloud, None, self.session.clock, name="configdb-sync-tenants-public")
+            access = self.options.create_keystone_access(cloud, self.session, "tenants-public")
         else:
-            access = TenantTokenAccess(self.session.state.read_tenants_key())
+            access = TenantTokenAccess(self.session.state.read_tenants_key(), registry)
         return self.options.limit_invalid_tokens(access, self.session)
 
     def create_admin_sessions(self, access: Access) -> Sessions | None:
@@ -153,18 +154,18 @@ class _Authentication:
             else None
         )
 
-    def create_public_sessions(self, access: Access) -> Sessions:
+    def create_public_sessions(self, registry: Registry, access: Access) -> Sessions:
         """Return the sign-in for the users of tenants."""
         if self.options.auth == "keystone":
             return _create_keystone_sessions(self._get_public_environ(), access, per_tenant=True)
-        tenant_access = TenantTokenAccess(self.session.state.read_tenants_key())
-        return TokenSessions(tenant_access, lambda tenant: tenant_access.derive_token(tenant or ""), per_tenant=True)
+        tenant_access = TenantTokenAccess(self.session.state.read_tenants_key(), registry)
+        return TokenSessions(tenant_access, lambda tenant: tenant_access.read_token(tenant or ""), per_tenant=True)
 
     def _create_operator_access(self) -> Access:
         options, session = self.options, self.session
         if options.auth == "keystone":
             cloud = clouds.read(session.environ)
-            return KeystoneAccess(cloud, options.admin_role, session.clock, name="configdb-sync-tenants-admin")
+            return options.create_keystone_access(cloud, session, "tenants-admin")
         if options.auth == "none":
             return OpenAccess(options.admin_role)
         token = read_token(options.token_file) if options.token_file else session.state.read_tenants_token()

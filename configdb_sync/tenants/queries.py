@@ -160,15 +160,32 @@ def list_tenant_resources(
 
 
 def list_audit_entries(
-    connection: Connection, tenant_id: str | None, marker: int | None, limit: int
+    connection: Connection, tenant_id: str | None, marker: int | None, limit: int, *, include_purged: bool = True
 ) -> Page[AuditEntry]:
-    """List the audit trail of one tenant ID or of all, newest first."""
+    """List the audit trail of one tenant ID or of all, newest first.
+
+    Without ``include_purged``, the trail of one ID starts after the last purge of a tenant with that ID.
+    """
     statement = sa.select(AUDIT).order_by(AUDIT.c.number.desc())
     if tenant_id is not None:
         statement = statement.where(AUDIT.c.tenant == tenant_id)
+        if not include_purged and (purge := _find_last_purge(connection, tenant_id)) is not None:
+            statement = statement.where(AUDIT.c.number > purge.number)
     if marker is not None:
         statement = statement.where(AUDIT.c.number < marker)
     return _fetch_page(connection, statement, limit, _parse_audit_entry, lambda entry: str(entry.number))
+
+
+def find_purge_time(connection: Connection, tenant_id: str) -> int | None:
+    """Return when a tenant with this ID was last purged, in microseconds since 1970, or None if none ever was."""
+    purge = _find_last_purge(connection, tenant_id)
+    return None if purge is None else purge.time
+
+
+def _find_last_purge(connection: Connection, tenant_id: str) -> AuditEntry | None:
+    statement = sa.select(AUDIT).where(AUDIT.c.tenant == tenant_id, AUDIT.c.action == "purge")
+    row = connection.execute(statement.order_by(AUDIT.c.number.desc()).limit(1)).first()
+    return None if row is None else _parse_audit_entry(row)
 
 
 def _parse_audit_entry(row: Row[Any]) -> AuditEntry:

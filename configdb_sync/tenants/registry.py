@@ -121,6 +121,7 @@ class Registry:
     list_resources = _wrap_query(queries.list_resources)
     list_tenant_resources = _wrap_query(queries.list_tenant_resources)
     list_audit_entries = _wrap_query(queries.list_audit_entries)
+    find_purge_time = _wrap_query(queries.find_purge_time)
     count_outbox_entries = _wrap_query(queries.count_outbox_entries)
 
 

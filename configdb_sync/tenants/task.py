@@ -15,7 +15,7 @@ from configdb_sync.common.clock import Clock
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.store.runs import RunStore
 from configdb_sync.store.sync_states import read_source_states
-from configdb_sync.store.tenant_schema import AUDIT, HOLDINGS, RESOURCES, TENANTS
+from configdb_sync.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants import ownership, paths
 from configdb_sync.tenants.errors import InvalidNameError
 from configdb_sync.tenants.registry import Registry
@@ -52,15 +52,10 @@ class TaskOwners:
         home = self.registry.find_home_tenant(environment)
         if home is not None:
             return home.id
-        if recorded is None or self._is_purged(recorded):
+        # A new tenant with the ID of the purged one must not inherit its environments (T16).
+        if recorded is None or self.registry.find_purge_time(recorded) is not None:
             return setting
         return recorded
-
-    def _is_purged(self, tenant_id: str) -> bool:
-        if self.registry.find_tenant(tenant_id) is not None:
-            return False
-        statement = sa.select(AUDIT.c.number).where(AUDIT.c.tenant == tenant_id, AUDIT.c.action == "purge").limit(1)
-        return self.registry.read(lambda connection: connection.execute(statement).first()) is not None
 
     def check(self, environment: int, data_source: str, home: str) -> None:
         """Raise ``ConfigDBSyncError`` if a data source has an invalid name, or its owner is marked for deletion.

@@ -1,8 +1,17 @@
-"""Per-tenant tokens, for public endpoints that do not use Keystone (T12)."""
+"""Per-tenant tokens, for public endpoints that do not use Keystone (T12, T16)."""
 
 import hmac
 
+from configdb_sync.tenants.rows import Tenant
 
-def derive_token(key: bytes, tenant_id: str) -> str:
-    """Return a tenant's token. It depends only on the key and the ID, so it does not have to be stored."""
-    return hmac.new(key, tenant_id.encode("utf-8"), "sha256").hexdigest()
+
+def derive_token(key: bytes, tenant: Tenant | None) -> str:
+    """Return a tenant's token. It is computed from the key and the tenant's row, so it does not have to be stored.
+
+    A later tenant with the same ID gets another token. Its row number differs because a database never reuses one, and
+    its creation time differs even if the database was rebuilt or restored in between.
+
+    For None, the result is a token that nobody was given, so that an unknown tenant is refused like a wrong token.
+    """
+    identity = "/" if tenant is None else f"{tenant.number}/{tenant.created_at}/{tenant.id}"
+    return hmac.new(key, identity.encode("utf-8"), "sha256").hexdigest()

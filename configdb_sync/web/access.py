@@ -1,6 +1,6 @@
 """Authentication (T12): open access, a shared token or Keystone, with a rate limit on failed attempts.
 
-Authorization is left to each service.
+Authorization is left to the policy.
 """
 
 from __future__ import annotations
@@ -11,8 +11,8 @@ import io
 import logging
 import math
 import threading
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from collections.abc import Callable, Collection, Iterable
+from dataclasses import KW_ONLY, dataclass, field
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
@@ -33,25 +33,38 @@ _MAX_CACHE_ENTRIES = 10_000
 """The maximum number of entries in each cache of clients or tokens."""
 _MAX_TOKEN_LENGTH = 8192
 TOKEN_CACHE_SECONDS = 10.0
+METRICS_ROLE = "metrics_reader"
+"""A role that may only read the metrics."""
 
 
 @dataclass(frozen=True)
 class Caller:
-    """The authenticated sender of a request.
+    """The authenticated sender of a request. The policy decides what it may do.
 
     Attributes:
-        name: The user name, for logs and the audit trail.
-        admin: Whether the caller may see other tenants. The policy decides what it may do.
-        project: The Keystone project that the token is scoped to, if any.
-        tenant: The tenant that the token was issued for, if it is a tenant token.
+        name: The user name, for logs and the audit trail. Users in different Keystone domains may share it.
         roles: The caller's role names.
+        is_operator_project: Whether the roles were granted on an operators' project, or come with a token file (T16).
+        user_id: The ID of the Keystone user, if it is one.
+        project: The ID of the Keystone project that the token is scoped to, if any.
+        tenant: The tenant that the token was issued for, if it is a tenant token.
+        issued_at: When Keystone issued the token, as a Unix timestamp; 0 if that is unknown.
     """
 
     name: str
-    admin: bool
+    _: KW_ONLY
+    roles: frozenset[str] = frozenset()
+    is_operator_project: bool = False
+    user_id: str | None = None
     project: str | None = None
     tenant: str | None = None
-    roles: frozenset[str] = frozenset()
+    issued_at: float = field(default=0.0, compare=False)
+
+
+ANONYMOUS = Caller("nobody")
+"""The caller of a route that needs no token."""
+METRICS_CALLER = Caller("metrics", roles=frozenset({METRICS_ROLE}), is_operator_project=True)
+"""Whoever holds the metrics token."""
 
 
 class Access(Protocol):
@@ -73,7 +86,7 @@ class OpenAccess:
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
         """Return an anonymous operator."""
         del environ, resource
-        return Caller("anonymous", admin=True, roles=frozenset({self.role}))
+        return Caller("anonymous", roles=frozenset({self.role}), is_operator_project=True)
 
 
 @dataclass(frozen=True)
@@ -88,7 +101,15 @@ class TokenAccess:
         """Return the operator, or raise ``HTTPError`` 401."""
         del resource
         check_token(environ, self.token, self.realm)
-        return Caller("token", admin=True, roles=frozenset({self.role}))
+        return Caller("token", roles=frozenset({self.role}), is_operator_project=True)
+
+
+def build_forbidden_error(rule: str, caller: Caller) -> HTTPError:
+    """Return the 403 error for a request that a policy rule does not allow. It says nothing about the target."""
+    message = f"the policy rule {str(rule)!r} does not allow user {caller.name!r} to make this request"
+    if caller.user_id is not None and not caller.is_operator_project:
+        message += "; by default, roles count only in a token for the operators' or the service project"
+    return http_error(403, message)
 
 
 def get_request_token(environ: Environ) -> str | None:
@@ -225,17 +246,23 @@ class _CachedCaller(NamedTuple):
 
 
 class KeystoneAccess:
-    """Authenticates Keystone tokens. Users with ``role`` are operators; if it is None, nobody is. Thread-safe.
+    """Authenticates Keystone tokens. Thread-safe.
 
     Identity headers sent by the client are ignored, because keystonemiddleware only sees a blank request with the
     token. Each validation costs Keystone about 7 ms, so results are cached. A revoked token therefore stays valid for
     up to ``TOKEN_CACHE_SECONDS``.
     """
 
-    def __init__(self, login: Cloud, role: str | None, clock: Clock, *, name: str) -> None:
-        """Validate tokens with the service credentials ``login``. ``name`` must be unique within the process."""
+    def __init__(self, login: Cloud, operator_projects: Collection[str], clock: Clock, *, name: str) -> None:
+        """Validate tokens with the service credentials ``login``. ``name`` must be unique within the process.
+
+        ``operator_projects`` holds project IDs, and names of projects in the login's domain. The login's own project
+        is an operators' project too (T16).
+        """
         self._auth_url = login.auth["auth_url"]
-        self._role = None if role is None else role.lower()
+        own_project = login.auth.get("project_id") or login.auth.get("project_name")
+        self._operator_projects = frozenset(filter(None, (*operator_projects, own_project)))
+        self._operator_domain = login.project_domain
         self._clock = clock
         self._lock = threading.Lock()
         self._cache: TLRUCache[bytes, _CachedCaller] = TLRUCache(
@@ -261,15 +288,33 @@ class KeystoneAccess:
     def _fetch_caller(self, token: str) -> _CachedCaller:
         started_at, now = self._clock.monotonic(), self._clock.now().timestamp()
         environ = self._validate_with_keystone(token)
-        cache_seconds = min(TOKEN_CACHE_SECONDS, _get_token_expiry(environ) - now)
+        cache_seconds = min(TOKEN_CACHE_SECONDS, _get_token_time(environ, "expires_at") - now)
         return _CachedCaller(self._build_caller(environ), started_at + cache_seconds)
 
     def _build_caller(self, environ: WSGIEnvironment) -> Caller:
         role_names = (_decode_header(environ, "HTTP_X_ROLES") or "").split(",")
         roles = frozenset(role.strip().lower() for role in role_names if role.strip())
-        name = _decode_header(environ, "HTTP_X_USER_NAME") or _decode_header(environ, "HTTP_X_USER_ID") or "unknown"
-        is_admin = self._role is not None and self._role in roles
-        return Caller(name, admin=is_admin, project=_decode_header(environ, "HTTP_X_PROJECT_ID"), roles=roles)
+        user_id = _decode_header(environ, "HTTP_X_USER_ID") or "unknown"
+        return Caller(
+            _decode_header(environ, "HTTP_X_USER_NAME") or user_id,
+            roles=roles,
+            is_operator_project=self._is_operator_project(environ),
+            user_id=user_id,
+            project=_decode_header(environ, "HTTP_X_PROJECT_ID"),
+            issued_at=_get_token_time(environ, "issued_at"),
+        )
+
+    def _is_operator_project(self, environ: WSGIEnvironment) -> bool:
+        """Return whether a token is scoped to an operators' project, which no domain or system token is."""
+        # Keystone's own is_admin_project is of no use: unless it is configured, it is true for every token.
+        if _decode_header(environ, "HTTP_X_PROJECT_ID") in self._operator_projects:
+            return True
+        # A name counts only in our domain, because the administrator of any domain can create a project "admin". Case
+        # is ignored in the domain because Keystone on MySQL does so, and logins often say "default" for "Default".
+        domain = self._operator_domain
+        token_domain = _decode_header(environ, f"HTTP_X_PROJECT_DOMAIN_{domain.attribute.upper()}") or ""
+        is_our_domain = token_domain.lower() == domain.value.lower()
+        return is_our_domain and _decode_header(environ, "HTTP_X_PROJECT_NAME") in self._operator_projects
 
     def _validate_with_keystone(self, token: str) -> WSGIEnvironment:
         """Return a WSGI environment with the token's identity headers, or raise ``HTTPError`` 401 or 503."""
@@ -371,11 +416,11 @@ def _decode_header(environ: WSGIEnvironment, name: str) -> str | None:
         return str(value)
 
 
-def _get_token_expiry(environ: WSGIEnvironment) -> float:
-    """Return the token's expiry as a Unix timestamp, or 0 if it is unknown, which prevents caching."""
+def _get_token_time(environ: WSGIEnvironment, attribute: str) -> float:
+    """Return a token's ``issued_at`` or ``expires_at`` as a Unix timestamp. If it is unknown, 0 is the safe value."""
     token_info = environ.get("keystone.token_info")
-    expires_at = token_info.get("token", {}).get("expires_at") if isinstance(token_info, dict) else None
+    time = token_info.get("token", {}).get(attribute) if isinstance(token_info, dict) else None
     try:
-        return datetime.fromisoformat(str(expires_at)).replace(tzinfo=UTC).timestamp()
+        return datetime.fromisoformat(str(time)).replace(tzinfo=UTC).timestamp()
     except ValueError:
         return 0.0

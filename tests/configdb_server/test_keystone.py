@@ -1,4 +1,4 @@
-"""Keystone authentication: roles, the token cache, revoked tokens and outages."""
+"""Keystone authentication: users, projects, the token cache, revoked tokens and outages."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ import pytest
 import requests
 
 from configdb_sync.common.clock import Clock, SystemClock
-from configdb_sync.configdb_server.app import KeystoneRoles
 from configdb_sync.keystone.clouds import Cloud
 from configdb_sync.web import access
 from configdb_sync.web.errors import HTTPError
@@ -27,7 +26,7 @@ def get_environ_without_credentials() -> dict[str, str]:
 
 
 def create_stubbed_access(
-    monkeypatch: pytest.MonkeyPatch, identity_headers: dict[str, Any], clock: Clock
+    monkeypatch: pytest.MonkeyPatch, identity_headers: dict[str, Any], clock: Clock, **login: str
 ) -> access.KeystoneAccess:
     """Return a ``KeystoneAccess`` whose middleware is a stub that adds ``identity_headers`` to the request."""
 
@@ -37,17 +36,13 @@ def create_stubbed_access(
         return []
 
     monkeypatch.setattr(access, "_create_middleware", lambda _login, _name: middleware)
-    return access.KeystoneAccess(Cloud("password", {"auth_url": "http://keystone/v3"}), None, clock, name="x")
+    cloud = Cloud("password", {"auth_url": "http://keystone/v3", **login})
+    return access.KeystoneAccess(cloud, ("admin", "4f1c"), clock, name="x")
 
 
-def authorize_and_get_author(
-    monkeypatch: pytest.MonkeyPatch, identity_headers: dict[str, str], roles: KeystoneRoles, method: str = "PUT"
-) -> str:
-    """Authorize a request from the given user, and return the author for the history."""
+def authenticate(monkeypatch: pytest.MonkeyPatch, identity_headers: dict[str, str]) -> access.Caller:
     keystone_access = create_stubbed_access(monkeypatch, identity_headers, SystemClock())
-    caller = keystone_access.authenticate({"HTTP_X_AUTH_TOKEN": "t", "HTTP_X_USER_NAME": "forged"})
-    roles.check(caller, writing=method == "PUT")
-    return caller.name
+    return keystone_access.authenticate({"HTTP_X_AUTH_TOKEN": "t", "HTTP_X_USER_NAME": "forged"})
 
 
 def build_identity_headers(roles: str, name: str = "zo\xc3\xab") -> dict[str, str]:
@@ -55,15 +50,10 @@ def build_identity_headers(roles: str, name: str = "zo\xc3\xab") -> dict[str, st
     return {"HTTP_X_IDENTITY_STATUS": "Confirmed", "HTTP_X_USER_NAME": name, "HTTP_X_ROLES": roles}
 
 
-ADMIN = KeystoneRoles("admin")
-
-
-def test_keystone_user_is_recorded_as_the_author(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert authorize_and_get_author(monkeypatch, build_identity_headers("member, Admin"), ADMIN) == "zo\u00eb"
-    assert (
-        authorize_and_get_author(monkeypatch, {**build_identity_headers("admin", ""), "HTTP_X_USER_ID": "abc"}, ADMIN)
-        == "abc"
-    )
+def test_caller_has_the_users_name_and_roles(monkeypatch: pytest.MonkeyPatch) -> None:
+    caller = authenticate(monkeypatch, build_identity_headers("member, Admin"))
+    assert (caller.name, caller.roles) == ("zo\u00eb", {"member", "admin"})
+    assert authenticate(monkeypatch, {**build_identity_headers("admin", ""), "HTTP_X_USER_ID": "abc"}).name == "abc"
 
 
 @pytest.mark.parametrize(("token_lifetime", "cache_seconds"), [(3600, access.TOKEN_CACHE_SECONDS), (3, 3)])
@@ -95,27 +85,36 @@ def test_missing_token_returns_401(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_unconfirmed_token_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(HTTPError) as exc_info:
-        authorize_and_get_author(
-            monkeypatch, {**build_identity_headers("admin"), "HTTP_X_IDENTITY_STATUS": "Invalid"}, ADMIN
-        )
+        authenticate(monkeypatch, {**build_identity_headers("admin"), "HTTP_X_IDENTITY_STATUS": "Invalid"})
     assert exc_info.value.status == 503
 
 
-@pytest.mark.parametrize("roles", ["", "member", "administrator", "admin2,not-admin"])
-def test_user_without_the_role_can_neither_read_nor_write(roles: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    for method in ("PUT", "GET"):
-        with pytest.raises(HTTPError) as exc_info:
-            authorize_and_get_author(monkeypatch, build_identity_headers(roles), ADMIN, method)
-        assert exc_info.value.status == 403
-
-
-def test_read_role_allows_only_reading(monkeypatch: pytest.MonkeyPatch) -> None:
-    roles = KeystoneRoles(write="operator", read="Auditor")
-    assert authorize_and_get_author(monkeypatch, build_identity_headers("auditor"), roles, "GET")
-    assert authorize_and_get_author(monkeypatch, build_identity_headers("operator"), roles, "GET")
-    assert authorize_and_get_author(monkeypatch, build_identity_headers("operator"), roles)
-    with pytest.raises(HTTPError):
-        authorize_and_get_author(monkeypatch, build_identity_headers("auditor"), roles)
+@pytest.mark.parametrize(
+    ("login", "project", "expected"),
+    [
+        ({}, ("1", "admin", "default", "Default"), True),
+        ({}, ("1", "admin", "2", "customer"), False),
+        ({}, ("1", "blue", "default", "Default"), False),
+        ({}, ("4f1c", "blue", "2", "customer"), True),
+        ({}, (None, None, None, None), False),
+        ({"project_name": "service"}, ("1", "service", "default", "Default"), True),
+        ({"project_name": "service"}, ("1", "service", "2", "customer"), False),
+        ({"project_id": "1"}, ("1", "service", "2", "customer"), True),
+        ({"project_domain_name": "default"}, ("1", "admin", "default", "Default"), True),
+        ({"default_domain_name": "fuel"}, ("1", "admin", "2", "fuel"), True),
+        ({"default_domain_name": "fuel"}, ("1", "admin", "default", "Default"), False),
+    ],
+)
+def test_operator_project_is_named_by_id_or_within_the_logins_domain(
+    monkeypatch: pytest.MonkeyPatch, login: dict[str, str], project: tuple[str | None, ...], expected: bool
+) -> None:
+    """T16."""
+    names = (f"HTTP_X_PROJECT_{name}" for name in ("ID", "NAME", "DOMAIN_ID", "DOMAIN_NAME"))
+    headers = build_identity_headers("admin") | dict(zip(names, project, strict=True))
+    keystone_access = create_stubbed_access(
+        monkeypatch, headers | {"HTTP_X_IS_ADMIN_PROJECT": "True"}, SystemClock(), **login
+    )
+    assert keystone_access.authenticate({"HTTP_X_AUTH_TOKEN": "t"}).is_operator_project is expected
 
 
 def test_roles_are_enforced_and_revoked_tokens_rejected_with_real_keystone(

@@ -52,7 +52,7 @@ def test_metrics_accept_the_service_token_or_the_metrics_token(make_server: Make
 def test_empty_token_does_not_match_a_missing_metrics_token(make_server: MakeServer) -> None:
     api = make_server(access=TokenAccess(TOKEN), metrics_source=MetricsSource(lambda: b""))
     assert api.get("/metrics", headers={"X-Auth-Token": ""}).status_code == 401
-    assert make_server(access=TokenAccess(TOKEN)).get("/metrics").status_code == 404
+    assert make_server(access=TokenAccess(TOKEN)).get("/metrics", headers={"X-Auth-Token": TOKEN}).status_code == 404
 
 
 def test_state_database_outage_returns_503_without_details(make_server: MakeServer) -> None:

@@ -15,8 +15,8 @@ from configdb_sync.web.errors import HTTPError
 
 def resolve_route(path: str, method: str = "GET") -> tuple[str, dict[str, object]]:
     """Return the handler name and the arguments for a path below environment 5."""
-    handler, arguments = match_route(method, f"/environments/5/{path}")
-    return handler.__name__, {name: value for name, value in arguments.items() if name != "environment_id"}
+    route, arguments = match_route(method, f"/environments/5/{path}")
+    return route.handler.__name__, {name: value for name, value in arguments.items() if name != "environment_id"}
 
 
 @pytest.mark.parametrize(

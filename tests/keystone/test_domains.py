@@ -64,8 +64,8 @@ def test_commands_services_and_status_page_can_log_in_on_a_master(
     write_master_config(tmp_path)
     login = resolve_login(tmp_path, keystone.create_master_login() | extra_variables)
     cloud = clouds.read(login)
-    access = KeystoneAccess(cloud, "admin", SystemClock(), name="test-domains")
-    assert access.authenticate({"HTTP_X_AUTH_TOKEN": log_in(login)}).admin
+    access = KeystoneAccess(cloud, (), SystemClock(), name="test-domains")
+    assert access.authenticate({"HTTP_X_AUTH_TOKEN": log_in(login)}).is_operator_project
     form = {"username": "admin", "password": login["OS_PASSWORD"], "project": "admin", "domain": ""}
     assert keystone.is_valid(KeystoneSessions(cloud, access, log_in).start_session(form, 0))
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
@@ -18,19 +20,28 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.web.access import OpenAccess, TokenAccess
 from configdb_sync.web.errors import HTTPError
 from tests.support.clocks import ManualClock
-from tests.tenants.support import VALID_TENANT_IDS
+from tests.tenants.support import VALID_TENANT_IDS, create_change_info, open_state_registry
 
 TOKEN = "t" * 43
 OPERATOR_SESSIONS = TokenSessions(TokenAccess(TOKEN), lambda _: TOKEN)
-TENANT_ACCESS = TenantTokenAccess(b"k" * 32)
-TENANT_SESSIONS = TokenSessions(TENANT_ACCESS, lambda tenant: TENANT_ACCESS.derive_token(tenant or ""), per_tenant=True)
 NOW = 1_800_000_000.0
+
+
+@pytest.fixture(scope="module")
+def tenant_sessions(tmp_path_factory: pytest.TempPathFactory) -> Iterator[TokenSessions]:
+    with closing(open_state_registry(tmp_path_factory.mktemp("sessions"))) as registry:
+        for tenant in VALID_TENANT_IDS:
+            registry.create(create_change_info(), tenant)
+        access = TenantTokenAccess(b"k" * 32, registry)
+        yield TokenSessions(access, lambda tenant: access.read_token(tenant or ""), per_tenant=True)
 
 
 def test_cookie_does_not_contain_the_token_and_is_rejected_if_expired_or_altered() -> None:
     cookie = OPERATOR_SESSIONS.start_session({"token": f" {TOKEN}\n"}, NOW)
     assert TOKEN not in cookie
-    assert OPERATOR_SESSIONS.authenticate(cookie, None, NOW + SESSION_SECONDS - 1, client_address="").admin
+    assert OPERATOR_SESSIONS.authenticate(
+        cookie, None, NOW + SESSION_SECONDS - 1, client_address=""
+    ).is_operator_project
     for now, given_cookie in [
         (NOW + SESSION_SECONDS, cookie),
         (NOW, cookie[:-1]),
@@ -82,31 +93,31 @@ def test_wrong_token_is_rejected(token: str) -> None:
 
 
 @pytest.mark.parametrize("tenant", VALID_TENANT_IDS, ids=ascii)
-def test_tenant_session_is_valid_only_for_that_tenant(tenant: str) -> None:
-    form = {"tenant": tenant, "token": TENANT_ACCESS.derive_token(tenant)}
-    cookie = TENANT_SESSIONS.start_session(form, NOW)
+def test_tenant_session_is_valid_only_for_that_tenant(tenant_sessions: TokenSessions, tenant: str) -> None:
+    form = {"tenant": tenant, "token": tenant_sessions.get_token(tenant)}
+    cookie = tenant_sessions.start_session(form, NOW)
     assert cookie.isascii()
-    assert TENANT_SESSIONS.read_tenant_id(form) == tenant
-    caller = TENANT_SESSIONS.authenticate(cookie, ResourcePath(tenant, 1), NOW, client_address="")
-    assert (caller.admin, caller.tenant) == (False, tenant)
+    assert tenant_sessions.read_tenant_id(form) == tenant
+    caller = tenant_sessions.authenticate(cookie, ResourcePath(tenant, 1), NOW, client_address="")
+    assert (caller.is_operator_project, caller.tenant) == (False, tenant)
     for resource in (None, ResourcePath(tenant + "x")):
         with pytest.raises(HTTPError) as caught:
-            TENANT_SESSIONS.authenticate(cookie, resource, NOW, client_address="")
+            tenant_sessions.authenticate(cookie, resource, NOW, client_address="")
         assert caught.value.status == 401
     with pytest.raises(HTTPError):
         OPERATOR_SESSIONS.authenticate(cookie, None, NOW, client_address="")
 
 
 @pytest.mark.parametrize("tenant", ["", "a/b", "x" * 256])
-def test_invalid_tenant_id_is_rejected(tenant: str) -> None:
+def test_invalid_tenant_id_is_rejected(tenant_sessions: TokenSessions, tenant: str) -> None:
     with pytest.raises(HTTPError) as caught:
-        TENANT_SESSIONS.start_session({"tenant": tenant, "token": "x"}, NOW)
+        tenant_sessions.start_session({"tenant": tenant, "token": "x"}, NOW)
     assert caught.value.status == 401
 
 
-@given(st.text(max_size=80))
-def test_arbitrary_cookie_is_rejected(cookie: str) -> None:
-    for sessions in (OPERATOR_SESSIONS, TENANT_SESSIONS):
+@given(cookie=st.text(max_size=80))
+def test_arbitrary_cookie_is_rejected(tenant_sessions: TokenSessions, cookie: str) -> None:
+    for sessions in (OPERATOR_SESSIONS, tenant_sessions):
         with pytest.raises(HTTPError) as caught:
             sessions.authenticate(cookie, ResourcePath("a"), NOW, client_address="")
         assert caught.value.status == 401

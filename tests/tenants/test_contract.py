@@ -17,7 +17,7 @@ from werkzeug.test import run_wsgi_app
 from configdb_sync.common.clock import SystemClock
 from configdb_sync.common.names import percent_encode
 from configdb_sync.policy.enforcer import Policy
-from configdb_sync.policy.tenant_rules import build_default_rules
+from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenants.paths import ResourcePath

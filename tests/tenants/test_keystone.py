@@ -104,14 +104,14 @@ def create_user(keystone: peer.Keystone, name: str, project_id: str, role: str) 
 
 @pytest.mark.long
 def test_access_follows_the_project_the_policy_file_and_token_expiry(keystone: peer.Keystone, tmp_path: Path) -> None:
-    """T12: the admin role counts on any project, a tenant is only readable by its project, and tokens expire."""
+    """T12: the admin role counts on the listed projects, a tenant is only readable by its project, and tokens expire."""
     blue_project, red_project = (
         create_keystone_entity(keystone, "project", "tenants-blue"),
         create_keystone_entity(keystone, "project", "tenants-red"),
     )
     reader_id = create_user(keystone, "tenants-reader", blue_project, "reader")
     operator_id = create_user(keystone, "tenants-operator", red_project, "admin")
-    arguments = (*peer.AUTH_OPTIONS, "--public", "127.0.0.1:0", "--drivers", "none")
+    arguments = (*peer.AUTH_OPTIONS, "--public", "127.0.0.1:0", "--drivers", "none", "--operator-projects", red_project)
     policy_file = tmp_path / "policy.yaml"
     policy_file.write_text('"admin:audit": "rule:operator or role:reader"\n"public:get_values": "!"\n')
     policy_file.chmod(0o600)

@@ -6,25 +6,24 @@ import os
 import re
 import subprocess
 import sys
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from configdb_sync.configdb_server import routes as configdb_routes
 from configdb_sync.errors import SettingsError
 from configdb_sync.policy.enforcer import RELOAD_SECONDS, Policy
-from configdb_sync.policy.tenant_rules import METRICS_ROLE, NAMESPACE, OPERATOR_RULE, build_default_rules
+from configdb_sync.policy.rules import NAMESPACE, ConfigDBRule, build_default_rules
 from configdb_sync.tenant_service.policy import list_rules
 from configdb_sync.tenant_service.routes import ROUTES
-from configdb_sync.web.access import Caller
+from configdb_sync.web.access import METRICS_CALLER, Caller
 from tests.support.clocks import ManualClock
 from tests.tenants.support import run_cli_command
 
-OPERATOR = Caller("ann", admin=False, roles=frozenset({"Admin"}))
-USER = Caller("bob", admin=False, project="p", roles=frozenset({"member"}))
-NOBODY = Caller("eve", admin=False)
+OPERATOR = Caller("ann", roles=frozenset({"Admin"}), is_operator_project=True)
+USER = Caller("bob", project="p", roles=frozenset({"member"}))
+NOBODY = Caller("eve")
 TENANTS_PAGE = Path(__file__).parents[2] / "docs/how-to/tenants.md"
-ONE_PROJECT_EXAMPLE = Path(__file__).parents[2] / "examples/policy-one-project.yaml"
 
 
 def write_policy(tmp_path: Path, text: str, mode: int = 0o600) -> Path:
@@ -62,20 +61,36 @@ def test_public_endpoint_requires_ownership_even_for_operators() -> None:
 
 def test_admin_role_can_be_changed() -> None:
     policy = create_policy(role="cloud-admin")
-    assert policy.is_allowed("admin:move", Caller("x", admin=False, roles=frozenset({"cloud-admin"})), is_owner=False)
+    assert policy.is_allowed(
+        "admin:move", Caller("x", roles=frozenset({"cloud-admin"}), is_operator_project=True), is_owner=False
+    )
     assert not policy.is_allowed("admin:move", OPERATOR, is_owner=False)
 
 
 def test_metrics_role_may_only_read_metrics() -> None:
-    reader = Caller("metrics", admin=False, roles=frozenset({METRICS_ROLE}))
     policy = create_policy()
-    assert [rule for rule in list_rule_names() if policy.is_allowed(rule, reader, is_owner=False)] == ["admin:metrics"]
+    allowed_rules = [rule for rule in list_rule_names() if ":" in rule and policy.is_allowed(rule, METRICS_CALLER)]
+    assert allowed_rules == ["admin:metrics", "configdb:metrics"]
+
+
+@pytest.mark.parametrize("role", ["", "x or @", "(x", "100%"])
+def test_role_that_would_change_the_meaning_of_a_rule_is_rejected(role: str) -> None:
+    with pytest.raises(SettingsError, match="cannot be used"):
+        build_default_rules(read_role=role)
+
+
+@pytest.mark.parametrize("rule", ConfigDBRule)
+def test_configdb_rule_cannot_be_opened_to_a_tenant(tmp_path: Path, rule: str) -> None:
+    """T16: the ConfigDB API cannot scope a request to a tenant, so the service must not start."""
+    for check in ("rule:own_tenant", "rule:public:get", "True:%(own)s"):
+        with pytest.raises(SettingsError, match=f"line 2: rule '{rule}' depends on 'own_tenant'"):
+            create_policy(write_policy(tmp_path, f'"x": "@"\n"{rule}": "rule:operator or {check}"\n'))
 
 
 def test_file_overrides_the_defaults(tmp_path: Path) -> None:
     text = '"auditor": "role:auditor"\n"admin:audit": "rule:operator or rule:auditor"\n"admin:delete_tenant": "!"\n'
     policy = create_policy(write_policy(tmp_path, text))
-    auditor = Caller("al", admin=False, roles=frozenset({"auditor"}))
+    auditor = Caller("al", roles=frozenset({"auditor"}))
     assert policy.is_allowed("admin:audit", auditor, is_owner=False)
     assert not policy.is_allowed("admin:list_tenants", auditor, is_owner=False)
     assert not policy.is_allowed("admin:delete_tenant", OPERATOR, is_owner=False)
@@ -111,6 +126,7 @@ def test_indirect_reference_to_own_tenant_needs_ownership(tmp_path: Path) -> Non
         ('"x": "@"\n"x": "!"\n', 2, "already defined on line 1"),
         ('"x": "@"\n"admin:get": "https://elsewhere/"\n', 2, "HTTP check"),
         ('"admin:get": "project_id:%(tenant_id)s"\n', 1, "'tenant_id'"),
+        ('"x": "@"\n"reader": "rule:own_tenant"\n', 2, "depends on 'own_tenant'"),
         ('"admin:get": "role:100%"\n', 1, "has a '%'"),
         ('"admin:get": "role:%d"\n', 1, "has a '%'"),
         ('"admin:get": "role:%(own)d"\n', 1, "has a '%'"),
@@ -178,7 +194,7 @@ def test_decision_cache_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("configdb_sync.policy.enforcer._MAX_CACHED_DECISIONS", 10)
     policy = create_policy()
     for number in range(100):
-        assert not policy.is_allowed("admin:get", Caller(f"user {number}", admin=False), is_owner=False)
+        assert not policy.is_allowed("admin:get", Caller(f"user {number}"), is_owner=False)
     assert len(policy._rules.decisions) <= 10
 
 
@@ -194,6 +210,12 @@ def test_default_rules_list_exactly_the_routes_that_they_guard() -> None:
         for parameter_names in ((), ("level",))
         for public in (False, True)
         if route.rules is not None and (route.is_public or not public)
+    } | {
+        (route.select_rule(parameter_names), method, route.pattern)
+        for route in configdb_routes.ROUTES
+        for parameter_names in ((), ("version",), ("effective",))
+        for method in route.methods
+        if route.rule is not None
     }
 
 
@@ -209,23 +231,3 @@ def test_sample_matches_oslo_policys_generator_and_is_valid(tmp_path: Path) -> N
 def test_documented_example_is_valid(tmp_path: Path) -> None:
     example = re.findall(r"```yaml\n(.*?)```", TENANTS_PAGE.read_text(encoding="utf-8"), re.DOTALL)[0]
     assert run_cli_command("tenant", "policy", write_policy(tmp_path, example)).code == 0
-
-
-def test_one_project_example_limits_operators_to_that_project(tmp_path: Path) -> None:
-    text = ONE_PROJECT_EXAMPLE.read_text()
-    (project,) = re.findall(r"project_id:(\w+)", text)
-    policy = create_policy(write_policy(tmp_path, text))
-    operator = Caller("ann", admin=False, project=project, roles=frozenset({"admin"}))
-    foreign_admin = replace(operator, project="other")
-    other_callers = (foreign_admin, replace(operator, project=None), replace(operator, roles=frozenset({"member"})))
-    for rule in (OPERATOR_RULE, *list_rule_names("admin:")):
-        assert policy.is_allowed(rule, operator, is_owner=False)
-        for caller in other_callers:
-            assert not policy.is_allowed(rule, caller, is_owner=False), (rule, caller)
-    assert create_policy().is_allowed(OPERATOR_RULE, foreign_admin, is_owner=False), "by default any project counts"
-    assert policy.is_allowed("public:get", foreign_admin, is_owner=True), "the public endpoint is unaffected"
-
-
-def test_documentation_shows_the_one_project_example() -> None:
-    (rule,) = [line for line in ONE_PROJECT_EXAMPLE.read_text().splitlines() if line.startswith('"')]
-    assert rule in TENANTS_PAGE.read_text(encoding="utf-8")

@@ -33,6 +33,15 @@ _SHARED_OPTIONS: tuple[Callable[[Any], Any], ...] = (
     file_option("--metrics-token-file", text="File with a token that can only read /metrics, mode 0600."),
     field_option(
         ServiceOptions,
+        "--operator-projects",
+        "LIST",
+        "With --auth keystone, the projects on which roles count besides the login's own: IDs, or names in its domain.",
+    ),
+    file_option(
+        "--policy-file", text="oslo.policy overrides in YAML. `configdb-sync tenant policy` prints the defaults."
+    ),
+    field_option(
+        ServiceOptions,
         "--refused-rate",
         "N",
         "Invalid tokens allowed per second from one address; 0 for no limit.",

@@ -255,7 +255,7 @@ def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
         view = reader.get_layers(request.resource, resource, query)
         current_tab, next_api_url = "layers", view.leaves_next
     # Operators arrive from the list of all environments, not from a tenant's.
-    links = Links(None if request.caller.admin else request.resource.tenant)
+    links = Links(None if request.is_operator else request.resource.tenant)
     breadcrumbs = [
         ("Environments", links.environments()),
         (f"Environment {request.environment}", links.environment(request.environment)),
