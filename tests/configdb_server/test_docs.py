@@ -12,13 +12,14 @@ DOCS = Path(__file__).resolve().parents[2] / "docs/reference"
 
 def test_every_endpoint_is_documented() -> None:
     text = (DOCS / "configdb-api.md").read_text("utf-8")
-    for methods, pattern, _ in routes.ROUTES:
-        if "<document:" in pattern or pattern.endswith(("/etags", routes.HEALTH_PATH, routes.METRICS_PATH)):
+    for route in routes.ROUTES:
+        pattern = route.pattern
+        if "<document" in pattern or pattern.endswith(("/etags", "/healthz", routes.METRICS_PATH)):
             continue
         url = re.sub(r"<any\([a-z,]+\):operation>", "{operation}", pattern)
         url = url.replace("<id_or_name:level>", "{id or name}")
         url = re.sub(r"<id:\w+>", "{id}", url)
-        for method in methods:
+        for method in route.methods:
             assert re.search(rf"^\| `[^|]*\b{method}\b[^|]*{re.escape(url)}`", text, re.MULTILINE), (method, url)
     for suffix in ("etags", "/values/history", "/revert`", "/overrides/keys/{operation}"):
         assert suffix in text

@@ -238,11 +238,11 @@ def test_cached_data_is_used_during_a_keystone_outage(node: LookupNode, keystone
 
 @pytest.mark.long
 def test_lookup_works_with_a_real_keystone(ruby: Driver, real_keystone: peer.Keystone, tmp_path: Path) -> None:
-    """A read-only user finds ConfigDB in the catalog, and renews tokens that expire after two seconds."""
+    """A user who is confined to one environment (T16) finds ConfigDB in the catalog, and renews its tokens."""
     # Keystone is shared with the run on the other Ruby, so the user and the region need names of their own.
     username, region = f"hiera-reader-{uuid.uuid4().hex}", f"hiera-{uuid.uuid4().hex}"
-    real_keystone.add_user(username, "CANARY-reader", "hiera-auditor")
-    arguments = ["--auth", "keystone", "--read-role", "hiera-auditor", "--state", str(tmp_path / "state")]
+    real_keystone.add_user(username, "CANARY-reader", "configdb-node-5")
+    arguments = ["--auth", "keystone", "--state", str(tmp_path / "state")]
     arguments += ["--settings", str(real_keystone.write_settings(tmp_path / "settings.yaml"))]
     environ = {name: value for name, value in os.environ.items() if not name.startswith("OS_")}
     with (

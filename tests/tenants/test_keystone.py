@@ -104,7 +104,7 @@ def create_user(keystone: peer.Keystone, name: str, project_id: str, role: str) 
 
 @pytest.mark.long
 def test_access_follows_the_project_the_policy_file_and_token_expiry(keystone: peer.Keystone, tmp_path: Path) -> None:
-    """T12: the admin role counts on the listed projects, a tenant is only readable by its project, and tokens expire."""
+    """T12: roles count on the listed projects, a tenant is only readable by its project, and tokens expire."""
     blue_project, red_project = (
         create_keystone_entity(keystone, "project", "tenants-blue"),
         create_keystone_entity(keystone, "project", "tenants-red"),
