@@ -52,7 +52,7 @@ def build_identity_headers(roles: str, name: str = "zo\xc3\xab") -> dict[str, st
 
 def test_caller_has_the_users_name_and_roles(monkeypatch: pytest.MonkeyPatch) -> None:
     caller = authenticate(monkeypatch, build_identity_headers("member, Admin"))
-    assert (caller.name, caller.roles) == ("zo\u00eb", {"member", "admin"})
+    assert (caller.name, caller.roles) == ("zo\u00eb", frozenset({"member", "admin"}))
     assert authenticate(monkeypatch, {**build_identity_headers("admin", ""), "HTTP_X_USER_ID": "abc"}).name == "abc"
 
 
