@@ -66,10 +66,10 @@ def get_key_usage(session: Session) -> KeyUsage:
     return KeyUsage(tuple(key.id for key in keys), value_counts)
 
 
-def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tuple[str, int]]:
+def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tuple[str, conversion.Conversion]]:
     """Encrypt the databases with the first key, or decrypt them.
 
-    Yields each database's description and its number of converted rows. Raises ``SettingsError`` or ``StateError``.
+    Yields each database's description and the result for it. Raises ``SettingsError`` or ``StateError``.
     """
     _require_key_file(session)
     for path in remove_abandoned_directories(session.state.path):
@@ -82,8 +82,8 @@ def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tu
             database_info.url, database_info.tables, description=database_info.description, is_converting=True
         )
         with closing(database):
-            row_count = conversion.convert_database(database, database_info.tables, decrypt=decrypt)
-        yield database_info.description, row_count
+            result = conversion.convert_database(database, database_info.tables, decrypt=decrypt)
+        yield database_info.description, result
 
 
 def drop_key(session: Session, key_id: str) -> None:

@@ -40,7 +40,7 @@ resource_definitions = sa.Table(
     sa.Column("id", build_id_type(), primary_key=True),
     sa.Column("component_id", build_id_type(), sa.ForeignKey("components.id", ondelete="CASCADE"), nullable=True),
     sa.Column("name", sa.Text, nullable=False),
-    sa.Column("content", sa.Text, nullable=False, server_default="null"),
+    sa.Column("content", EncryptedText, nullable=False, server_default="null"),
     sa.UniqueConstraint("component_id", "name"),
     sqlite_autoincrement=True,
 )
@@ -131,9 +131,17 @@ def _update_content_references(connection: Connection, old_address: str, new_add
 
 SCHEMA = TableSet(
     migrations_directory=Path(__file__).parent / "migrations",
-    head="v0001",
+    head="v0002",
     version_table="configdb_schema",
-    encrypted_tables=(EncryptedTable(contents, _update_content_references), EncryptedTable(documents)),
+    encrypted_tables=(
+        EncryptedTable(
+            contents,
+            _update_content_references,
+            (versions.c.content, documents.c.values_content, documents.c.overrides_content),
+        ),
+        EncryptedTable(documents),
+        EncryptedTable(resource_definitions),
+    ),
 )
 
 

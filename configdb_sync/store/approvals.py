@@ -26,6 +26,7 @@ from configdb_sync.store.schema import WITHHELD
 
 APPROVAL_LIFETIME_RUNS = 50
 _DIGEST_LENGTH = 12
+_LOCK_KEY = 0x61707072  # arbitrary, but the same in all processes
 
 _ChangeRow = tuple[str, str, str, tuple[str, ...], int, str, str]
 """The stored form of an ``UnsafeChange``: its fields in order."""
@@ -79,6 +80,15 @@ class ApprovedChanges(NamedTuple):
     unmatched_digests: frozenset[str] = frozenset()
 
 
+def _build_digest_filter(connection: Connection, digest: str | None) -> sa.ColumnElement[bool]:
+    """Return the condition for the rows that have a digest now. The column is encrypted, so SQL cannot compare it."""
+    if connection.dialect.name == "postgresql":
+        # No constraint keeps the digests unique, so writers take turns, as they do in SQLite.
+        connection.execute(sa.select(sa.func.pg_advisory_xact_lock(_LOCK_KEY)))
+    rows = connection.execute(sa.select(WITHHELD.c.id, WITHHELD.c.digest))
+    return WITHHELD.c.id.in_([row.id for row in rows if row.digest == digest])
+
+
 class Approvals:
     """Stores the withheld changes of all environments and their approvals."""
 
@@ -95,15 +105,13 @@ class Approvals:
             return
 
         def record_and_expire(connection: Connection) -> None:
+            has_digest = _build_digest_filter(connection, digest)
             connection.execute(sa.update(WITHHELD).where(in_environment).values(runs=WITHHELD.c.runs + 1))
             connection.execute(sa.delete(WITHHELD).where(in_environment, WITHHELD.c.runs >= APPROVAL_LIFETIME_RUNS))
             if digest is not None:
-                is_replaceable = sa.and_(
-                    WITHHELD.c.digest == digest,
-                    sa.or_(WITHHELD.c.approved_at.is_(None), WITHHELD.c.consumed_by.is_not(None)),
-                )
-                connection.execute(sa.delete(WITHHELD).where(is_replaceable))
-                if not connection.execute(sa.select(WITHHELD.c.digest).where(WITHHELD.c.digest == digest)).first():
+                is_replaceable = sa.or_(WITHHELD.c.approved_at.is_(None), WITHHELD.c.consumed_by.is_not(None))
+                connection.execute(sa.delete(WITHHELD).where(has_digest, is_replaceable))
+                if not connection.execute(sa.select(WITHHELD.c.id).where(has_digest)).first():
                     row = {
                         "digest": digest,
                         "environment": environment_id,
@@ -117,7 +125,7 @@ class Approvals:
 
     def _has_rows(self, condition: sa.ColumnElement[bool]) -> bool:
         """Return whether any row matches. This check lets most runs skip the write."""
-        query = sa.select(WITHHELD.c.digest).where(condition).limit(1)
+        query = sa.select(WITHHELD.c.id).where(condition).limit(1)
         return self._database.read(lambda connection: connection.execute(query).first()) is not None
 
     def approve(self, digest: str, author: str) -> int | None:
@@ -132,9 +140,9 @@ class Approvals:
             )
         now = self._clock.now().timestamp()
         approval = {"author": author, "approved_at": now, "recorded_at": now, "consumed_by": None, "runs": 0}
-        has_digest = WITHHELD.c.digest == digest
 
         def store_approval(connection: Connection) -> bytes | None:
+            has_digest = _build_digest_filter(connection, digest)
             connection.execute(sa.delete(WITHHELD).where(has_digest, WITHHELD.c.consumed_by.is_not(None)))
             if not connection.execute(sa.update(WITHHELD).where(has_digest).values(approval)).rowcount:
                 connection.execute(sa.insert(WITHHELD).values(digest=digest, **approval))
@@ -156,10 +164,12 @@ class Approvals:
 
     def attach_changes(self, environment_id: int, changes: Sequence[UnsafeChange]) -> None:
         """Record the changes for a digest that was approved before any run reported it."""
-        has_digest = WITHHELD.c.digest == hash_unsafe_changes(changes)
+        digest = hash_unsafe_changes(changes)
         values = {"environment": environment_id, "changes": encode_changes(changes)}
         self._database.write(
-            lambda connection: connection.execute(sa.update(WITHHELD).where(has_digest).values(values))
+            lambda connection: connection.execute(
+                sa.update(WITHHELD).where(_build_digest_filter(connection, digest)).values(values)
+            )
         )
 
     def consume(self, environment_id: int, run_id: str, applied_documents: frozenset[tuple[str, str]]) -> None:
@@ -169,7 +179,7 @@ class Approvals:
             WITHHELD.c.approved_at.is_not(None),
             WITHHELD.c.consumed_by.is_(None),
         )
-        query = sa.select(WITHHELD.c.digest, WITHHELD.c.changes).where(is_active)
+        query = sa.select(WITHHELD.c.id, WITHHELD.c.changes).where(is_active)
 
         if not applied_documents or not self._has_rows(is_active):
             return
@@ -185,6 +195,6 @@ class Approvals:
                         "changes": encode_changes(remaining_changes),
                         "consumed_by": None if remaining_changes else run_id,
                     }
-                    connection.execute(sa.update(WITHHELD).where(WITHHELD.c.digest == row.digest).values(values))
+                    connection.execute(sa.update(WITHHELD).where(WITHHELD.c.id == row.id).values(values))
 
         self._database.write(remove_applied_changes)

@@ -9,12 +9,13 @@ from __future__ import annotations
 import hashlib
 from collections import Counter
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, NamedTuple
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.common import failpoints
+from configdb_sync.common.clock import Clock, SystemClock
 from configdb_sync.common.jsonvalues import decompress
 from configdb_sync.store import encryption
 from configdb_sync.store.bootstrap import TableSet, lock_schema
@@ -27,15 +28,25 @@ from configdb_sync.store.encryption import (
     parse_key_id,
     select_prefix,
 )
+from configdb_sync.store.erasure import erase_old_contents
 from configdb_sync.store.keyring import EncryptionKey, EncryptionKeyError
 
 _BATCH_ROWS = 100
 
 
-def convert_database(database: Database, tables: TableSet, *, decrypt: bool = False) -> int:
-    """Encrypt all rows with the primary key of the keyring, or decrypt them. Return the number of changed rows.
+class Conversion(NamedTuple):
+    """The number of converted rows, and the places of the database server that may still have the old contents."""
 
-    Raises ``EncryptionKeyError`` if no key file is set, or a row's key is missing from it.
+    row_count: int
+    remnants: tuple[str, ...]
+
+
+def convert_database(
+    database: Database, tables: TableSet, *, decrypt: bool = False, clock: Clock | None = None
+) -> Conversion:
+    """Encrypt all rows with the primary key of the keyring and erase their old contents, or decrypt them.
+
+    Raises ``EncryptionKeyError`` if no key file is set, a row's key is missing from it, or the erasure is prevented.
     """
     keyring = database.cipher.keyring
     if keyring is None:
@@ -61,9 +72,9 @@ def convert_database(database: Database, tables: TableSet, *, decrypt: bool = Fa
         _convert_table(database, table, None if decrypt else key) for table in tables.encrypted_tables
     ):
         total_rows += row_count
-    _vacuum(database)
+    remnants = () if decrypt else erase_old_contents(database, tables, clock or SystemClock())
     failpoints.hit("database-converted")
-    return total_rows
+    return Conversion(total_rows, remnants)
 
 
 def count_values_by_key(database: Database, tables: TableSet) -> Mapping[str | None, int]:
@@ -178,17 +189,3 @@ def _move_blob_to_new_address(
     assert table.update_references is not None
     table.update_references(connection, old_address, new_address)
     connection.execute(sa.delete(table.table).where(column == old_address))
-
-
-def _vacuum(database: Database) -> None:
-    """Erase old contents from SQLite's file and write-ahead log. PostgreSQL has its own tools for this."""
-    if database.is_postgresql:
-        return
-    with database.connect() as connection:
-        connection.exec_driver_sql("VACUUM")
-        is_busy, *_ = connection.exec_driver_sql("PRAGMA wal_checkpoint(TRUNCATE)").one()
-    if is_busy:
-        raise EncryptionKeyError(
-            f"{database.description} was converted, but active readers kept the old contents in the write-ahead log",
-            hint="run `configdb-sync admin encryption convert` again",
-        )

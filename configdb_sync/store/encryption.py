@@ -131,7 +131,10 @@ class EncryptedBytes(TypeDecorator[bytes]):
 
 
 class EncryptedText(TypeDecorator[str]):
-    """An ASCII column, such as a digest, that is encrypted if the database's encryption state requires it."""
+    """A text column that is encrypted if the database's encryption state requires it.
+
+    Plaintext that could be mistaken for ciphertext gets a leading space. That suits digests, JSON and messages.
+    """
 
     impl = sa.Text
     cache_ok = True
@@ -140,9 +143,11 @@ class EncryptedText(TypeDecorator[str]):
     def process_bind_param(self, value: str | None, dialect: Dialect) -> str | None:
         """Encrypt a value for storage."""
         cipher = get_cipher(dialect)
-        if value is None or not cipher.enabled:
-            return value
-        return _TEXT_PREFIX + cipher.encrypt(value.encode("ascii"))[len(MAGIC) :].hex()
+        if value is None:
+            return None
+        if not cipher.enabled:
+            return f" {value}" if value.startswith(_TEXT_PREFIX) else value
+        return _TEXT_PREFIX + cipher.encrypt(value.encode())[len(MAGIC) :].hex()
 
     def process_result_value(self, value: Any | None, dialect: Dialect) -> str | None:
         """Decrypt a stored value."""
@@ -152,7 +157,7 @@ class EncryptedText(TypeDecorator[str]):
             ciphertext = MAGIC + bytes.fromhex(value[len(_TEXT_PREFIX) :])
         except ValueError:
             raise DamagedValueError from None
-        return get_cipher(dialect).decrypt(ciphertext).decode("ascii")
+        return get_cipher(dialect).decrypt(ciphertext).decode()
 
 
 def get_ciphertext_prefix(column: sa.ColumnElement[Any], key: EncryptionKey | None) -> str | bytes:
@@ -174,11 +179,12 @@ class EncryptedTable:
     """A table with encrypted columns.
 
     ``update_references`` is set for tables whose primary key is a content address. It changes references from an old
-    address to a new one.
+    address to a new one, and ``references`` are the columns that it changes.
     """
 
     table: sa.Table
     update_references: Callable[[Connection, str, str], None] | None = None
+    references: tuple[sa.Column[str], ...] = ()
 
     @property
     def primary_key(self) -> tuple[str, ...]:
@@ -191,9 +197,15 @@ class EncryptedTable:
         return self.table.name
 
     @property
-    def encrypted_columns(self) -> Sequence[sa.ColumnElement[Any]]:
+    def encrypted_columns(self) -> Sequence[sa.Column[Any]]:
         """The columns that can be encrypted."""
         return [column for column in self.table.c if isinstance(column.type, (EncryptedBytes, EncryptedText))]
+
+    @property
+    def secret_columns(self) -> Sequence[sa.Column[Any]]:
+        """The columns that reveal contents until they are converted: the encrypted ones and the content addresses."""
+        addresses = () if self.update_references is None else (*self.table.primary_key, *self.references)
+        return [*self.encrypted_columns, *addresses]
 
     def build_address_filters(self, *, keyed: bool) -> Sequence[sa.ColumnElement[bool]]:
         """Return the condition that selects keyed or plain addresses. Empty if the table has no addresses."""
@@ -258,6 +270,7 @@ def create_triggers(connection: Connection, table: EncryptedTable, *, encrypted:
             "CREATE OR REPLACE FUNCTION configdb_sync_refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
             f" RAISE EXCEPTION '{TRIGGER_MESSAGE}' USING ERRCODE = 'check_violation'; END $$"
         )
+    drop_triggers(connection, table)
     trigger_specs = []
     comparison = "<>" if encrypted else "="
     for column in table.encrypted_columns:
@@ -265,28 +278,33 @@ def create_triggers(connection: Connection, table: EncryptedTable, *, encrypted:
         literal = _format_sql_literal(prefix, is_postgresql=is_postgresql)
         has_wrong_format = f"substr(NEW.{column.name}, 1, {len(prefix)}) {comparison} {literal}"
         trigger_specs += [(column.name, event, has_wrong_format) for event in ("INSERT", f"UPDATE OF {column.name}")]
+    # During decryption, a blob that is reused still has its keyed address, so the reverse is not checked.
     if table.update_references is not None and encrypted:
         trigger_specs.append(
             (table.primary_key[0], "INSERT", f"substr(NEW.{table.primary_key[0]}, 1, 1) <> '{_KEYED_PREFIX}'")
         )
     for column_name, event, condition in trigger_specs:
         verb, _, _ = event.partition(" ")
-        trigger_name = f"{_TRIGGER_NAME_PREFIX}{table.name}_{column_name}_{verb.lower()}"
+        trigger_name = _build_trigger_name(table, column_name, verb)
         action = f"BEGIN SELECT RAISE(ABORT, '{TRIGGER_MESSAGE}'); END"
         if is_postgresql:
             action = "EXECUTE FUNCTION configdb_sync_refuse()"
-        _drop_trigger(connection, table, trigger_name)
         connection.exec_driver_sql(
             f"CREATE TRIGGER {trigger_name} BEFORE {event} ON {table.name} FOR EACH ROW WHEN ({condition}) {action}"
         )
-    if table.update_references is not None and not encrypted:
-        # During decryption, a blob that is reused still has its keyed address.
-        _drop_trigger(connection, table, f"{_TRIGGER_NAME_PREFIX}{table.name}_{table.primary_key[0]}_insert")
 
 
-def _drop_trigger(connection: Connection, table: EncryptedTable, trigger_name: str) -> None:
+def drop_triggers(connection: Connection, table: EncryptedTable) -> None:
+    """Drop the triggers of ``create_triggers``, if they exist."""
     table_clause = f" ON {table.name}" if connection.dialect.name == "postgresql" else ""
-    connection.exec_driver_sql(f"DROP TRIGGER IF EXISTS {trigger_name}{table_clause}")
+    for column_name in (*table.primary_key[:1], *(column.name for column in table.encrypted_columns)):
+        for verb in ("INSERT", "UPDATE"):
+            trigger_name = _build_trigger_name(table, column_name, verb)
+            connection.exec_driver_sql(f"DROP TRIGGER IF EXISTS {trigger_name}{table_clause}")
+
+
+def _build_trigger_name(table: EncryptedTable, column_name: str, verb: str) -> str:
+    return f"{_TRIGGER_NAME_PREFIX}{table.name}_{column_name}_{verb.lower()}"
 
 
 def _format_sql_literal(prefix: str | bytes, *, is_postgresql: bool) -> str:

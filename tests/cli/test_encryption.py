@@ -10,7 +10,9 @@ import pytest
 import requests
 
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.configdb_server.schema import SCHEMA
 from configdb_sync.store import keyring
+from configdb_sync.store.bootstrap import STORE_TABLES
 from tests.support import processes
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, create_command_line, snapshot_contents
 from tests.support.service import run_configdb_server
@@ -21,22 +23,7 @@ SECRET_KEY = (*DOCUMENT, "--key", "nova.user_password")
 CANARY = "canary-Passw0rd-in-no-file"
 TEXT_PREFIX = "sealed:"  # retired-name: ok
 SET_SECRET = ("config", "override", *SKIP_TYPO_CHECKS, *SECRET_KEY, "--type", "str", "--value-file", "-")
-ENCRYPTED_COLUMNS: dict[str, dict[str, tuple[str, ...]]] = {
-    "configdb-sync.sqlite": {
-        "records": ("body",),
-        "fingerprints": ("body",),
-        "run_reports": ("body",),
-        "withheld": ("changes",),
-        "finding_changes": ("body",),
-        "document_blobs": ("body",),
-        "document_versions": ("digest",),
-        "override_notes": ("body",),
-    },
-    "configdb.sqlite": {
-        "contents": ("body", "key_digests", "digest"),
-        "documents": ("values_digest", "overrides_digest"),
-    },
-}
+TABLE_SETS = {"configdb-sync.sqlite": STORE_TABLES, "configdb.sqlite": SCHEMA}
 
 
 @pytest.fixture
@@ -67,10 +54,10 @@ def run_ok(cli: CommandLine, *arguments: object, stdin: str = "") -> str:
 def find_unencrypted_columns(state: Path) -> list[str]:
     """Return the table and column of each stored value that is not encrypted."""
     unencrypted_columns = []
-    for file_name, tables in ENCRYPTED_COLUMNS.items():
+    for file_name, tables in TABLE_SETS.items():
         with closing(sqlite3.connect(state / file_name)) as connection:
-            for table, columns in tables.items():
-                for column in columns:
+            for table, columns in ((table.name, table.encrypted_columns) for table in tables.encrypted_tables):
+                for column in (column.name for column in columns):
                     for (value,) in connection.execute(f"SELECT {column} FROM {table} WHERE {column} IS NOT NULL"):
                         is_encrypted = (
                             value.startswith(TEXT_PREFIX) if isinstance(value, str) else keyring.is_encrypted(value)

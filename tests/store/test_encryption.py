@@ -20,7 +20,6 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.encryption import TRIGGER_MESSAGE
 from configdb_sync.store.engine import with_key_file
 from configdb_sync.store.keyring import EncryptionKeyError
-from configdb_sync.tenants.registry import open_registry
 from tests.peers.postgresql import Cluster
 from tests.support.configdb_server import CLUSTER, NODE, ROOT, Api, TickingClock
 
@@ -77,7 +76,7 @@ def read_all_documents(api: Api) -> list[tuple[Any, str | None]]:
 
 def open_and_convert(url: str, *, decrypt: bool = False) -> int:
     with closing(open_configdb(url)) as database:
-        return conversion.convert_database(database, SCHEMA, decrypt=decrypt)
+        return conversion.convert_database(database, SCHEMA, decrypt=decrypt).row_count
 
 
 def list_keys_in_use(url: str) -> set[str | None]:
@@ -269,34 +268,3 @@ def test_convert_without_a_key_file_suggests_creating_one(tmp_path: Path) -> Non
         pytest.raises(EncryptionKeyError, match="encryption create-key"),
     ):
         conversion.convert_database(database, bootstrap.STORE_TABLES)
-
-
-PUBLIC_DIGESTS = {
-    ("runs", "digest"),  # printed by `plan`
-    ("withheld", "digest"),  # printed for `approve`
-    ("tenant_ended_sessions", "digest"),  # of a revoked cookie
-    ("tenant_status_turns", "path_digest"),  # of a resource's path
-}
-"""The columns of digests that reveal nothing about a document, and so need no encryption."""
-
-
-def test_all_content_and_digest_columns_are_encrypted(tmp_path: Path) -> None:
-    """A new table that stores content must be added to the encrypted tables."""
-    url = f"sqlite:///{tmp_path}/all.sqlite"
-    for open_database in (bootstrap.open_store, open_registry, open_configdb):
-        open_database(url).close()
-    with closing(Database(url, description="the test database")) as database, database.connect() as connection:
-        inspector = sa.inspect(connection)
-        sensitive_columns = {
-            (table, column["name"])
-            for table in inspector.get_table_names()
-            for column in inspector.get_columns(table)
-            if isinstance(column["type"], sa.LargeBinary) or column["name"].endswith("digest")
-        }
-    encrypted_columns = {
-        (table.name, column.name)
-        for schema in (SCHEMA, bootstrap.STORE_TABLES)
-        for table in schema.encrypted_tables
-        for column in table.encrypted_columns
-    }
-    assert sensitive_columns - PUBLIC_DIGESTS == encrypted_columns

@@ -132,7 +132,8 @@ def test_renaming_columns_preserves_data(
         upgrade_to(connection, "v0003")
         if is_encrypted:
             old_table = EncryptedTable(sa.Table("quiet", sa.MetaData(), sa.Column("body", EncryptedBytes)))
-            tables = [old_table, EncryptedTable(schema.RECORDS), EncryptedTable(schema.WITHHELD)]
+            old_withheld = EncryptedTable(sa.Table("withheld", sa.MetaData(), sa.Column("changes", EncryptedBytes)))
+            tables = [old_table, EncryptedTable(schema.RECORDS), old_withheld]
             state = EncryptionState(encrypted=True, key_id=key.id)
             write_encryption_state(connection, STORE_TABLES.version_table, state, tables)
             database.cipher.enabled = True
@@ -177,8 +178,11 @@ def test_renaming_columns_preserves_data(
         assert findings.read_rounds()[5].last_completed == findings.read_rounds()[5].finished
 
         if is_encrypted:
+            # Columns that the old version did not encrypt stay in plaintext until the next conversion.
+            assert set(conversion.count_values_by_key(database, STORE_TABLES)) == {None, key.id}
+            conversion.convert_database(database, STORE_TABLES)
             assert set(conversion.count_values_by_key(database, STORE_TABLES)) == {key.id}
             with pytest.raises(sa.exc.IntegrityError), database.transaction() as connection:
                 connection.execute(sa.text("UPDATE fingerprints SET body = :body"), {"body": b"plaintext"})
             # A trigger left over from the old table name would reject this.
-            assert conversion.convert_database(database, STORE_TABLES, decrypt=True) > 0
+            assert conversion.convert_database(database, STORE_TABLES, decrypt=True).row_count > 0

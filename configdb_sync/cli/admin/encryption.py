@@ -77,15 +77,23 @@ def list_keys(session: Session) -> None:
 def convert(session: Session, *, to_clear: bool) -> None:
     """Encrypt the databases with the first key.
 
-    This is safe while services and runs are active. If it is interrupted, run it again to continue.
+    This is safe while services and runs are active; they wait while the old contents of a table are erased. If it is
+    interrupted, run it again to continue.
     """
-    for database, row_count in api.convert_databases(session, decrypt=to_clear):
+    remnants = ["earlier backups, dumps and reports", "unused disk blocks"]
+    for database, (row_count, server_remnants) in api.convert_databases(session, decrypt=to_clear):
+        remnants += (remnant for remnant in server_remnants if remnant not in remnants)
         if row_count:
             show_message(f"{'Decrypted' if to_clear else 'Encrypted'} {format_count(row_count, 'row')} of {database}.")
         else:
             show_message(f"Nothing to {'decrypt' if to_clear else 'encrypt'} in {database}.")
     for path in () if to_clear else session.state.list_kept_directories():
         show_message(f"{path} has databases that a restore replaced. They were not encrypted, so delete them.")
+    if not to_clear:
+        show_message("Names, times, authors, reasons, tenant metadata and status details are never encrypted.")
+        show_message("Change the passwords if anyone may read these places, where the old contents were not erased:")
+        for remnant in remnants:
+            show_message(f"  {remnant}")
 
 
 @encryption.command("drop-key", example="configdb-sync admin encryption drop-key 3f9c2a71")
