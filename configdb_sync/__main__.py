@@ -3,6 +3,7 @@
 import gc
 
 from configdb_sync.cli.main import main
+from configdb_sync.common.redaction import redact_tracebacks
 
 _GC_THRESHOLD = 20_000
 """Allocations between garbage collections. With the default of 700, importing a command triggers about a hundred."""
@@ -11,6 +12,7 @@ _GC_THRESHOLD = 20_000
 def run() -> None:
     """Run the command line and exit with its exit code."""
     gc.set_threshold(_GC_THRESHOLD)
+    redact_tracebacks()
     try:
         main()
     finally:

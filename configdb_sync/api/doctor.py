@@ -31,7 +31,7 @@ from configdb_sync.nodes.node_files import escape_name, is_printable_name
 from configdb_sync.nodes.selection import is_awaiting_deployment
 from configdb_sync.settings.loader import PARSERS
 from configdb_sync.settings.parsers import format_setting
-from configdb_sync.store.engine import parse_database_url
+from configdb_sync.store.engine import parse_database_url, redact_database_url
 
 DISCOVERY_TIMEOUT_SECONDS = 5.0
 _MAX_AGENT_TIMEOUT_SECONDS = 20.0
@@ -131,7 +131,7 @@ def _redact_setting(name: str, value: Any) -> str:
             url = parse_database_url(str(value), name)
         except StateError:
             return "(invalid database URL)"
-        return url.set(drivername=url.get_backend_name()).render_as_string(hide_password=True)
+        return redact_database_url(url)
     text = format_setting(value)
     return urls.redact_url(text) if "://" in text else text
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from sqlalchemy.exc import DBAPIError
@@ -37,7 +37,7 @@ class KeyUsage:
 @dataclass(frozen=True)
 class _EncryptableDatabase:
     description: str
-    url: str
+    url: str = field(repr=False)
     tables: bootstrap.TableSet
     open: Callable[[str], Database]
 

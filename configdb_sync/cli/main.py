@@ -77,7 +77,8 @@ def main(arguments: list[str] | None = None) -> None:
         invalid_arguments = [argument for argument in all_arguments if not is_valid_unicode(argument)]
         if not invalid_arguments:
             raise
-        argument = sanitize_line(os.fsencode(invalid_arguments[0]).decode("utf-8", "backslashreplace"))
+        name, separator, _value = invalid_arguments[0].partition("=")
+        argument = sanitize_line(os.fsencode(name).decode("utf-8", "backslashreplace")) + (separator and "=...")
         _exit_with_error(f"{argument} is not UTF-8 text; nothing was changed", ExitCode.USAGE)
     except (click.Abort, KeyboardInterrupt):
         _exit_with_error(

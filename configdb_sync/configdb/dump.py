@@ -19,6 +19,7 @@ import msgspec
 from configdb_sync.common import failpoints, formats, jsonvalues
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json, is_json_equal
 from configdb_sync.common.names import LevelPath, format_level_path, format_names
+from configdb_sync.common.redaction import describe_validation_error
 from configdb_sync.common.staging import create_staging_directory
 from configdb_sync.configdb.changes import read_document, require_environment
 from configdb_sync.configdb.client import ConfigDBClient
@@ -373,7 +374,9 @@ def _read_file(path: Path, cipher: ColumnCipher, content_type: type[T]) -> T:
     except OSError as error:
         raise SettingsError(f"cannot read {path}: {error.strerror}", hint=_DUMP_HINT) from error
     except msgspec.ValidationError as error:
-        raise InvalidDumpError(f"{path} is not a valid dump file: {error}", hint=_DUMP_HINT) from None
+        raise InvalidDumpError(
+            f"{path} is not a valid dump file: {describe_validation_error(error)}", hint=_DUMP_HINT
+        ) from None
     except ValueError:
         # The parser's message could quote a secret.
         raise InvalidDumpError(f"{path} is not valid JSON", hint=_DUMP_HINT) from None

@@ -209,7 +209,7 @@ class ServerSettings:
     listen: ListenAddress
     transport: GunicornOptions
     access: Callable[[], Access]
-    database_url: str
+    database_url: str = field(repr=False)
     policy: Callable[[], Policy] | None = None
     unauthenticated: bool = False
     limits: ServerLimits = field(default_factory=ServerLimits)

@@ -14,6 +14,7 @@ import msgspec
 
 from configdb_sync.common import jsonvalues
 from configdb_sync.common.jsonvalues import Json, Loads
+from configdb_sync.common.redaction import describe_validation_error
 from configdb_sync.errors import DocumentError
 from configdb_sync.http.transport import HttpResponse
 
@@ -58,14 +59,11 @@ def decode(response: HttpResponse, loads: Loads = jsonvalues.loads) -> Json:
 
 
 def convert(body: Json, target_type: type[T]) -> T:
-    """Convert parsed JSON to a msgspec type. Raises a ``ValueError`` that names the expected type and the field.
-
-    Avoid enums, literals and ``forbid_unknown_fields`` in ``target_type``: msgspec's messages for them quote the input.
-    """
+    """Convert parsed JSON to a msgspec type. Raises a ``ValueError`` that names the expected type and the field."""
     try:
         return msgspec.convert(body, target_type, str_keys=True)
     except msgspec.ValidationError as error:
-        raise ValueError(f"the body has the wrong structure: {error}") from None
+        raise ValueError(f"the body has the wrong structure: {describe_validation_error(error)}") from None
     except UnicodeError:
         raise ValueError("the body contains invalid Unicode") from None
 

@@ -13,6 +13,7 @@ from urllib.parse import quote, urlsplit
 
 from configdb_sync.common.names import MAX_TENANT_ID_LENGTH
 from configdb_sync.errors import SettingsError
+from configdb_sync.http.urls import redact_url
 
 _MAX_RESPONSE_BYTES = 65536
 _TIMEOUT_SECONDS = 10.0
@@ -52,12 +53,14 @@ def check_service_url(url: str) -> None:
     except ValueError:
         url_parts, port = urlsplit(""), None
     if url_parts.scheme not in {"http", "https"} or not url_parts.hostname or url_parts.path.strip("/"):
-        raise SettingsError(f"{url!r} is not the URL of a service", hint="use the form http(s)://HOST[:PORT]")
+        raise SettingsError(
+            f"{redact_url(url)!r} is not the URL of a service", hint="use the form http(s)://HOST[:PORT]"
+        )
     tls = url_parts.scheme == "https"
     try:
         problem = find_proxy_problem(url_parts.hostname, port or (443 if tls else 80), tls=tls)
     except OSError as error:
-        raise SettingsError(f"cannot connect to {url}: {error}", hint="check the address") from None
+        raise SettingsError(f"cannot connect to {redact_url(url)}: {error}", hint="check the address") from None
     if problem is not None:
         raise SettingsError(problem, hint="see docs/how-to/services.md for working proxy settings")
 

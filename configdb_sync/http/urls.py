@@ -35,8 +35,8 @@ class Peer:
             host, _ = parts.hostname, parts.port  # reading the port validates it
         except ValueError:
             raise SettingsError(f"the {self.name} URL cannot be parsed", hint=hint) from None
-        if parts.username is not None or parts.password is not None:
-            raise SettingsError(f"the {self.name} URL for {host} must not contain credentials", hint=self.login_hint)
+        if "@" in text:  # If the password has a slash, urlsplit takes it for a port and a path.
+            raise SettingsError(f"the {self.name} URL must not contain credentials", hint=self.login_hint)
         if parts.scheme not in {"http", "https"} or not host or parts.query or parts.fragment:
             raise SettingsError(f"{redact_url(text)!r} is not a valid {self.name} URL", hint=hint)
         return urlunsplit((parts.scheme, parts.netloc, parts.path.rstrip("/"), "", ""))
@@ -59,7 +59,7 @@ def redact_url(url: str) -> str:
     """Return a URL without its credentials and query values, for use in messages."""
     try:
         parts = urlsplit(url)
-        host = parts.netloc.rpartition("@")[2]
+        host, _ = parts.netloc.rpartition("@")[2], parts.port  # an invalid port may be the start of a password
     except ValueError:
         return "(an invalid URL)"
     if not parts.netloc and "@" in url:

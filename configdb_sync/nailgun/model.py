@@ -14,6 +14,7 @@ from typing import Annotated, TypeVar
 import msgspec
 
 from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.redaction import describe_validation_error
 
 MASTER_UID = "master"
 """The uid of the Fuel Master. Nailgun has deployment data for it, but it is not a node of any environment."""
@@ -270,7 +271,7 @@ def _convert_body(body: Json, schema: type[_T], body_name: str) -> _T:
         return msgspec.convert(body, schema)
     except msgspec.ValidationError as error:
         # In our messages, backticks mark parameters and commands.
-        raise ValueError(f"{body_name} is invalid: {error}".replace("`", "'")) from None
+        raise ValueError(f"{body_name} is invalid: {describe_validation_error(error)}") from None
     except UnicodeEncodeError:
         raise ValueError(f"{body_name} contains invalid Unicode") from None
 

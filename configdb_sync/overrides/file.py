@@ -14,6 +14,7 @@ from msgspec import UNSET, Meta
 
 from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.redaction import describe_validation_error
 from configdb_sync.common.yaml_input import InvalidYamlError, load_yaml, load_yaml_as_strings
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
@@ -119,8 +120,7 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
         except InvalidYamlError as error:
             raise InvalidFileError(f"the overrides file has invalid YAML at {error}", hint=error.hint) from None
         except (ValueError, msgspec.ValidationError) as error:
-            # Backticks mark parameter names in our messages, but msgspec puts them around the file's field names.
-            reason = str(error).replace("`", "'")
+            reason = describe_validation_error(error, (*Entry.__struct_fields__, *FileContent.__struct_fields__))
             raise InvalidFileError(f"the overrides file is invalid: {reason}") from None
         check_name(content.name)
     return OverridesFile(content, path, dict(_iter_values_as_written(text)))
@@ -147,7 +147,7 @@ def decode_value(encoded_value: Json) -> Json | Reference:
             return msgspec.convert(encoded_value, Reference)
         except msgspec.ValidationError as error:
             raise InvalidFileError(
-                f"the reference is invalid: {error}",
+                f"the reference is invalid: {describe_validation_error(error)}",
                 hint="write {env: NAME} or {file: PATH}, or {literal: ...} for an ordinary mapping",
             ) from None
     return encoded_value["literal"] if _is_literal_wrapper(encoded_value) else encoded_value

@@ -14,6 +14,7 @@ from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps, hash_value, loads
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath, format_level_path, natural_sort_key
+from configdb_sync.common.redaction import describe_validation_error
 from configdb_sync.configdb import typed
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.hiera.keys import KeyPath, format_key
@@ -224,7 +225,9 @@ class RuleSet:
         try:
             return msgspec.convert(document, cls)
         except msgspec.ValidationError as error:
-            raise DamagedRulesError(f"the rules document in ConfigDB is damaged: {error}") from None
+            raise DamagedRulesError(
+                f"the rules document in ConfigDB is damaged: {describe_validation_error(error)}"
+            ) from None
 
     def to_document(self) -> dict[str, Json]:
         """Return the document to store."""

@@ -16,7 +16,8 @@ from pathlib import Path
 from typing import Annotated, Any, get_origin, get_type_hints
 
 from configdb_sync.common.private_files import read_private_file
-from configdb_sync.common.yaml_input import InvalidYamlError, load_yaml
+from configdb_sync.common.redaction import is_misspelling
+from configdb_sync.common.yaml_input import InvalidYamlError, Position, compose_yaml, load_yaml
 from configdb_sync.errors import SettingsError
 from configdb_sync.settings import parsers
 from configdb_sync.settings.parsers import DEFAULT_LEVELS, Levels
@@ -70,7 +71,7 @@ class SettingsLayer:
     """The settings from one source. ``values`` is keyed by setting name, and ``login`` by ``OS_*`` variable."""
 
     origin: str
-    values: Mapping[str, Any]
+    values: Mapping[str, Any] = field(repr=False)
     login: Mapping[str, str] = field(default_factory=dict, repr=False)
 
 
@@ -84,11 +85,11 @@ class Settings:
     """
 
     configdb: Annotated[str, parsers.parse_configdb] = "embedded"
-    configdb_database: Annotated[str | None, parsers.parse_string] = None
+    configdb_database: Annotated[str | None, parsers.parse_string] = field(default=None, repr=False)
     configdb_token_file: Annotated[Path | None, parsers.parse_path] = None
     configdb_ca: Annotated[Path | None, parsers.parse_path] = None
     configdb_insecure: Annotated[bool, parsers.parse_bool] = False
-    database: Annotated[str | None, parsers.parse_string] = None
+    database: Annotated[str | None, parsers.parse_string] = field(default=None, repr=False)
     key_file: Annotated[Path | None, parsers.parse_path] = None
     state: Annotated[str | None, parsers.parse_string] = None
     env: Annotated[int | None, parsers.create_int_parser(1, MAX_ENVIRONMENT_ID)] = None
@@ -172,6 +173,7 @@ PARSERS: Mapping[str, Callable[[Any], Any]] = {
 """The parser of each setting, by name."""
 
 _PUBLIC_VARIABLES = frozenset(name.upper() for name in PARSERS) | {"SETTINGS", "PYTHON"}
+_FILE_KEYS = (*PARSERS, *_SECTIONS)
 _KNOWN_VARIABLES = _PUBLIC_VARIABLES | NON_SETTING_VARIABLES
 
 
@@ -329,9 +331,19 @@ def _read_settings_file(path: Path) -> dict[str, Any]:
     if not isinstance(file_settings, dict):
         raise SettingsError(f"the settings file {path} is not a mapping", hint=_SYNTAX_HINT)
     for name in file_settings:
-        if name not in PARSERS and name not in _SECTIONS:
+        if name not in _FILE_KEYS:
             raise SettingsError(
-                f"the settings file {path} has an unknown setting {str(name)[:60]!r}",
-                hint=_format_name_hint(str(name), {*PARSERS, *_SECTIONS}),
+                f"the settings file {path} has an unknown setting {_describe_unknown_name(name, content)}",
+                hint=_format_name_hint(str(name), _FILE_KEYS),
             )
     return file_settings
+
+
+def _describe_unknown_name(name: object, content: bytes) -> str:
+    """Return a misspelled name. Any other may be part of a password, so return where the first unknown key is."""
+    if is_misspelling(name, _FILE_KEYS):
+        return repr(name)
+    root = compose_yaml(content)
+    assert root is not None
+    mark = next((key for key, _ in root.value if key.value not in _FILE_KEYS), root).start_mark
+    return f"at {Position.from_mark(mark, content.decode('utf-8-sig'))}"

@@ -100,7 +100,7 @@ def parse_url(value: Any) -> str:
         host, _ = parts.hostname, parts.port  # Reading the port validates it.
     except ValueError:
         raise ValueError(_URL_HINT) from None
-    if "@" in parts.netloc:
+    if "@" in url:  # A password with a slash ends up in the path.
         raise ValueError(f"{_URL_HINT}, without credentials, which have separate settings")
     has_invalid_characters = not url.isascii() or set(url) & set(' "<>\\^`{|}')
     if has_invalid_characters or parts.scheme not in {"http", "https"} or not host or "?" in url or "#" in url:
@@ -277,7 +277,9 @@ def _format_for_error(name: str, value: Any) -> str:
         not isinstance(value, str) or set(value) & set("@?#")
     )
     is_secret = is_secret_name(name) or may_have_credentials or name.endswith("database")
-    if is_secret or not isinstance(value, (str, int, float)):
+    # A line that is indented by mistake, such as ``password:text``, continues the value above it.
+    has_other_line = isinstance(value, str) and re.search(r"\s\S+[:=]\S", value) is not None
+    if is_secret or has_other_line or not isinstance(value, (str, int, float)):
         return f"<{type(value).__name__}, not shown>"
     text = repr(value)
     return text if len(text) <= 60 else f"{text[:57]}..."

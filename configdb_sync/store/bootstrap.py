@@ -168,7 +168,7 @@ def _migrate(database: Database, tables: TableSet) -> None:
     try:
         database.retry_during_outage(upgrade_if_needed)
     except (DBAPIError, OutcomeUnknownError) as error:
-        url = database.url.render_as_string(hide_password=True)
+        url = engine.redact_database_url(database.url)
         reason = str(getattr(error, "orig", error.__cause__)).strip().partition("\n")[0]
         raise StateError(f"cannot use {database.description} {url}: {reason}", hint="check the database URL") from error
 

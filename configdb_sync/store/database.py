@@ -32,6 +32,7 @@ from configdb_sync.store.engine import (
     has_multiple_hosts,
     is_connection_error,
     parse_database_url,
+    redact_database_url,
     split_key_file,
 )
 from configdb_sync.store.keyring import Keyring
@@ -301,7 +302,7 @@ class Database:
 
     def _build_unavailable_error(self) -> StateError:
         # Do not include the driver's message, which may contain connection parameters.
-        url = self.url.render_as_string(hide_password=True)
+        url = redact_database_url(self.url)
         return StateError(
             f"{self.description} {url} is unavailable",
             hint="check that the database is reachable, and is not full or locked",

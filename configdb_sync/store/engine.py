@@ -20,10 +20,13 @@ from sqlalchemy import Engine, ExceptionContext, event
 from sqlalchemy.exc import ArgumentError, DBAPIError, NoSuchModuleError, OperationalError
 
 from configdb_sync.common.clock import Clock
+from configdb_sync.common.masking import is_secret_name
 from configdb_sync.errors import StateError
 from configdb_sync.store import damage, sqlite_files
 
-_MULTI_HOST_URL = re.compile(r"(?P<head>[^/?#]+://(?:[^/?#]*@)?)(?P<servers>[^/?#@]*,[^/?#@]*)(?P<rest>.*)", re.DOTALL)
+_URL_HEAD = re.compile(r"[^/?#]+://(?:[^:/]*(?::[^@]*)?@)?")
+"""The scheme, user and password, split as SQLAlchemy does: the password ends at the first ``@``."""
+_MULTI_HOST_URL = re.compile(rf"(?P<head>(?>{_URL_HEAD.pattern}))(?P<servers>[^/?#@]*,[^/?#@]*)(?P<rest>.*)", re.DOTALL)
 _KEY_FILE_PARAMETER = "key_file"
 BUSY_SECONDS = 30
 """How long a connection waits for a locked SQLite database."""
@@ -64,6 +67,9 @@ def parse_database_url(url_text: str, description: str) -> sqlalchemy.URL:
         )
         backend = url.get_backend_name()
         if backend == "postgresql":
+            if "@" in _URL_HEAD.sub("", url_text, count=1) or "password=" in (url.password or ""):
+                # Part of the password would be taken for the host or the database, which errors show.
+                raise StateError(f"the URL of {description} is ambiguous", hint="write an @ in the password as %40")
             host_parameters = (
                 ()
                 if multi_host_match is None
@@ -98,6 +104,16 @@ def split_key_file(url: sqlalchemy.URL) -> tuple[sqlalchemy.URL, Path | None]:
     if value is None:
         return url, None
     return url.difference_update_query([_KEY_FILE_PARAMETER]), Path(value if isinstance(value, str) else value[-1])
+
+
+def redact_database_url(url: sqlalchemy.URL) -> str:
+    """Return a URL for messages. libpq also accepts passwords as parameters, so these are left out too."""
+    secret_names = [name for name in url.query if is_secret_name(name)]
+    return (
+        url.difference_update_query(secret_names)
+        .set(drivername=url.get_backend_name())
+        .render_as_string(hide_password=True)
+    )
 
 
 def format_hosts(url: sqlalchemy.URL) -> str:

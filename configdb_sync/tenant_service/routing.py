@@ -173,7 +173,7 @@ class Request(Generic[QueryT]):
     """An authorized request with a valid query, as a handler receives it."""
 
     id: str
-    environ: Environ
+    environ: Environ = field(repr=False)
     context: ServiceContext
     router: Router
     match: Match

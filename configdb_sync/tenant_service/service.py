@@ -50,7 +50,7 @@ class TenantsService:
 
     admin: ListenAddress
     access: Callable[[], Access]
-    database_url: str
+    database_url: str = field(repr=False)
     transport: GunicornOptions = field(default_factory=GunicornOptions)
     limits: ApiLimits = field(default_factory=ApiLimits)
     max_listed: int = 100

@@ -337,8 +337,8 @@ class JsonFormatter(logging.Formatter):
         request = CURRENT_REQUEST.get()
         if request is not None:
             fields |= {"request_id": request.request_id, "tenant": request.tenant}
-        if record.exc_info:
-            fields["exception"] = self.formatException(record.exc_info)
+        if record.exc_info or record.exc_text:
+            fields["exception"] = self.formatException(record.exc_info) if record.exc_info else record.exc_text
         return json.dumps(fields)
 
 

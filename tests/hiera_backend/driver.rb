@@ -34,9 +34,15 @@ class Driver
     @warnings.clear
     { 'ok' => send(request['call'], request), 'warnings' => @warnings }
   rescue ConfigdbHiera::Error, YamlFiles::UnreadableError => error
-    { 'error' => error.class.name.split('::').last, 'message' => error.message, 'warnings' => @warnings }
+    { 'error' => error.class.name.split('::').last, 'message' => error.message, 'warnings' => @warnings,
+      'causes' => list_causes(error) }
   rescue StandardError => error
     { 'error' => "unexpected #{error.class}", 'message' => [error.message, *error.backtrace].join("\n") }
+  end
+
+  # Ruby prints these for an uncaught error.
+  def list_causes(error)
+    error.respond_to?(:cause) && error.cause ? [error.cause.message, *list_causes(error.cause)] : []
   end
 
   private

@@ -94,10 +94,14 @@ def test_file_of_another_user_is_rejected(ruby: Driver, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [
-        ("CANARY: [", "not valid YAML (line 1)"),
-        ("# a\u2028# b\x85# c\r# d\r\nCANARY: @\n", "not valid YAML (line 2)"),
-        ("ttl: 1\n'ttl': 2\n", 'duplicate key "ttl"'),
-        ("login:\n  password: CANARY\n  password: CANARY\n", 'duplicate key "password"'),
+        ("CANARY: [", "not valid YAML (line 1, column"),
+        ("# a\u2028# b\x85# c\r# d\r\nCANARY: @\n", "not valid YAML (line 2, column 9"),
+        ("ttl: 1\n'ttl': 2\n", "duplicate key"),
+        ("login:\n  password: CANARY\n  password: CANARY\n", "duplicate key"),
+        ("login: {password: x,CANARY}", "unknown login key"),
+        ("{url: x,CANARY}", "unknown setting"),
+        ("login: {password: !CANARY }", "unsupported tag"),
+        ("login: {password: *CANARY }", "single quotes"),
         ("- CANARY", "must contain a mapping"),
         ("a: !ruby/object:CANARY {}", "not valid YAML"),
         ({"passwort": "CANARY"}, 'unknown setting "passwort"'),
@@ -140,7 +144,7 @@ def test_error_names_the_invalid_setting(ruby: Driver, tmp_path: Path, changes: 
     response = ruby("settings", settings=str(write_settings_file(tmp_path, values)))
     assert response["error"] == "SettingsError"
     assert reason in response["message"]
-    assert "password" not in reason or "CANARY" not in response["message"]
+    assert reason.startswith("must look like nodes") or "CANARY" not in repr(response)
 
 
 @pytest.mark.parametrize("token", ["", "two words", "a\nb"])

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
+from configdb_sync.common.redaction import redact_ruby_strings
 from configdb_sync.errors import NodeError, NodeFileError
 from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply, Rpc
 from configdb_sync.nodes.node_files import escape_name
@@ -72,7 +73,7 @@ def get_agent_error(outcome: Outcome) -> NodeError | None:
         return NodeError(f"the node did not respond: {outcome.reason}", node=outcome.identity)
     if isinstance(outcome, ErrorReply):
         return NodeError(
-            f"the agent failed: {escape_name(outcome.text) or 'no message'} (code {outcome.code})",
+            f"the agent failed: {escape_name(redact_ruby_strings(outcome.text)) or 'no message'} (code {outcome.code})",
             hint="see /var/log/mcollective.log on the node",
             node=outcome.identity,
         )

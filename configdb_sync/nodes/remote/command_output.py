@@ -16,6 +16,7 @@ import zlib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
+from configdb_sync.common.redaction import redact_ruby_strings
 from configdb_sync.errors import NodeFileError
 from configdb_sync.nodes import node_files
 from configdb_sync.nodes.node_files import MAX_HIERA_YAML_BYTES, escape_name
@@ -82,7 +83,7 @@ def describe_command_failure(output: CommandOutput) -> str | None:
 
 def format_last_line(stderr: bytes) -> str:
     """Return the last line of ``stderr``, escaped and truncated."""
-    text = escape_name(decode_text(stderr).strip().rpartition("\n")[2])
+    text = escape_name(redact_ruby_strings(decode_text(stderr).strip().rpartition("\n")[2]))
     return text if len(text) <= _MAX_ERROR_LENGTH else f"{text[: _MAX_ERROR_LENGTH - 3]}..."
 
 

@@ -17,11 +17,14 @@ module ConfigdbHiera
     def self.parse(body, service, type)
       text = body.dup.force_encoding('UTF-8')
       raise UnavailableError, "#{service} returned invalid UTF-8" unless text.valid_encoding?
-      value = JSON.parse(text, :max_nesting => MAX_NESTING, :create_additions => false)
+      begin
+        value = JSON.parse(text, :max_nesting => MAX_NESTING, :create_additions => false)
+      rescue JSON::ParserError
+        is_invalid = true # An error raised here would have a cause that quotes the body, and Ruby prints causes.
+      end
+      raise UnavailableError, "#{service} returned invalid JSON" if is_invalid
       return value if value.is_a?(type)
       raise UnavailableError, "#{service} returned JSON that is not an #{type == Hash ? 'object' : 'array'}"
-    rescue JSON::ParserError
-      raise UnavailableError, "#{service} returned invalid JSON"
     end
     private_class_method :parse
   end

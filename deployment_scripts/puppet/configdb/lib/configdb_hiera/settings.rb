@@ -52,7 +52,7 @@ module ConfigdbHiera
     def initialize(values, path)
       @path = path
       unknown_names = values.keys.map(&:to_s) - DEFAULTS.keys
-      reject("unknown setting #{unknown_names.first.inspect}") unless unknown_names.empty?
+      reject("unknown setting#{quote_misspelling(unknown_names.first, DEFAULTS.keys)}") unless unknown_names.empty?
       @values = DEFAULTS.merge(values.reject { |_, value| value.nil? })
       normalize_strings
       normalize_login
@@ -137,9 +137,17 @@ module ConfigdbHiera
       reject("#{name} must look like https://host:port/path")
     end
 
+    # Any other unknown key may be part of a value, as in `{password: ab,cd}`.
+    def quote_misspelling(name, valid_names)
+      is_similar = valid_names.any? { |valid_name| valid_name[0] == name[0] && name.delete(valid_name).size < 2 }
+      is_similar ? " #{name.inspect}" : ''
+    end
+
     def validate_login
       unknown_key = (login.keys.map(&:to_s) - LOGIN_KEYS).first
-      reject("unknown login key #{unknown_key.inspect}; valid keys are #{LOGIN_KEYS.join(', ')}") if unknown_key
+      if unknown_key
+        reject("unknown login key#{quote_misspelling(unknown_key, LOGIN_KEYS)}; use #{LOGIN_KEYS.join(', ')}")
+      end
       return unless auth == 'keystone'
       %w[auth_url username password].each { |name| reject("login.#{name} is required") if login[name].nil? }
       validate_url('login.auth_url', login['auth_url'])

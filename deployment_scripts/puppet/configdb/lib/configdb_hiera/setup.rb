@@ -21,6 +21,10 @@ module ConfigdbHiera
       rescue SystemCallError => error
         out.puts "failed: cannot access this node's files: #{PrivateFiles.errno_name(error)}"
         1
+      rescue StandardError => error
+        # Fuel's log is world-readable, and the message may quote the plugin's settings.
+        out.puts "failed: internal error: #{error.class.name} in #{error.backtrace.first}"
+        1
       end
 
       private

@@ -11,6 +11,7 @@ module ConfigdbHiera
     # Tags of plain data. Other tags can make Psych instantiate any class.
     DATA_TAG = %r{\A(?:tag:yaml\.org,2002:[a-z]+|!|!binary|!float|!str|!ruby/sym|!ruby/symbol)\z}
     LINE_BREAK = /\r\n|[\r\n\u0085\u2028\u2029]/
+    QUOTING_HINT = 'a value with a special character, such as ! * % @ { [ or :, needs single quotes'
     MAX_BYTES = 64 * 1024 * 1024
 
     # Identifies one version of a file.
@@ -26,37 +27,52 @@ module ConfigdbHiera
     def self.parse(text, unique_keys = false)
       text = text.dup.force_encoding('UTF-8')
       raise UnreadableError, 'invalid UTF-8' unless text.valid_encoding?
+      begin
+        return build_value(text, unique_keys)
+      rescue UnreadableError, NoMemoryError, SignalException, SystemExit
+        raise
+      rescue Exception => error # In Ruby 1.9, Psych's syntax errors are not StandardErrors.
+        # An error raised here would have a cause that may quote the text, and Ruby prints causes.
+        position = error.respond_to?(:column) && format_position(text, error.line, error.column)
+      end
+      raise UnreadableError, "#{position || error.class.name}; #{QUOTING_HINT}"
+    end
+
+    def self.build_value(text, unique_keys)
       # YAML.safe_load is not an option: Ruby 1.9 lacks it, and Puppet 3 replaces it with an incompatible method.
       document = Psych.parse(text)
       return nil unless document
-      check_tags(document)
-      check_unique_keys(document) if unique_keys
+      check_tags(document, text)
+      check_unique_keys(document, text) if unique_keys
       document.to_ruby
-    rescue UnreadableError, NoMemoryError, SignalException, SystemExit
-      raise
-    rescue Exception => error # In Ruby 1.9, Psych's syntax errors are not StandardErrors.
-      raise UnreadableError, error.respond_to?(:line) ? "line #{find_line_number(text, error.line)}" : error.class.name
     end
 
-    def self.check_tags(node)
-      raise UnreadableError, 'unsupported tag' if node.tag && node.tag !~ DATA_TAG
-      node.children.each { |child| check_tags(child) } if node.children
+    def self.check_tags(node, text)
+      reject_node(node, text, "unsupported tag; #{QUOTING_HINT}") if node.tag && node.tag !~ DATA_TAG
+      node.children.each { |child| check_tags(child, text) } if node.children
     end
 
-    def self.check_unique_keys(node)
+    def self.check_unique_keys(node, text)
       if node.is_a?(Psych::Nodes::Mapping)
-        keys = node.children.each_slice(2).map(&:first).grep(Psych::Nodes::Scalar).map(&:value)
-        key, = keys.group_by { |name| name }.find { |_, names| names.size > 1 }
-        raise UnreadableError, "duplicate key #{key[0, 60].inspect}" if key
+        keys = node.children.each_slice(2).map(&:first).grep(Psych::Nodes::Scalar)
+        equal_keys = keys.group_by(&:value).values.find { |group| group.size > 1 }
+        reject_node(equal_keys[1], text, 'duplicate key; remove one of the two') if equal_keys
       end
-      node.children.each { |child| check_unique_keys(child) } if node.children
+      node.children.each { |child| check_unique_keys(child, text) } if node.children
+    end
+
+    # Nodes have a position since Ruby 2.5.
+    def self.reject_node(node, text, reason)
+      raise UnreadableError, reason unless node.respond_to?(:start_line)
+      raise UnreadableError, "#{format_position(text, node.start_line + 1, node.start_column + 1)}: #{reason}"
     end
 
     # Converts a line number of the YAML parser to that of `grep -n`, for which only a line feed ends a line.
-    def self.find_line_number(text, yaml_line)
-      1 + text.scan(LINE_BREAK).first([yaml_line - 1, 0].max).count { |line_break| line_break.end_with?("\n") }
+    def self.format_position(text, yaml_line, column)
+      line_breaks = text.scan(LINE_BREAK).first([yaml_line - 1, 0].max)
+      "line #{1 + line_breaks.count { |line_break| line_break.end_with?("\n") }}, column #{column}"
     end
-    private_class_method :check_tags, :check_unique_keys, :find_line_number
+    private_class_method :build_value, :check_tags, :check_unique_keys, :reject_node, :format_position
 
     # Returns the Stamp of a file, or nil if it does not exist.
     def self.stamp(path)
