@@ -98,7 +98,7 @@ def test_file_of_another_user_is_rejected(ruby: Driver, tmp_path: Path) -> None:
         ("# a\u2028# b\x85# c\r# d\r\nCANARY: @\n", "not valid YAML (line 2, column 9"),
         ("ttl: 1\n'ttl': 2\n", "duplicate key"),
         ("login:\n  password: CANARY\n  password: CANARY\n", "duplicate key"),
-        ("login: {password: x,CANARY}", "unknown login key"),
+        ({"login": {"CANARY": "x"}}, "unknown login key"),
         ("{url: x,CANARY}", "unknown setting"),
         ("login: {password: !CANARY }", "unsupported tag"),
         ("login: {password: *CANARY }", "single quotes"),

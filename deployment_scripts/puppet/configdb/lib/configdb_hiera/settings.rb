@@ -52,7 +52,10 @@ module ConfigdbHiera
     def initialize(values, path)
       @path = path
       unknown_names = values.keys.map(&:to_s) - DEFAULTS.keys
-      reject("unknown setting#{quote_misspelling(unknown_names.first, DEFAULTS.keys)}") unless unknown_names.empty?
+      unless unknown_names.empty?
+        name = quote_misspelling(unknown_names.first, DEFAULTS.keys + LOGIN_KEYS)
+        reject("unknown setting#{name}; use #{DEFAULTS.keys.join(', ')}")
+      end
       @values = DEFAULTS.merge(values.reject { |_, value| value.nil? })
       normalize_strings
       normalize_login
