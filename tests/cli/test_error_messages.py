@@ -234,11 +234,11 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     # Files of overrides
     ("override apply TMP/none.yaml", USAGE, "overrides file", "TMP/none.yaml", "check the path"),
     ("override apply TMP/list.yaml", USAGE, "TMP/list.yaml", "got 'array'", "docs/reference/overrides.md"),
-    ("override apply TMP/broken.yaml", USAGE, "TMP/broken.yaml", "line 2", "docs/reference/overrides.md"),
+    ("override apply TMP/broken.yaml", USAGE, "TMP/broken.yaml", "line 2", "single quotes"),
     ("override apply TMP/version.yaml", USAGE, "TMP/version.yaml", "version 1", "override export"),
     ("override apply TMP/twice.yaml", USAGE, "twice", "debug for node 2", "remove one"),
     ("override apply TMP/key-twice.yaml", USAGE, "TMP/key-twice.yaml", "line 3, column", "remove one"),
-    ("override apply TMP/loop.yaml", USAGE, "TMP/loop.yaml", "aliases", "docs/reference/overrides.md"),
+    ("override apply TMP/loop.yaml", USAGE, "TMP/loop.yaml", "aliases", "use fewer"),
     ("override apply TMP/field.yaml", USAGE, "overrides[0]", "untill", "docs/reference/overrides.md"),
     ("override apply TMP/data-source.yaml", USAGE, "data source", "global", "did you mean globals?"),
     ("override apply TMP/key.yaml", USAGE, "key", "debgu", "did you mean debug?"),
@@ -317,7 +317,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     (f"{ENVIRON_PREFIX}TENNANT=a {STATUS}", USAGE, "variable", "TENNANT'", "did you mean CONFIGDB_SYNC_TENANT"),
     (f"CONFIGDB_SYNC_KEEP_VERSIONS=0 {STATUS}", USAGE, "CONFIGDB_SYNC_KEEP_VERSIONS", "'0'", "1 to 100000"),
     (f"CONFIGDB_SYNC_SETTINGS=TMP/none {STATUS}", USAGE, "settings file", "TMP/none", "--settings"),
-    (f"{STATUS} --settings TMP/broken.yaml", USAGE, "TMP/broken.yaml", "line 2", "`name: value`"),
+    (f"{STATUS} --settings TMP/broken.yaml", USAGE, "TMP/broken.yaml", "line 2", "single quotes"),
     (f"{STATUS} --settings TMP/list.yaml", USAGE, "TMP/list.yaml", "not a mapping", "`name: value`"),
     (f"{STATUS} --settings TMP/settings-open.yaml", USAGE, "TMP/settings-open.yaml", "mode 0644", "chmod 0600"),
     (
