@@ -149,7 +149,7 @@ class _UniqueKeyLoader(_Loader):
             elif isinstance(parent, yaml.MappingNode):
                 self._check_keys([key for key, _ in parent.value if isinstance(key, yaml.ScalarNode)])
                 nodes += [value for _, value in parent.value]
-        return super().construct_document(node)  # type: ignore[no-untyped-call]
+        return super().construct_document(node)
 
     def _check_keys(self, key_nodes: list[yaml.ScalarNode]) -> None:
         seen_forms: set[Hashable] = set()

@@ -194,11 +194,10 @@ def assert_rejected(read: SettingReader, name: str, value: Any) -> None:
         read(name, value)
     message = str(exc_info.value)
     field = f"OS_{name.upper()}" if read is read_login_variable else name
-    # A lone surrogate is not valid YAML, so that error has the position instead of the name.
-    assert re.search(rf"(^|[^A-Za-z_]){re.escape(field)}([^A-Za-z_]|$)|column \d+: .* invalid Unicode", message), (
-        message
-    )
-    assert origin in message, message
+    # A lone surrogate is not valid YAML, so that error has a position instead of the name.
+    if not re.search(r"\.yaml has invalid YAML at line .* invalid Unicode", message):
+        assert re.search(rf"(^|[^A-Za-z_]){re.escape(field)}([^A-Za-z_]|$)", message), message
+        assert origin in message, message
     if is_secret_name(name) or "url" in name or name in {"configdb", "nailgun"} or "database" in name:
         assert CANARY not in message
     assert "\n" not in message
