@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import ssl
 from collections.abc import Iterator
 
@@ -11,6 +12,9 @@ _NAME_MISMATCH_CODES = frozenset({62, 64})
 # Violations of RFC 5280, such as a CA without keyUsage. Python checks them from 3.13 on.
 _MALFORMED_CODES = range(78, 95)
 _MAX_CAUSE_DEPTH = 8
+_QUOTED_DATA = re.compile(r"""\W*(?<!\w)b?['"].*""", re.DOTALL)
+# Their message is the first line that arrived. They are named, because http.client is slow to import.
+_STATUS_LINE_ERRORS = frozenset({"BadStatusLine", "UnknownProtocol"})
 
 # OpenSSL's reasons for a failed handshake, grouped by their fix.
 _OLD_PROTOCOL_REASONS = frozenset(
@@ -33,11 +37,13 @@ _CIPHER_REASONS = frozenset({"NO_SHARED_CIPHER", "SSLV3_ALERT_HANDSHAKE_FAILURE"
 
 
 def describe_cause(error: BaseException) -> str:
-    """Return a short description of an error's innermost cause."""
+    """Return a short description of an error's innermost cause, without the header or the data that it quotes."""
     *_, innermost = _iter_causes(error)
     if isinstance(innermost, TimeoutError):
         return "timed out"
-    text = getattr(innermost, "strerror", None) or str(innermost) or type(innermost).__name__
+    if type(innermost).__name__ in _STATUS_LINE_ERRORS:
+        return "the response is not HTTP"
+    text = getattr(innermost, "strerror", None) or _QUOTED_DATA.sub("", str(innermost)) or type(innermost).__name__
     return " ".join(str(text).split())[:160]
 
 

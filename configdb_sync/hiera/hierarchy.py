@@ -14,8 +14,9 @@ from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.lookup import HieraLookupError, interpolate
 
 HIERA_DATADIR = "/etc/hiera"
-_BACKENDS = frozenset({"yaml", "configdb"})
-_FUNCTIONS = frozenset({"yaml_data", "configdb::data"})
+# Tuples, because the values that they are compared with may be unhashable.
+_BACKENDS = ("yaml", "configdb")
+_FUNCTIONS = ("yaml_data", "configdb::data")
 _LOCATION_KEYS = ("path", "paths", "uri", "uris")
 _INVALID_PATH = re.compile(r"^/|//|/$|^$")
 
@@ -81,8 +82,13 @@ def parse(raw: bytes) -> Hierarchy:
 def _parse_version3(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
     backends = config.get("backends", ["yaml"])
     backends = backends if isinstance(backends, list) else [backends]
-    notes = [f"the backend {name!r} is ignored" for name in backends if name not in _BACKENDS]
-    if not _BACKENDS.intersection(name for name in backends if isinstance(name, str)):
+    # Only a name is shown: a mapping in its place may hold a backend's credentials.
+    notes = [
+        f"the backend {name!r} is ignored" if isinstance(name, str) else "a backend that is not a name is ignored"
+        for name in backends
+        if name not in _BACKENDS
+    ]
+    if not any(name in _BACKENDS for name in backends):
         raise DocumentError("the hierarchy reads no files because 'yaml' is not one of its backends")
     yaml_settings = config.get("yaml")
     directory = yaml_settings.get(":datadir", yaml_settings.get("datadir")) if isinstance(yaml_settings, dict) else None

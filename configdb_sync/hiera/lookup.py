@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import TypeAlias
@@ -36,7 +37,10 @@ class MergeStrategy(Enum):
 
 
 class HieraLookupError(ValueError):
-    """Hiera would fail this lookup because of unmergeable values, a malformed key or recursive interpolation."""
+    """Hiera would fail this lookup because of unmergeable values, a malformed key or recursive interpolation.
+
+    The message never quotes an interpolation, because a password may contain ``%{`` by chance.
+    """
 
 
 @dataclass(frozen=True)
@@ -136,7 +140,7 @@ class _LookupContext:
 
     def _interpolate_string(self, text: str) -> Json:
         if self._depth > _MAX_INTERPOLATION_DEPTH:
-            raise HieraLookupError(f"the interpolation of {_EXPRESSION.findall(text)[:1]} is recursive")
+            raise HieraLookupError("an interpolation in the value is recursive")
         self._depth += 1
         try:
             return self._substitute_expressions(text)
@@ -154,7 +158,7 @@ class _LookupContext:
                 if method_match and method_match["name"] == "alias":
                     key = method_match["double_quoted"] or method_match["single_quoted"]
                     if match[0] != text:
-                        raise HieraLookupError(f"alias({key}) must be the entire value")
+                        raise HieraLookupError("alias() must be the entire value")
                     return self._look_up_first_match(key)
                 value = self._resolve_expression(expression, method_match)
             output_parts += [text[previous_end : match.start()], _to_interpolated_string(value)]
@@ -172,19 +176,25 @@ class _LookupContext:
             return self.interpolate(self._get_variable(argument))
         if name in {"hiera", "lookup"}:
             return self._look_up_first_match(argument)
-        raise HieraLookupError(f"{name}() is not a Hiera interpolation function")
+        raise HieraLookupError("the value calls a function that is not a Hiera interpolation function")
 
     def _look_up_first_match(self, key: str) -> Json:
-        return self.look_up(parse_key(key), MergeStrategy.FIRST).value
+        return self.look_up(_parse_interpolated_key(key), MergeStrategy.FIRST).value
 
     def _get_variable(self, name: str) -> Json:
-        key = parse_key(name)
+        key = _parse_interpolated_key(name)
         root = str(key[0]).removeprefix("::")
         if root not in self._scope:
             self._unknown_variables.add(root)
             return ""
         value = _get_nested_value(key[1:], self._scope[root])
         return "" if value is ABSENT else value
+
+
+def _parse_interpolated_key(text: str) -> LookupKey:
+    with suppress(HieraLookupError):
+        return parse_key(text)
+    raise HieraLookupError("an interpolation in the value has a malformed key")
 
 
 def _get_nested_value(key: LookupKey, value: Json) -> JsonOrAbsent:
@@ -196,7 +206,7 @@ def _get_nested_value(key: LookupKey, value: Json) -> JsonOrAbsent:
             if not 0 <= segment < len(value):
                 return ABSENT
         elif not isinstance(value, dict):
-            raise HieraLookupError(f"cannot look up {segment!r} in a value that is not a mapping")
+            raise HieraLookupError("cannot look up a nested key in a value that is not a mapping")
         elif segment not in value:
             return ABSENT
         value = value[segment]

@@ -8,19 +8,23 @@ import itertools
 import logging
 import pkgutil
 import re
+import socket
 import subprocess
 import sys
+import threading
 import traceback
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+import requests
 
 import configdb_sync
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.tls_errors import describe_cause
 from configdb_sync.configdb import dump, typed
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.hiera import hierarchy
+from configdb_sync.hiera import hierarchy, lookup
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.http.urls import Peer
 from configdb_sync.mcollective import marshal
@@ -64,7 +68,7 @@ PARSERS: dict[str, tuple[Callable[[Path], object], tuple[str, ...]]] = {
     "settings": (READERS["settings"], (BLOCK, FLOW, "{database: SECRET}")),
     "overrides": (lambda path: parse_file(read_text(path)), (ENTRY,)),
     "reference": (lambda path: decode_value({"env": "A", "type": read_text(path)}), ("SECRET",)),
-    "hiera.yaml": (lambda path: hierarchy.parse(path.read_bytes()), (BLOCK,)),
+    "hiera.yaml": (lambda path: hierarchy.parse(path.read_bytes()), (BLOCK, "backends: [yaml, {password: SECRET}]")),
     "assignment": (lambda path: Untyped(read_text(path)).parse(), ("SECRET", "{password: SECRET}")),
     **{
         f"{name} value": (lambda path, name=name: typed.parse_value(read_text(path), name), ("SECRET",))  # type: ignore[misc]
@@ -82,14 +86,14 @@ PARSERS: dict[str, tuple[Callable[[Path], object], tuple[str, ...]]] = {
     ),
 }
 """Each parser, and texts with a place for a password."""
-SHOWN_RESULTS = {"node file", "URL setting", "server URL", "database URL"}
+SHOWN_RESULTS = {"node file", "hiera.yaml", "URL setting", "server URL", "database URL"}
 """The parsers whose result appears in messages."""
 
 
-def iter_messages(name: str, path: Path, passwords: list[str]) -> Iterator[tuple[str, str]]:
+def iter_messages(name: str, path: Path) -> Iterator[tuple[str, str]]:
     parse, templates = PARSERS[name]
     path.touch(0o600)
-    for template, password in itertools.product(templates, passwords):
+    for template, password in itertools.product(templates, PASSWORDS):
         text = template.replace("SECRET", password)
         path.write_bytes(text.encode("utf-8", "surrogateescape"))
         try:
@@ -103,7 +107,7 @@ def iter_messages(name: str, path: Path, passwords: list[str]) -> Iterator[tuple
 
 @pytest.mark.parametrize("name", PARSERS)
 def test_parser_never_quotes_a_secret(name: str, tmp_path: Path) -> None:
-    messages = iter_messages(name, tmp_path / "input", PASSWORDS)
+    messages = iter_messages(name, tmp_path / "input")
     assert [(text, message) for text, message in messages if CANARY.lower() in message.lower()] == []
 
 
@@ -141,6 +145,39 @@ def test_ruby_error_from_a_node_is_shown_without_its_strings(message: str) -> No
     for text in (str(command_failure), str(get_agent_error(ErrorReply("1", 5, message)))):
         assert message[:16] in text
         assert CANARY not in text
+
+
+@pytest.mark.parametrize("expression", ["SECRET('a')", "alias('SECRET')", "SECRET'", "lookup('SECRET.')", "uid.SECRET"])
+def test_failed_interpolation_is_not_quoted(expression: str) -> None:
+    with pytest.raises(lookup.HieraLookupError) as caught:
+        lookup.interpolate(f"a%{{{expression.replace('SECRET', CANARY)}}}", {"uid": "1"})
+    assert CANARY not in "".join(traceback.format_exception(caught.value, limit=0))
+
+
+@pytest.mark.parametrize(
+    ("token", "response"),
+    [
+        (f" {CANARY}", ""),
+        (f"{CANARY}\n", ""),
+        ("token", f'{{"password": "{CANARY}"}}\r\n'),
+        ("token", f"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n{CANARY}\r\n"),
+    ],
+)
+def test_http_failure_quotes_no_header_or_body(token: str, response: str) -> None:
+    def respond() -> None:
+        connection, _ = listener.accept()
+        with connection:
+            connection.recv(65536)
+            connection.sendall(response.encode())
+
+    with socket.create_server(("127.0.0.1", 0)) as listener, requests.Session() as session:
+        session.trust_env = False
+        if response:
+            threading.Thread(target=respond, daemon=True).start()
+        with pytest.raises(requests.RequestException) as caught:
+            session.get(f"http://127.0.0.1:{listener.getsockname()[1]}", headers={"X-Auth-Token": token})
+    assert CANARY in str(caught.value)
+    assert CANARY not in describe_cause(caught.value)
 
 
 FAILING_PROGRAM = """
