@@ -26,15 +26,15 @@ class Usage:
         return f"{self.seconds:.1f} s, {self.cpu_seconds:.1f} s of CPU, {self.peak_mb:.0f} MB"
 
 
-def measure_command(*command: str | Path) -> Usage:
-    """Run a command and return its usage. Raises ``RuntimeError`` with its error output if it fails."""
+def measure_command(*command: str | Path, exit_code: int = 0) -> Usage:
+    """Run a command and return its usage. Raises ``RuntimeError`` with its error output for another exit code."""
     with tempfile.TemporaryFile("w+") as errors:
         start = time.perf_counter()
         process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=errors)
         _, status, usage = os.wait4(process.pid, 0)
         seconds = time.perf_counter() - start
         process.returncode = os.waitstatus_to_exitcode(status)
-        if process.returncode:
+        if process.returncode != exit_code:
             errors.seek(0)
             raise RuntimeError(f"{command} exited with {process.returncode}:\n{errors.read()}")
     return Usage(seconds, usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024)

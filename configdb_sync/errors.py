@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 from dataclasses import dataclass, field
+from typing import Self
 
 _PHASE_DESCRIPTIONS: dict[str | None, str] = {
     "handshake": "during the handshake",
@@ -57,6 +58,13 @@ class ConfigDBSyncError(Exception):
         text = f"{context}: {self.message}" if context else self.message
         return f"{text} ({self.hint})" if self.hint else text
 
+    def detach(self) -> Self:
+        """Return a copy without the traceback and the cause. Store and re-raise only such copies (U13).
+
+        A traceback keeps the local variables of all its frames alive, such as a node's files and their parsed values.
+        """
+        return dataclasses.replace(self)
+
     def with_context(
         self,
         *,
@@ -65,16 +73,14 @@ class ConfigDBSyncError(Exception):
         data_source: str | None = None,
         phase: str | None = None,
     ) -> ConfigDBSyncError:
-        """Return a copy of the error with the given context. Fields that are already set are not replaced."""
-        error = dataclasses.replace(
+        """Return a detached copy of the error with the given context. Fields that are already set are not replaced."""
+        return dataclasses.replace(
             self,
             node=self.node or node,
             file=self.file or file,
             data_source=self.data_source or data_source,
             phase=self.phase or phase,
         )
-        error.__cause__ = self.__cause__
-        return error
 
 
 @dataclass(eq=False)

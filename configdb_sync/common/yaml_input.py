@@ -20,7 +20,8 @@ from configdb_sync.common.jsonvalues import MAX_DEPTH
 QUOTING_HINT = "correct the YAML; a value with a special character, such as ! * % @ { [ or :, needs single quotes"
 TAG_REASON = "an unquoted ! starts a tag, and this tag is not supported"
 _MAX_ALIASED_VALUES = 100_000
-_SPECIAL_KEY_TAGS = frozenset({"tag:yaml.org,2002:merge", "tag:yaml.org,2002:value"})  # `<<` and `=`
+_MERGE_TAG = "tag:yaml.org,2002:merge"
+_SPECIAL_KEY_TAGS = frozenset({_MERGE_TAG, "tag:yaml.org,2002:value"})  # `<<` and `=`
 _MAX_NESTING = MAX_DEPTH + 10  # An overrides file adds a few levels around each value.
 
 
@@ -137,6 +138,22 @@ class _Loader(yaml.CSafeLoader):
         except (ValueError, LookupError, AttributeError, TypeError, OverflowError):
             reason = "the value looks like a number, a date or another type, but is not a valid one"
             raise InvalidYamlError(reason, self._find_position(node), "quote the value") from None
+
+    def flatten_mapping(self, node: yaml.MappingNode) -> None:
+        """Replace `<<` with the merged keys. PyYAML 6.0.4 prefers the wrong one of two equal keys."""
+        merged_pairs, own_pairs = [], []
+        for key, value in node.value:
+            if key.tag != _MERGE_TAG:
+                own_pairs.append((key, value))
+                continue
+            # Later pairs win, but of several merged mappings the first one must.
+            for source in reversed(value.value) if isinstance(value, yaml.SequenceNode) else [value]:
+                if not isinstance(source, yaml.MappingNode):
+                    raise InvalidYamlError("only mappings can be merged with <<", self._find_position(source))
+                self.flatten_mapping(source)
+                merged_pairs += source.value
+        node.value = merged_pairs + own_pairs
+        super().flatten_mapping(node)  # It also handles the key `=`.
 
 
 class _UniqueKeyLoader(_Loader):

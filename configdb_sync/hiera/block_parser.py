@@ -5,8 +5,9 @@ from __future__ import annotations
 import hashlib
 import json
 import threading
-from collections.abc import Hashable, Mapping
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import islice
 from operator import itemgetter
 from typing import Generic, TypeVar
 
@@ -30,6 +31,9 @@ _MIN_SPLIT_CHARS = 6000
 """Chunks of at least this size are split further. Parsing a smaller chunk is faster than splitting it."""
 
 _MAX_SPLIT_DEPTH = 4
+
+_MAX_DUPLICATE_WARNINGS = 10
+"""Per file. A run keeps the warnings of all nodes. A block keeps one more duplicate, to tell that there are more."""
 
 MAX_JSON_BYTES = 1 << 26
 """Maximum size of a document as JSON. Only aliases and escapes can inflate a file this much."""
@@ -179,8 +183,10 @@ class BlockParser:
             raise build_document_error(
                 "two merged keys of different types are the same in JSON", hint="rename one of them"
             ) from None
-        duplicates = tuple(find_duplicate_keys(text, self.scalar_cache)) if parsed.has_duplicates else ()
-        return Block(entries, duplicates, parsed.anchors, parsed.external_anchors)
+        duplicates = find_duplicate_keys(text, self.scalar_cache) if parsed.has_duplicates else ()
+        return Block(
+            entries, tuple(islice(duplicates, _MAX_DUPLICATE_WARNINGS + 1)), parsed.anchors, parsed.external_anchors
+        )
 
     def _parse_key_by_children(self, text: str, max_depth: int) -> tuple[_SerializedChild, ...]:
         """Parse a key whose value is a large mapping or list, child by child. Raises ``_CannotSplitError``."""
@@ -235,8 +241,13 @@ class BlockParser:
         raise _CannotSplitError
 
 
-def format_duplicate_warning(duplicate: DuplicateKey) -> str:
-    """Return the warning for a duplicate key."""
+def format_duplicate_warnings(duplicates: Sequence[DuplicateKey]) -> list[str]:
+    """Return the warnings for a file's first few duplicate keys."""
+    warnings = [_format_duplicate_warning(duplicate) for duplicate in duplicates[:_MAX_DUPLICATE_WARNINGS]]
+    return warnings if len(warnings) == len(duplicates) else [*warnings, "more duplicate keys are not listed"]
+
+
+def _format_duplicate_warning(duplicate: DuplicateKey) -> str:
     key = format_error_path((*duplicate.second.path, duplicate.second.text))
     return f"duplicate key {key} on lines {duplicate.first.line} and {duplicate.second.line}; the last wins"
 

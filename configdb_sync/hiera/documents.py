@@ -19,7 +19,7 @@ from configdb_sync.hiera.block_parser import (
     BlockCache,
     BlockParser,
     KeyEntry,
-    format_duplicate_warning,
+    format_duplicate_warnings,
     hash_anchor,
 )
 from configdb_sync.hiera.builder import Anchor
@@ -145,7 +145,7 @@ class HieraReader:
             if block.duplicates:
                 duplicates.extend(duplicate.shift(count_lines_before(offset)) for duplicate in block.duplicates)
             offset += len(chunk)
-        return entries, [format_duplicate_warning(duplicate) for duplicate in duplicates]
+        return entries, format_duplicate_warnings(duplicates)
 
     def _parse_chunk_cached(self, chunk: str, anchors: Mapping[str, Anchor]) -> Block:
         """Parse one chunk of a file, given the anchors of the earlier chunks."""
@@ -171,8 +171,7 @@ class HieraReader:
             except UnreadableDocumentError as error:
                 raise add_symlink_hint(error, text) from None
             self._block_cache.put(cache_key, block, len(text) + block.cost)
-        warnings = [format_duplicate_warning(duplicate) for duplicate in block.duplicates]
-        return {entry.key: entry for entry in block.entries}, warnings
+        return {entry.key: entry for entry in block.entries}, format_duplicate_warnings(block.duplicates)
 
 
 def _has_single_key(block: Block) -> bool:

@@ -86,7 +86,7 @@ class DirectoryNodes:
                 with self._open_tree(node_id) as tree:
                     snapshot_or_error: NodeSnapshot | NodeError = read_tree(tree, node_id, self._limits)
             except NodeError as error:
-                snapshot_or_error = error
+                snapshot_or_error = error.detach()
             yield snapshot_or_error
 
     def write(self, node_id: str, path: str, content: bytes, expected: NodeFile | None) -> NodeFile:

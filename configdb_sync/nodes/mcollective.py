@@ -241,7 +241,7 @@ def _build_node_check(outcome: Outcome, now: float) -> NodeCheck:
             outcome.identity, _count_settings_files(outcome.identity, output), sent_at - now if sent_at else 0.0
         )
     except NodeError as error:
-        return NodeCheck(outcome.identity, error=error)
+        return NodeCheck(outcome.identity, error=error.detach())
     except OutputError as error:
         return NodeCheck(outcome.identity, error=NodeError(str(error), node=outcome.identity))
 

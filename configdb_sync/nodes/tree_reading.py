@@ -126,7 +126,7 @@ class _TreeReader:
         if isinstance(error, OSError):
             error = node_files.build_file_error(error, "read", node_id=self._node_id, path=escaped_path)
         error.node, error.file = self._node_id, escaped_path
-        self.errors[escaped_path] = error
+        self.errors[escaped_path] = error.detach()
 
     def read_directory(self, relative_dir: str, ancestor_inodes: tuple[_Inode, ...]) -> None:
         """Read a directory recursively. ``ancestor_inodes`` identifies its parent directories, to detect loops."""

@@ -47,7 +47,7 @@ from configdb_sync.sync.plan_builder import PlanBuilder, build_document_change
 from configdb_sync.sync.record_recovery import ForeignRecords, OtherEnvironments, RecordResolver, is_changed_externally
 from configdb_sync.sync.remote_node import RemoteNode, TakeoverNode
 from configdb_sync.sync.run_options import Stage
-from configdb_sync.sync.safety_checks import build_ambiguous_error, build_unsafe_error, find_unsafe_change
+from configdb_sync.sync.safety_checks import build_ambiguous_errors, build_unsafe_error, find_unsafe_change
 
 T = TypeVar("T")
 
@@ -92,7 +92,7 @@ class NodePlanner:
         see ``CircuitBreaker``.
         """
         if isinstance(snapshot, NodeError):
-            return NodeWork(NodePlan(snapshot.node or "?", problems=(snapshot,)))
+            return NodeWork(NodePlan(snapshot.node or "?", problems=(snapshot.detach(),)))
         if isinstance(snapshot, SkippedNode):
             plan = NodePlan(snapshot.node_id, snapshot.fqdn, notes=(f"skipped: {snapshot.reason}",), is_skipped=True)
             return NodeWork(replace(plan, is_silent=snapshot.is_silent))
@@ -250,7 +250,7 @@ class NodePlanner:
         remote.check_conflicts(data_source)
         read_error = snapshot.find_error(path)
         if read_error is not None:
-            raise read_error
+            raise read_error.detach()
         if context.options.stage is Stage.PRE and path not in snapshot.files:
             # The deployment may still write the file (U2).
             if (
@@ -381,10 +381,9 @@ class NodePlanner:
         elif document is not None:
             # There is no file to write: assume that it holds what is uploaded, whatever the overrides are.
             decision = replace(decision, file_action=FileAction.NONE, target=document.values, overridden={})
-        plan.problems += [
-            build_ambiguous_error(source, key, plan.node, context.options.environment)
-            for key in node_values.ambiguous_keys
-        ]
+        plan.problems += build_ambiguous_errors(
+            source, node_values.ambiguous_keys, plan.node, context.options.environment
+        )
         change = None
         if stored_digest != node_values.digest or decision.file_action is not FileAction.NONE or updates_overrides:
             change = build_document_change(source, remote, stored_digest, decision, context.rules.masker)

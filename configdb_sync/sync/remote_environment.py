@@ -273,7 +273,9 @@ class RemoteEnvironment:
 
     def get_creation_error(self, data_source: str) -> ConfigDBError | None:
         """Return the error that prevented the creation of a data source, if any."""
-        return self._creation_errors.get(data_source)
+        error = self._creation_errors.get(data_source)
+        # Each node raises its own copy. A shared one would collect the frames of all nodes.
+        return None if error is None else error.detach()
 
     def _get_environment(self) -> StoredEnvironment:
         assert self._environment is not None
@@ -306,7 +308,7 @@ class RemoteEnvironment:
             if component.id not in environment.components:
                 self._environment = self._client.attach_component(environment, component.id)
         except ConfigDBError as error:
-            self._creation_errors |= dict.fromkeys(data_sources, error)
+            self._creation_errors |= dict.fromkeys(data_sources, error.detach())
             return
         existing_names = {definition.name for definition in component.definitions}
         for name in data_sources:
@@ -314,7 +316,7 @@ class RemoteEnvironment:
                 try:
                     self._client.add_definition(component.id, name)
                 except ConfigDBError as error:
-                    self._creation_errors[name] = error
+                    self._creation_errors[name] = error.detach()
         self._load_definitions(self._get_environment())
 
     def _add_records_component(self, environment: StoredEnvironment) -> None:

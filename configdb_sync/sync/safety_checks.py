@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json
+from configdb_sync.common.names import sanitize_line
 from configdb_sync.errors import AmbiguousError, UnsafeError
 from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.sync.decision import Decision
 from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.plan import DocumentChange
 
+_MAX_AMBIGUOUS_ERRORS = 10
+_MAX_KEY_LENGTH = 200
 _MAX_LISTED_KEYS = 5
 
 
@@ -59,7 +62,7 @@ def find_unsafe_change(
 
 def build_unsafe_error(change: UnsafeChange) -> UnsafeError:
     """Return the error for a change that is withheld as unsafe."""
-    keys_text = ", ".join(change.removed_keys[:_MAX_LISTED_KEYS])
+    keys_text = ", ".join(sanitize_line(key, _MAX_KEY_LENGTH) for key in change.removed_keys[:_MAX_LISTED_KEYS])
     if len(change.removed_keys) > _MAX_LISTED_KEYS:
         keys_text += ", ..."
     return UnsafeError(
@@ -68,13 +71,25 @@ def build_unsafe_error(change: UnsafeChange) -> UnsafeError:
     )
 
 
-def build_ambiguous_error(source: SourceDocument, key: str, node_id: str, environment_id: int) -> AmbiguousError:
-    """Return the error for a key whose newer value may be either the node's or ConfigDB's."""
+def build_ambiguous_errors(
+    source: SourceDocument, keys: Sequence[str], node_id: str, environment_id: int
+) -> list[AmbiguousError]:
+    """Return the errors for keys whose newer value may be either the node's or ConfigDB's.
+
+    Only the first few keys get an error of their own, because all keys of all nodes may be ambiguous at once (U13).
+    """
+    subjects = [repr(sanitize_line(key, _MAX_KEY_LENGTH)) for key in keys[:_MAX_AMBIGUOUS_ERRORS]]
+    if len(keys) > _MAX_AMBIGUOUS_ERRORS:
+        subjects[-1] += f" and {len(keys) - _MAX_AMBIGUOUS_ERRORS} more"
     command = f"configdb-sync sync --env {environment_id} --node {node_id}"
-    return AmbiguousError(
-        f"the file and ConfigDB disagree on {key!r}, and it is unknown which is newer; neither was changed",
-        hint=f"choose the value to keep with `{command} --accept-node` or `{command} --accept-configdb`",
-        node=node_id,
-        file=source.path,
-        data_source=source.data_source,
-    )
+    hint = f"choose the value to keep with `{command} --accept-node` or `{command} --accept-configdb`"
+    return [
+        AmbiguousError(
+            f"the file and ConfigDB disagree on {subject}, and it is unknown which is newer; neither was changed",
+            hint=hint,
+            node=node_id,
+            file=source.path,
+            data_source=source.data_source,
+        )
+        for subject in subjects
+    ]

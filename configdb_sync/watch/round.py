@@ -151,7 +151,7 @@ class Watch:
                     findings, plan, self._count_nodes_and_overrides(overrides), must_stay_open=overrides.must_stay_open
                 )
         except ConfigDBSyncError as error:
-            failure = error
+            failure = error.detach()
         except Exception as error:
             # Continue with the other environments. The error's message is left out because it may contain a secret.
             _LOG.debug("environment %s", environment_id, exc_info=True)

@@ -117,8 +117,9 @@ def test_column_counts_from_the_last_line_feed() -> None:
     assert caught.value.position == Position(2, 8)
 
 
-def test_key_may_replace_a_merged_one() -> None:
-    assert load_yaml("x: {y: &a {<<: {k: 1}, k: 2}}\nz: {<<: *a, k: 3}") == {"x": {"y": {"k": 2}}, "z": {"k": 3}}
+def test_own_key_wins_over_a_merged_one_and_the_first_merged_one_over_the_rest() -> None:
+    assert load_yaml("x: {y: &a {<<: {k: 1}, k: 2}}\nz: {<<: *a}") == {"x": {"y": {"k": 2}}, "z": {"k": 2}}
+    assert load_yaml("{<<: [{key: 1}, {key: 2, =: 3}]}") == {"key": 1, "=": 3}
 
 
 @pytest.mark.parametrize("template", ["[*a{0}, *a{0}]", "{{<<: [*a{0}, *a{0}]}}"], ids=["lists", "merges"])

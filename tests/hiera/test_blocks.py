@@ -10,7 +10,7 @@ import pytest
 from configdb_sync.common.jsonvalues import hash_value, is_json_equal
 from configdb_sync.errors import DocumentError
 from configdb_sync.hiera import block_parser, builder
-from configdb_sync.hiera.block_parser import format_duplicate_warning
+from configdb_sync.hiera.block_parser import format_duplicate_warnings
 from configdb_sync.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.hiera.splitter import split_body, split_document
 from tests.hiera.ruby_oracle import read_or_error
@@ -36,7 +36,7 @@ def _summarize_single_pass(raw: bytes) -> _ParseSummary:
         {"key": entry.key, "value": entry.value, "marks": entry.marks, "digest": entry.digest}
         for entry in block.entries
     ]
-    return _ParseSummary(entries, sorted(map(format_duplicate_warning, block.duplicates)))
+    return _ParseSummary(entries, sorted(format_duplicate_warnings(block.duplicates)))
 
 
 def _summarize_document(document: HieraDocument | DocumentError) -> _ParseSummary:

@@ -101,7 +101,7 @@ class RemoteNodeReader:
     def _record_error(self, path: str, error: NodeFileError) -> None:
         escaped_path = escape_name(path)
         error.node, error.file = self.node_id, escaped_path
-        self._errors[escaped_path] = error
+        self._errors[escaped_path] = error.detach()
         self._files.pop(path, None)
 
     def _record_listing(self, listing: FileListing) -> NextStep:
