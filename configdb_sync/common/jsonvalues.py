@@ -12,6 +12,7 @@ import json
 import marshal
 import re
 import zlib
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -66,31 +67,39 @@ def _parse_finite_float(text: str) -> float:
     return number
 
 
+class DuplicateJsonKeyError(ValueError):
+    """An object has ``key`` twice (R7). The message omits the key, because the text may be a secret."""
+
+    def __init__(self, key: str) -> None:
+        super().__init__("an object has a duplicate key")
+        self.key = key
+
+
 def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     members = dict(pairs)
     if len(members) < len(pairs):
-        raise ValueError("an object has a duplicate key")
+        raise DuplicateJsonKeyError(next(key for key, count in Counter(key for key, _ in pairs).items() if count > 1))
     return members
 
 
-_STRICT_DECODER = json.JSONDecoder(parse_constant=_reject_nan_and_infinity, parse_float=_parse_finite_float)
-_UNIQUE_KEYS_DECODER = json.JSONDecoder(
+# The decoders of both json and msgspec would silently keep the last of two equal keys.
+_STRICT_DECODER = json.JSONDecoder(
     parse_constant=_reject_nan_and_infinity, parse_float=_parse_finite_float, object_pairs_hook=_reject_duplicate_keys
 )
 _NOT_CACHED = (None, "")
 _match_whitespace = re.compile(r"[ \t\n\r]*").match
 
 
-def loads(text: str | bytes, *, unique_keys: bool = False) -> Json:
+def loads(text: str | bytes) -> Json:
     """Parse JSON text. Bytes are decoded as UTF-8, with an optional BOM.
 
-    Raises ``ValueError`` for invalid JSON, NaN, infinity, numbers that overflow a double, and nesting beyond
-    ``MAX_DEPTH``. With ``unique_keys``, which is meant for hand-written input, duplicate keys are also an error.
+    Raises ``ValueError`` for invalid JSON, NaN, infinity, numbers that overflow a double, nesting beyond
+    ``MAX_DEPTH``, and duplicate keys (``DuplicateJsonKeyError``).
     """
     if isinstance(text, bytes):
         text = text.decode("utf-8-sig")
     try:
-        value = (_UNIQUE_KEYS_DECODER if unique_keys else _STRICT_DECODER).decode(text)
+        value = _STRICT_DECODER.decode(text)
     except RecursionError as error:
         raise ValueError("nested too deeply") from error
     check_depth(value)
@@ -101,15 +110,19 @@ def iter_members(text: str, cache: Mapping[str, tuple[Json, str]] | None = None)
     """Yield ``(key, value, source text of the value)`` for each top-level member of a JSON object.
 
     ``cache`` maps keys to earlier ``(value, source text)`` pairs. If a member's text is unchanged, the cached value is
-    reused. A duplicate key is yielded each time. Raises ``ValueError`` like ``loads``, but the caller must check the
-    depth of new values, and that the text starts with ``{``.
+    reused. Raises ``ValueError`` like ``loads``, but the caller must check the depth of new values, and that the text
+    starts with ``{``.
     """
     position = _skip_whitespace(text, _skip_whitespace(text, 0) + 1)
     has_more = text[position : position + 1] != "}"
+    seen_keys = set()
     while has_more:
         if text[position : position + 1] != '"':
             raise json.JSONDecodeError("Expecting property name enclosed in double quotes", text, position)
         key, position = scanstring(text, position + 1, True)
+        if key in seen_keys:
+            raise DuplicateJsonKeyError(key)
+        seen_keys.add(key)
         position = _skip_whitespace(text, position)
         if text[position : position + 1] != ":":
             raise json.JSONDecodeError("Expecting ':' delimiter", text, position)

@@ -45,10 +45,6 @@ def _parse_null(text: str) -> None:
         raise ValueError("expected 'null' or nothing")
 
 
-def _parse_json(text: str) -> Json:
-    return jsonvalues.loads(text, unique_keys=True)
-
-
 def check_json(value: Any) -> None:
     """Raise ``ValueError`` if a value cannot be represented in JSON or is nested too deeply."""
     jsonvalues.check_depth(value)
@@ -68,7 +64,7 @@ _PARSERS: Mapping[str, Callable[[str], Json]] = {
     "float": _parse_float,
     "str": str,
     "bool": _parse_bool,
-    "json": _parse_json,
+    "json": jsonvalues.loads,
     "yaml": _parse_yaml,
 }
 TYPES = tuple(_PARSERS)

@@ -40,7 +40,7 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.keyring import EncryptionKeyError
 from configdb_sync.web.access import ANONYMOUS, METRICS_CALLER, Access, Caller, OpenAccess, has_token
 from configdb_sync.web.errors import INTERNAL_ERROR_MESSAGE, HTTPError, http_error
-from configdb_sync.web.requests import get_client_address
+from configdb_sync.web.requests import check_unique_names, get_client_address
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIEnvironment
@@ -103,6 +103,7 @@ class ConfigDBApplication:
         # Authenticate before routing, so that a client without a token cannot probe URLs.
         caller = self._authenticate(http_request)
         route, arguments = match_route(http_request.method, _decode_path(http_request))
+        check_unique_names(http_request.args.items(multi=True), "query parameter")
         render_metrics = self.metrics_source.render if self.metrics_source else None
         # With Keystone, the history's author is the user. Otherwise the client may name one in a header.
         author = (caller.user_id is None and decode_header(http_request.headers, AUTHOR_HEADER)) or caller.name

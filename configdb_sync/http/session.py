@@ -214,7 +214,7 @@ class ApiSession:
                 retry_on_conflict=call.retry_on_conflict,
             )
             if delay is None or not (call.idempotent or (call.creates and not is_outcome_unknown)):
-                # `error` itself would form a cycle with this frame, which keeps the request and the callers' data alive.
+                # `error` itself would form a cycle with this frame, and keep the callers' data alive.
                 raise error.detach() from error.__cause__
             _LOG.info("%s; starting attempt %d in %.1f s", error, attempt + 1, delay)
             self._timing.sleep(delay)

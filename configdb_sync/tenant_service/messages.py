@@ -30,7 +30,7 @@ def read_json(request: Request[Any]) -> Any:
         raise http_error(415, "Content-Encoding is not supported; send the body uncompressed")
     try:
         # msgspec's decoder would accept duplicate keys (R7).
-        return jsonvalues.loads(content.decode("utf-8"), unique_keys=True)
+        return jsonvalues.loads(content.decode("utf-8"))
     except ValueError as error:
         raise http_error(400, f"the body is not valid JSON: {requests.describe_json_error(error)}") from None
 
@@ -43,9 +43,11 @@ def reject_body(request: Request[Any]) -> None:
 
 def prefers_xml(request: Request[Any]) -> bool:
     """Return whether the Accept header prefers XML to JSON. If both are equally welcome, the more specific wins."""
-    accept = parse_accept_header(request.environ.get("HTTP_ACCEPT"), MIMEAccept)
+    # Parse each entry separately, because an unbalanced quote would swallow the ones that follow it.
+    entries = str(request.environ.get("HTTP_ACCEPT", "")).split(",")
+    media_ranges = [media_range for entry in entries for media_range in parse_accept_header(entry)]
     # Werkzeug would not match "application/xml; charset=utf-8" to a media type without that parameter.
-    accept = MIMEAccept((media_range.partition(";")[0], quality) for media_range, quality in accept)
+    accept = MIMEAccept((media_range.partition(";")[0], quality) for media_range, quality in media_ranges)
     return accept.best_match(["application/json", "application/xml", "text/xml"]) in {"application/xml", "text/xml"}
 
 

@@ -10,6 +10,7 @@ import hmac
 import io
 import logging
 import math
+import re
 import threading
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import KW_ONLY, dataclass, field
@@ -31,6 +32,7 @@ log = logging.getLogger(__name__)
 
 _MAX_CACHE_ENTRIES = 10_000
 """The maximum number of entries in each cache of clients or tokens."""
+_AUTHORIZATION_SEPARATOR = re.compile(r", *(?=\w+ )")
 _MAX_TOKEN_LENGTH = 8192
 TOKEN_CACHE_SECONDS = 10.0
 METRICS_ROLE = "metrics_reader"
@@ -113,12 +115,20 @@ def build_forbidden_error(rule: str, caller: Caller) -> HTTPError:
 
 
 def get_request_token(environ: Environ) -> str | None:
-    """Return the token from ``X-Auth-Token`` or ``Authorization: Bearer``, if there is one."""
-    token = environ.get("HTTP_X_AUTH_TOKEN")
-    scheme, _, credentials = str(environ.get("HTTP_AUTHORIZATION", "")).partition(" ")
-    if token is None and scheme.lower() == "bearer":
-        token = credentials.strip()
-    return str(token) if token else None
+    """Return the token from ``X-Auth-Token`` or ``Authorization: Bearer``, if there is one.
+
+    Raises ``HTTPError`` 400 if the request has two different ones (R7).
+    """
+    tokens = {str(environ.get("HTTP_X_AUTH_TOKEN", ""))}
+    # The server joins repeated headers with commas. Other schemes are meant for a proxy.
+    for authorization in _AUTHORIZATION_SEPARATOR.split(str(environ.get("HTTP_AUTHORIZATION", ""))):
+        scheme, _, credentials = authorization.partition(" ")
+        if scheme.lower() == "bearer":
+            tokens.add(credentials.strip())
+    tokens.discard("")
+    if len(tokens) > 1:
+        raise http_error(400, "the request has two different tokens; send one, in the X-Auth-Token header")
+    return next(iter(tokens), None)
 
 
 def check_token(environ: Environ, token: str, realm: str = "tenants") -> None:
@@ -273,7 +283,7 @@ class KeystoneAccess:
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
         """Return the caller, or raise ``HTTPError`` 401 or 503."""
         del resource
-        token = environ.get("HTTP_X_AUTH_TOKEN")
+        token = get_request_token(environ) if environ.get("HTTP_X_AUTH_TOKEN") else None
         if not token or len(token) > _MAX_TOKEN_LENGTH:
             raise self._build_unauthorized_error("the token is too long" if token else "authentication required")
         token_hash = _hash_token(token)

@@ -8,17 +8,23 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import re
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 from urllib.parse import unquote_to_bytes
 
-from configdb_sync.web.errors import HTTPError, http_error
+from werkzeug.http import parse_list_header
+
+from configdb_sync.common.jsonvalues import DuplicateJsonKeyError
+from configdb_sync.common.names import sanitize_line
+from configdb_sync.web.errors import HTTPError, http_error, quote_value
 
 Environ = Mapping[str, Any]
 
 _MAX_ADDRESS_LENGTH = 64
+_MAX_NAME_LENGTH = 80
 _RAW_TARGET_KEYS = ("RAW_URI", "REQUEST_URI")
 """The WSGI keys for the raw target: the first is gunicorn's, the second that of waitress, uWSGI and mod_wsgi."""
 
@@ -106,9 +112,21 @@ def parse_query(query: str | None, allowed_names: frozenset[str]) -> dict[str, s
                 400, f"unknown query parameter; allowed parameters: {', '.join(sorted(allowed_names)) or 'none'}"
             )
         if name in parameters:
-            raise http_error(400, f"query parameter {name} appears more than once")
+            raise _build_repetition_error("query parameter", name)
         parameters[name] = percent_decode(value, f"query parameter {name}", allow_slash=name != "dest")
     return parameters
+
+
+def check_unique_names(pairs: Iterable[tuple[str, str]], kind: str) -> None:
+    """Raise ``HTTPError`` 400 if a name is repeated. ``kind`` says what the pairs are, such as ``form field``."""
+    for name, count in Counter(name for name, _ in pairs).items():
+        if count > 1:
+            raise _build_repetition_error(kind, name)
+
+
+def _build_repetition_error(kind: str, name: str) -> HTTPError:
+    """Return the 400 error for a repeated parameter or field, of which either value could be meant (R7)."""
+    return http_error(400, f"{kind} {sanitize_line(name, _MAX_NAME_LENGTH)} appears more than once")
 
 
 _TAG = re.compile(r'(?P<weak>W/)?"(?P<tag>[\x21\x23-\x7e\x80-\xff]*)"')
@@ -275,8 +293,11 @@ def _read_input(environ: Environ, remaining_bytes: int) -> bytes:
 
 
 def get_media_type(environ: Environ) -> str:
-    """Return the lowercase Content-Type without parameters, or an empty string."""
-    return str(environ.get("CONTENT_TYPE") or "").partition(";")[0].strip().lower()
+    """Return the lowercase Content-Type without parameters, or an empty string. Raises ``HTTPError`` 400."""
+    content_type = str(environ.get("CONTENT_TYPE") or "")
+    if len(parse_list_header(content_type)) > 1:  # The server joins repeated headers with commas.
+        raise http_error(400, "the request has more than one Content-Type")
+    return content_type.partition(";")[0].strip().lower()
 
 
 def get_content_encoding(environ: Environ) -> str:
@@ -288,8 +309,11 @@ def get_content_encoding(environ: Environ) -> str:
 def describe_json_error(error: ValueError) -> str:
     """Describe a JSON decoding error for the client.
 
-    The decoder's message gives a position and never quotes the document, so it is safe to pass on. Only the message for
-    very long integers is replaced, because it is aimed at Python programmers.
+    The decoder's message gives a position and never quotes the document, so it is safe to pass on. A duplicate key is
+    named, since only its sender gets to see it (R7). The message for very long integers is replaced, because it is
+    aimed at Python programmers.
     """
+    if isinstance(error, DuplicateJsonKeyError):
+        return f"an object has the key {quote_value(error.key)} more than once"
     text = str(error)
     return "a number has too many digits" if "integer string conversion" in text else text[:200]

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from configdb_sync.common.jsonvalues import (
     EMPTY_DIGEST,
     MAX_DEPTH,
+    DuplicateJsonKeyError,
     ObjectReader,
     combine_digests,
     dumps,
@@ -156,10 +157,20 @@ def test_object_reader_shares_equal_members() -> None:
         reader.loads(deep_text)
 
 
-def test_iter_members_yields_duplicate_keys() -> None:
-    assert list(iter_members(' {"a" : [1, 2] ,"a":{"b":1.0}}\n')) == [
+@pytest.mark.parametrize("text", ['{"a":1,"a":1}', '{"a":1,"b":2,"\\u0061":3}', '{"b":[{"c":{"a":1,"a":2}}]}'])
+def test_duplicate_key_is_rejected_even_if_its_value_is_cached(text: str) -> None:
+    reader = ObjectReader()
+    reader.loads('{"a":1,"b":2}')
+    for parse in (loads, reader.loads):
+        with pytest.raises(DuplicateJsonKeyError) as caught:
+            parse(text)
+        assert caught.value.key == "a"
+
+
+def test_iter_members_yields_each_value_with_its_text() -> None:
+    assert list(iter_members(' {"a" : [1, 2] ,"c":{"b":1.0}}\n')) == [
         ("a", [1, 2], "[1, 2]"),
-        ("a", {"b": 1.0}, '{"b":1.0}'),
+        ("c", {"b": 1.0}, '{"b":1.0}'),
     ]
     assert list(iter_members("{ }")) == []
     with pytest.raises(ValueError, match="deep"):

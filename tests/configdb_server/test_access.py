@@ -28,7 +28,6 @@ def authenticate(headers: dict[str, str]) -> None:
         {"Authorization": TOKEN},
         {"Authorization": f"Basic {TOKEN}"},
         {"Authorization": "Bearer"},
-        {"X-Auth-Token": "wrong", "Authorization": f"Bearer {TOKEN}"},
     ],
 )
 def test_missing_or_wrong_token_returns_401(headers: dict[str, str]) -> None:

@@ -48,14 +48,6 @@ def test_content_round_trips(document: dict[str, Any], indent: int | None, only_
         assert contents.unpack_digests(row["key_digests"]) == content.key_digests
 
 
-def test_duplicate_key_keeps_the_first_position_and_the_last_value() -> None:
-    text = '{"a":1,"b":{"c":1,"c":2},"a":3}'
-    for _ in range(2):
-        content = read_content(text)
-        assert content.text == '{"a":3,"b":{"c":2}}'
-        assert content.digest == hash_document({"a": 3, "b": {"c": 2}})
-
-
 @given(st.lists(st.dictionaries(st.sampled_from("ab"), st.sampled_from([1, 12, 1.0, 1.25, "1", [1], [1, 2], True]))))
 def test_cache_does_not_affect_the_result(documents: list[dict[str, Any]]) -> None:
     reader = contents.ContentReader()

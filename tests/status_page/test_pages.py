@@ -170,13 +170,40 @@ def test_invalid_cookie_redirects_to_sign_in(site: StatusSite, cookie: str) -> N
     "other_cookie",
     [
         *("a[]=1", "x=b\xe4r", "[", '"', 'a="b', 'a="b\\', "=;=", "y"),
-        *("configdb-sync-adminx=1", "configdb-sync-admin=", "configdb-sync-admin=\xff"),
+        *("configdb-sync-adminx=1", "configdb-sync-admin=", "configdb-sync-admin=\xff", "configdb-sync-admin=st.ale"),
     ],
 )
 def test_malformed_cookie_does_not_hide_the_session_cookie(site: StatusSite, other_cookie: str) -> None:
     cookie = get_cookie_header(sign_in(site.admin, token=site.admin.token)).removeprefix("Cookie: ")
     for header in (f"{other_cookie}; {cookie}", f"{cookie}; {other_cookie}", f'{other_cookie}; {cookie}; z=1"'):
         assert without_token(site.admin).get("/status", f"Cookie: {header}").status == 200
+    for first, second in ((other_cookie, cookie), (cookie, other_cookie)):
+        assert without_token(site.admin).get("/status", f"Cookie: {first}", f"Cookie: {second}").status == 200
+
+
+def test_credentials_for_a_proxy_do_not_hide_the_session_cookie(site: StatusSite) -> None:
+    cookie = get_cookie_header(sign_in(site.admin, token=site.admin.token))
+    assert without_token(site.admin).get("/status", cookie, "Authorization: Basic YTpi").status == 200
+
+
+def test_signing_out_ends_every_session_of_the_request(site: StatusSite) -> None:
+    api = without_token(site.admin)
+    revoked_cookie, *cookies = (get_cookie_header(sign_in(site.admin, token=site.admin.token)) for _ in range(3))
+    assert api.post("/status/sign-out", revoked_cookie).status == 303
+    assert api.get("/status", revoked_cookie, *cookies).status == 200
+    assert api.post("/status/sign-out", "Cookie: configdb-sync-admin=stale", revoked_cookie, *cookies).status == 303
+    assert [api.get("/status", cookie).status for cookie in cookies] == [303, 303]
+
+
+def test_number_of_checked_cookies_is_limited(site: StatusSite) -> None:
+    cookies = "; ".join(f"configdb-sync-admin={number}" for number in range(9))
+    assert without_token(site.admin).get("/status", f"Cookie: {cookies}").status == 400
+
+
+def test_repeated_form_field_is_rejected(site: StatusSite) -> None:
+    for body in (f"token=wrong&token={site.admin.token}", f"token={site.admin.token}&%74oken=wrong"):
+        reply = without_token(site.admin).post("/status/sign-in", FORM_CONTENT_TYPE, body=body.encode())
+        assert (reply.status, "set-cookie" in reply.headers) == (400, False)
 
 
 def test_revoked_cookie_is_rejected_even_with_quotes_or_padding(site: StatusSite) -> None:

@@ -42,3 +42,9 @@ def delete_local_records(cli: CommandLine) -> None:
     """Delete the local database, as on a new master. ConfigDB keeps the digests of the records."""
     for path in cli.state.glob("configdb-sync.sqlite*"):
         path.unlink()
+
+
+def delete_digest_records(cli: CommandLine, *node_ids: str) -> None:
+    """Empty the nodes' records in ConfigDB, as on a server that cannot store them."""
+    for node_id in node_ids:
+        run_config(cli, "del", "records", node_id, "--all-keys", env=5)

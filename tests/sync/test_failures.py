@@ -17,11 +17,11 @@ from configdb_sync.http.transport import HttpRequest, HttpResponse
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Interceptor, snapshot_contents
 from tests.support.trees import GLOBALS, create_node_tree
 from tests.sync.helpers import (
+    delete_digest_records,
     delete_local_records,
     get_effective,
     get_values,
     remove_override,
-    run_config,
     set_override,
 )
 
@@ -420,12 +420,6 @@ def test_two_nodes_cannot_share_a_level_value(cli: CommandLine, nodes_dir: Path)
     assert code == ExitCode.PARTIAL
     assert text.count("would share data") == 2
     assert "nodes=%{uid}" in text
-
-
-def delete_digest_records(cli: CommandLine, *node_ids: str) -> None:
-    """Empty the nodes' records in ConfigDB, as on a server that cannot store them."""
-    for node_id in node_ids:
-        run_config(cli, "del", "records", node_id, "--all-keys", env=5)
 
 
 @pytest.mark.parametrize("keeps_digests", [True, False])

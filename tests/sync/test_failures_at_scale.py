@@ -17,8 +17,7 @@ from configdb_sync.nodes.node_files import NodeFile
 from configdb_sync.sync.render.formats import render_for_storage
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_tree
-from tests.sync.helpers import delete_local_records, set_override
-from tests.sync.test_failures import delete_digest_records
+from tests.sync.helpers import delete_digest_records, delete_local_records, set_override
 
 MAX_STORED_BYTES_PER_NODE = 20_000
 LONG_TEXT = "x" * 50_000

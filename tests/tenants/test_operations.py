@@ -98,7 +98,7 @@ def test_metrics_token_can_only_read_metrics(service: Service) -> None:
         assert api.get(url, f"X-Auth-Token: {METRICS_TOKEN}").status in (401, 403)
     request = f"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer {METRICS_TOKEN}\r\n\r\n"
     assert api.send_raw(request.encode()).status == 200
-    assert api.get("/metrics", "X-Auth-Token: ", f"Authorization: Bearer {METRICS_TOKEN}").status == 401
+    assert api.get("/metrics", "X-Auth-Token: ", f"Authorization: Bearer {METRICS_TOKEN}").status == 200
     assert api.get("/metrics").status == 200, "operators may read the metrics too"
     assert api.get("/metrics", "X-Auth-Token: wrong").status == 401
     assert Api(service.public_port, METRICS_TOKEN).get("/metrics").status == 404

@@ -27,7 +27,7 @@ from configdb_sync.tenant_service.status_page.sessions import Sessions
 from configdb_sync.tenant_service.status_page.sign_in import SECURITY_HEADERS, SignIn, html_response
 from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery, Query
 from configdb_sync.tenants.urls import add_query
-from configdb_sync.web.access import Access, Caller
+from configdb_sync.web.access import Access, Caller, get_request_token
 from configdb_sync.web.errors import HTTPError, http_error
 from configdb_sync.web.requests import Environ, RequestTarget, parse_query, parse_target
 from configdb_sync.web.responses import ApiResponse
@@ -87,7 +87,7 @@ def authenticate(
         _check_loopback_host(environ)
         return access.authenticate(environ, match.resource)
     try:
-        if "HTTP_X_AUTH_TOKEN" in environ or "HTTP_AUTHORIZATION" in environ:
+        if get_request_token(environ) is not None:
             return access.authenticate(environ, match.resource)
         return context.sign_in.authenticate(environ, match.resource)
     except HTTPError as error:

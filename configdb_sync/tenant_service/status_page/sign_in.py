@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -26,7 +27,7 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.web.access import Caller
 from configdb_sync.web.errors import HTTPError, http_error
-from configdb_sync.web.requests import Environ, get_media_type, read_body
+from configdb_sync.web.requests import Environ, check_unique_names, get_media_type, read_body
 from configdb_sync.web.responses import ApiResponse, HeaderLines
 
 MAX_FAILED_ATTEMPTS = 10
@@ -34,6 +35,7 @@ MAX_FAILED_ATTEMPTS = 10
 FAILURE_WINDOW_SECONDS = 60.0
 
 _MAX_FORM_BYTES = 16 * 1024
+_MAX_SESSION_COOKIES = 8
 _MAX_TRACKED_ADDRESSES = 10_000
 _REVOKED_SESSIONS = tenant_schema.REVOKED_SESSIONS
 
@@ -76,10 +78,24 @@ class SignIn:
         self._cookie_name = f"{'__Host-' if secure else ''}configdb-sync-{'tenant' if public else 'admin'}"
 
     def authenticate(self, environ: Environ, resource: ResourcePath | None) -> Caller:
-        """Return the caller that the session cookie identifies. Raises ``HTTPError`` 401 or 503."""
-        cookie = _read_cookie(environ, self._cookie_name)
-        if cookie is None:
-            raise build_unauthorized_error()
+        """Return the caller that the session cookie identifies. Raises ``HTTPError`` 400, 401, 429 or 503.
+
+        A browser sends the name several times if it has cookies for several paths or domains. Invalid ones are skipped.
+        """
+        callers, errors = [], []
+        for cookie in _read_cookies(environ, self._cookie_name):
+            try:
+                callers.append(self._authenticate_cookie(cookie, environ, resource))
+            except HTTPError as error:
+                errors.append(error.detach())
+        if not callers:
+            # A cookie that could not be checked may be valid, so its error goes first.
+            raise min(errors, key=lambda error: error.status == 401, default=build_unauthorized_error())
+        if any(caller != callers[0] for caller in callers):
+            raise http_error(400, "the browser is signed in as two different users; delete this site's cookies")
+        return callers[0]
+
+    def _authenticate_cookie(self, cookie: str, environ: Environ, resource: ResourcePath | None) -> Caller:
         caller = self._sessions.authenticate(
             cookie, resource, self._clock.now().timestamp(), _get_client_address(environ)
         )
@@ -88,9 +104,10 @@ class SignIn:
         return caller
 
     def sign_out(self, environ: Environ) -> ApiResponse:
-        """End the session and clear its cookie. Raises ``HTTPError``."""
+        """End all sessions of the request, and clear the cookie. Raises ``HTTPError``."""
         _check_origin(environ)
-        self._end_session(environ)
+        for cookie in _read_cookies(environ, self._cookie_name):
+            self._end_session(cookie, environ)
         return _redirect(SIGN_IN_URL, self._build_cookie_header("", max_age=0))
 
     def sign_in(self, environ: Environ, normalize_url: Callable[[str], str | None]) -> ApiResponse:
@@ -110,11 +127,8 @@ class SignIn:
             return self.render_form(next_url, error)
         return _redirect(next_url or Links(tenant).environments(), self._build_cookie_header(cookie))
 
-    def _end_session(self, environ: Environ) -> None:
-        """Revoke the request's session. If this raises an error, the cookie is still valid."""
-        cookie = _read_cookie(environ, self._cookie_name)
-        if cookie is None:
-            return
+    def _end_session(self, cookie: str, environ: Environ) -> None:
+        """Revoke a session. If this raises an error, the cookie is still valid."""
         now = self._clock.now().timestamp()
         try:
             expires_at = self._sessions.end_session(cookie, now, _get_client_address(environ))
@@ -226,18 +240,20 @@ def _read_form(environ: Environ) -> dict[str, str]:
         pairs = parse_qsl(text, keep_blank_values=True, strict_parsing=bool(text), errors="strict", max_num_fields=20)
     except ValueError:
         raise http_error(400, "the form data is malformed") from None
+    check_unique_names(pairs, "form field")
     return dict(pairs)
 
 
-def _read_cookie(environ: Environ, name: str) -> str | None:
-    """Return the first well-formed value of a cookie."""
+def _read_cookies(environ: Environ, name: str) -> list[str]:
+    """Return the distinct well-formed values of a cookie. Raises ``HTTPError`` 400 if there are too many to check."""
     # Other services on this host set cookies too. Parse each one separately, because Werkzeug raises an error for
-    # invalid UTF-8, and lets an unbalanced quote swallow the cookies that follow it.
-    for pair in str(environ.get("HTTP_COOKIE", "")).split(";"):
-        value = parse_cookie(pair).get(name) if pair.isascii() else None
-        if value and value.isascii() and value.isprintable():
-            return value
-    return None
+    # invalid UTF-8, and lets an unbalanced quote swallow the cookies that follow it. Commas join repeated headers.
+    pairs = re.split("[;,]", str(environ.get("HTTP_COOKIE", "")))
+    values = dict.fromkeys(parse_cookie(pair).get(name) for pair in pairs if pair.isascii() and name in pair)
+    cookies = [value for value in values if value and value.isascii() and value.isprintable()]
+    if len(cookies) > _MAX_SESSION_COOKIES:
+        raise http_error(400, f"the request has more than {_MAX_SESSION_COOKIES} sessions; delete this site's cookies")
+    return cookies
 
 
 def _check_origin(environ: Environ) -> None:
