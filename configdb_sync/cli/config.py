@@ -10,7 +10,7 @@ import click
 from configdb_sync.api import Environment
 from configdb_sync.cli import completion
 from configdb_sync.cli.assignments import parse_non_secret_assignment, reject_secrets
-from configdb_sync.cli.help import CommandGroup
+from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     F,
@@ -58,7 +58,7 @@ def _add_value_options(function: F) -> F:
     return command  # type: ignore[no-any-return]
 
 
-@click.group("config", cls=CommandGroup)
+@click.group("config", cls=EditGroup)
 def config() -> None:
     """Read and write raw ConfigDB documents."""
 

@@ -8,6 +8,7 @@ import importlib
 import logging
 import re
 import shlex
+from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import Any, TypeAlias
 
@@ -225,6 +226,32 @@ class CommandGroup(click.Group):
             suggestion = f" Did you mean {matches[0]!r}?" if matches else ""
             ctx.fail(f"No such command {args[0]!r}.{suggestion}")
         return super().resolve_command(ctx, args)
+
+
+class _EditCommand(DocumentedCommand):
+    """A command that takes each option once. click would silently use the last of `--key a --key b` (R7)."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        _, _, given_parameters = self.make_parser(ctx).parse_args(list(args))
+        for option, count in Counter(given_parameters).items():
+            if count > 1 and _must_be_unique(option) and not ctx.resilient_parsing:
+                ctx.fail(f"{option.opts[0]} is given twice, but takes only one value")
+        return super().parse_args(ctx, args)
+
+
+def _must_be_unique(parameter: click.Parameter) -> bool:
+    """Return whether a parameter is an option with one value. A setting is not: a wrapper may pass its default."""
+    return (
+        isinstance(parameter, click.Option)
+        and not (parameter.multiple or parameter.is_flag or parameter.count)
+        and getattr(parameter, "heading", _DEFAULT_HEADING) in {TARGET_HEADING, _DEFAULT_HEADING}
+    )
+
+
+class EditGroup(CommandGroup):
+    """A group of commands that change values, where an ignored option would be a lost change."""
+
+    command_class = _EditCommand
 
 
 class LazyGroup(CommandGroup):

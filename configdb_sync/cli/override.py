@@ -14,7 +14,7 @@ import msgspec
 from configdb_sync.api import Environment, Secret
 from configdb_sync.cli import completion, execution
 from configdb_sync.cli.assignments import parse_non_secret_assignment
-from configdb_sync.cli.help import CommandGroup
+from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
     BUS_SETTINGS,
     NAILGUN_SETTINGS,
@@ -80,7 +80,7 @@ _OVERRIDES = Table(
 )
 
 
-@click.group("override", cls=CommandGroup)
+@click.group("override", cls=EditGroup)
 def override() -> None:
     """Override keys for a node, a role or all nodes."""
 

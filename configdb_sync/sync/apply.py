@@ -182,9 +182,7 @@ class _NodeApplier:
             self.applied_moves.append(move)
 
     def _upload_document(self, document: DocumentWork) -> None:
-        creation_error = self.context.remote.get_creation_error(document.data_source)
-        if creation_error is not None:
-            raise creation_error
+        self.context.remote.check_created(document.data_source)
         failpoints.hit("before-upload")
         client, address = self.context.client, self._get_address(document)
         content = encode_upload(document)
@@ -372,9 +370,7 @@ def move_override(client: ConfigDBClient, remote: RemoteEnvironment, environment
     Raises ``AmbiguousError`` if someone has set a conflicting override meanwhile, and ``ConfigDBError``. In both cases
     the old override remains.
     """
-    creation_error = remote.get_creation_error(move.data_source)
-    if creation_error is not None:
-        raise creation_error
+    remote.check_created(move.data_source)
     with remote.move_lock:
         source_address = _get_move_address(remote, environment_id, move.directory, move.source, move)
         target_address = _get_move_address(remote, environment_id, move.data_source, move.target, move)

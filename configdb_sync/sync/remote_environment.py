@@ -242,7 +242,7 @@ class RemoteEnvironment:
     def create_missing(self, data_sources: Collection[str]) -> None:
         """Create the environment and the tenant's data sources if they are missing. Raises ``ConfigDBError``.
 
-        If the server cannot add a data source, the error is saved for ``get_creation_error``.
+        If the server cannot add a data source, the error is saved for ``check_created``.
         """
         with self._lock:
             missing_sources = [
@@ -271,11 +271,11 @@ class RemoteEnvironment:
             return False
         return True
 
-    def get_creation_error(self, data_source: str) -> ConfigDBError | None:
-        """Return the error that prevented the creation of a data source, if any."""
-        error = self._creation_errors.get(data_source)
-        # Each node raises its own copy. A shared one would collect the frames of all nodes.
-        return None if error is None else error.detach()
+    def check_created(self, data_source: str) -> None:
+        """Raise the ``ConfigDBError`` that prevented the creation of a data source, if any."""
+        if data_source in self._creation_errors:
+            # Each node raises its own copy. A shared one would collect the frames of all nodes.
+            raise self._creation_errors[data_source].detach()
 
     def _get_environment(self) -> StoredEnvironment:
         assert self._environment is not None
@@ -302,7 +302,7 @@ class RemoteEnvironment:
             self._recorded_levels = self._addresses.levels
 
     def _add_data_sources(self, environment: StoredEnvironment, data_sources: Collection[str]) -> None:
-        """Add data sources to the home component. Failures are saved for ``get_creation_error``."""
+        """Add data sources to the home component. Failures are saved for ``check_created``."""
         try:
             component = self._client.create_component(self._format_home_component_name(), list(data_sources))
             if component.id not in environment.components:

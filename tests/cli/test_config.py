@@ -41,7 +41,7 @@ def test_errors_list_the_available_names(run_command: ConfigDBCommands) -> None:
     with pytest.raises(NotFoundError, match=r"no data source nope \(data sources: globals, override/plugins\)"):
         run_command("config get", source="nope")
     with pytest.raises(NotFoundError, match=r"environment 8 does not exist in ConfigDB \S*[^: ] \(check --env"):
-        run_command("config get", "--env", "8")
+        run_command.without_document("config get", "--env", "8", "-r", "globals")
     with pytest.raises(SettingsError, match="levels, outermost first: nodes"):
         run_command("config get", "--level", "role=x", node=None)
     with pytest.raises(SettingsError, match="there is no node"):

@@ -78,6 +78,8 @@ def test_set_converts_types_removes_keys_and_adds_new_ones(cloud: Cloud) -> None
         ("set debug=true wrokers=4 --all", "workers"),
         ("set workers=many --all", "--change-type"),
         ("set workers=4 workers=5 --all", "twice"),
+        ("set workers=4 --all --for 1h --for 2h", "twice"),
+        ("set 'nova={workers: 1, workers: 2}' --all", "duplicate key"),
         ("set workers=4 --all --until 2020-01-01", "past"),
         ("set --remove workers --all", "top-level"),
         ("set nova.db_password=CANARY --all", "--from-file"),

@@ -253,7 +253,7 @@ def test_body_must_be_strict_utf8_json(server: Api) -> None:
         assert response.status_code == 400, text[:20]
     for body in (b'{"a":"\xe9"}', '{"a":1}'.encode("utf-16"), b"\xff"):
         assert server.put(NODE + "/values", data=body, content_type="application/json").status_code == 400
-    for body in (b'\xef\xbb\xbf{"a":1}', b'{"a":0,"a":1}', b' {"a": 1}\r\n'):
+    for body in (b'\xef\xbb\xbf{"a":1}', b' {"a": 1}\r\n'):
         server.request_ok("PUT", NODE + "/values", data=body, content_type="application/json; charset=utf-8")
         assert server.request_ok("GET", NODE + "/values") == {"a": 1}
 

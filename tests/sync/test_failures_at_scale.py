@@ -35,18 +35,18 @@ def append(name: str, text: str) -> Damage:
     return append_text
 
 
-def reject(method: str, path_part: str) -> Damage:
+def reject(name: str, method: str, path_part: str) -> Damage:
     def respond(request: HttpRequest) -> HttpResponse | None:
         if request.method != method or path_part not in request.path:
             return None
         return HttpResponse(400, {"content-type": "application/json"}, msgspec.json.encode({"msg": LONG_TEXT}))
 
-    def add_file_and_reject(hiera_dir: Path, cli: CommandLine) -> None:
-        (hiera_dir / "plugins").mkdir()
-        (hiera_dir / "plugins/new.yaml").write_text("a: 1\n")
+    def change_file_and_reject(hiera_dir: Path, cli: CommandLine) -> None:
+        (hiera_dir / name).parent.mkdir(exist_ok=True)
+        append(name, "a: 1\n")(hiera_dir, cli)
         cli.interceptor = respond
 
-    return add_file_and_reject
+    return change_file_and_reject
 
 
 def make_all_keys_ambiguous(hiera_dir: Path, cli: CommandLine) -> None:
@@ -75,8 +75,8 @@ DAMAGES: dict[str, Damage] = {
     "not deployed": lambda hiera_dir, _cli: shutil.rmtree(hiera_dir),
     "unsafe": lambda hiera_dir, _cli: (hiera_dir / "globals.yaml").write_text("a: 1\n"),
     "ambiguous": make_all_keys_ambiguous,
-    "upload rejected": reject("PUT", "/nodes/"),
-    "data source rejected": reject("POST", "/resource_definitions"),
+    "upload rejected": reject("globals.yaml", "PUT", "/nodes/"),
+    "data source rejected": reject("plugins/new.yaml", "POST", "/components"),
 }
 
 

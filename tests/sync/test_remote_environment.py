@@ -96,8 +96,9 @@ def test_only_missing_data_sources_fail_if_the_server_cannot_add_them(
     remote = load_environment(client)
     remote.create_missing(DATA_SOURCES)
     remote.create_missing(DATA_SOURCES)  # Does not retry.
-    assert isinstance(remote.get_creation_error("astute"), ConfigDBError)
-    assert remote.get_creation_error("globals") is None
+    with pytest.raises(ConfigDBError):
+        remote.check_created("astute")
+    remote.check_created("globals")
     assert remote.records_id is None
     assert remote.get_definition_id("astute") is None
     assert remote.applied_change.data_sources == ()

@@ -690,6 +690,7 @@ class TestMoveAction:
             ("application/xml;q=x", "json"),
             ("application/xml; charset=utf-8, */*;q=0.1", "xml"),
             (",,;q=1,", "json"),
+            ('text/html;a="b, application/xml', "xml"),
         ],
     )
     def test_accept_header_selects_the_format(
