@@ -28,8 +28,7 @@ def create_staging_directory(parent: Path, purpose: Purpose, state_path: Path) -
 
     Directories that were abandoned by the same kind of work are removed first. Raises ``OSError`` or ``StateError``.
     """
-    for directory in {parent, state_path}:
-        remove_abandoned_directories(directory, purpose)
+    remove_abandoned_directories(state_path, purpose)
     with contextlib.ExitStack() as stack:
         while True:
             path = Path(tempfile.mkdtemp(prefix=f"{_PREFIX}{purpose}-", dir=parent.absolute()))
@@ -43,39 +42,44 @@ def create_staging_directory(parent: Path, purpose: Purpose, state_path: Path) -
         yield path
 
 
-def list_abandoned_directories(directory: Path) -> list[Path]:
-    """Return the abandoned staging directories that are in ``directory``, or linked from it."""
-    return [path for _, path in _iter_abandoned(directory, None) if path.exists()]
+def list_abandoned_directories(state_path: Path) -> list[Path]:
+    """Return the staging directories of a state that no process uses anymore. Raises ``StateError``."""
+    with _convert_errors():
+        return [path for _, path in _iter_abandoned(state_path, None) if path.exists()]
 
 
-def remove_abandoned_directories(directory: Path, purpose: Purpose | None = None) -> list[Path]:
+def remove_abandoned_directories(state_path: Path, purpose: Purpose | None = None) -> list[Path]:
     """Remove and return the directories that ``list_abandoned_directories`` finds. Raises ``StateError``."""
     removed_paths = []
-    for entry, path in _iter_abandoned(directory, purpose):
-        if path.exists():
-            removed_paths.append(path)
-        try:
+    with _convert_errors():
+        for entry, path in _iter_abandoned(state_path, purpose):
+            if path.exists():
+                removed_paths.append(path)
             _remove(entry, path)
-        except OSError as error:
-            raise StateError(
-                f"cannot remove {path}, which an interrupted command left behind: {error.strerror}",
-                hint="delete that directory; it may contain passwords",
-            ) from None
     return removed_paths
 
 
-def _iter_abandoned(directory: Path, purpose: Purpose | None) -> Iterator[tuple[Path, Path]]:
-    """Yield this user's entries in ``directory`` with the directories that they stand for, while those are locked."""
-    for entry in sorted(directory.glob(f"{_PREFIX}{purpose or '*'}-*")):
-        try:
-            path = entry.readlink() if entry.is_symlink() else entry
-            if entry.lstat().st_uid != os.geteuid() or path.name != entry.name:
-                continue
-        except FileNotFoundError:
-            continue
+def _iter_abandoned(state_path: Path, purpose: Purpose | None) -> Iterator[tuple[Path, Path]]:
+    """Yield entries of the state directory with the directories that they stand for, while those are locked.
+
+    Other directories are not searched: on a network file system, the lock of another machine may be invisible.
+    """
+    for entry in sorted(state_path.glob(f"{_PREFIX}{purpose or '*'}-*")):
+        path = entry.resolve()
         with _try_lock(path) as is_locked:
-            if is_locked or not os.path.lexists(path):
+            if path.name == entry.name and (is_locked or not path.exists()):
                 yield entry, path
+
+
+@contextlib.contextmanager
+def _convert_errors() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise StateError(
+            f"cannot use {error.filename}, which an interrupted command left behind: {error.strerror}",
+            hint="delete it, because it may contain passwords",
+        ) from None
 
 
 @contextlib.contextmanager

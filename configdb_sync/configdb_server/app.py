@@ -12,6 +12,7 @@ from werkzeug.exceptions import HTTPException
 from werkzeug.wrappers import Request, Response
 
 from configdb_sync.common.clock import SystemClock
+from configdb_sync.common.jsonvalues import DamagedValueError
 from configdb_sync.configdb_server.authorization import authorize
 from configdb_sync.configdb_server.contents import ContentReader
 from configdb_sync.configdb_server.errors import (
@@ -36,6 +37,7 @@ from configdb_sync.configdb_server.routes import METRICS_PATH, OPEN_PATHS, match
 from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import DamagedStateError, StateError
 from configdb_sync.policy.rules import build_default_rules
+from configdb_sync.store.damage import build_damage_error
 from configdb_sync.store.database import Database
 from configdb_sync.store.keyring import EncryptionKeyError
 from configdb_sync.web.access import ANONYMOUS, METRICS_CALLER, Access, Caller, OpenAccess, has_token
@@ -89,6 +91,8 @@ class ConfigDBApplication:
         try:
             response = self._dispatch(Request(environ, populate_request=False))
         except Exception as error:
+            if self.in_process and isinstance(error, DamagedValueError):
+                raise build_damage_error(self.database.url, self.database.description, "a value is corrupt") from None
             if self.in_process and isinstance(error, StateError):
                 raise
             response = render_error(_log_and_convert_error(error))

@@ -101,6 +101,14 @@ def is_schema_current(url: str, tables: TableSet, *, description: str) -> bool:
         return _read_schema_version(database, tables) == tables.head
 
 
+def read_revision(connection: Connection, tables: TableSet) -> str | None:
+    """Return the revision of the tables, or None if they have not been created."""
+    if not sa.inspect(connection).has_table(tables.version_table):
+        return None
+    query = sa.select(sa.column("version_num", sa.Text)).select_from(sa.table(tables.version_table))
+    return connection.execute(query).scalar()
+
+
 def lock_schema(connection: Connection) -> None:
     """Acquire the lock for schema changes until the transaction ends."""
     if connection.dialect.name == "postgresql":
@@ -175,13 +183,9 @@ def _migrate(database: Database, tables: TableSet) -> None:
 
 def _read_schema_version(database: Database, tables: TableSet) -> str | None:
     with database.connect() as connection:
-        inspector = sa.inspect(connection)
-        if not inspector.has_table(tables.version_table):
+        if database.is_postgresql and not sa.inspect(connection).has_table(COMMITS.name):
             return None
-        if database.is_postgresql and not inspector.has_table(COMMITS.name):
-            return None
-        query = sa.select(sa.column("version_num", sa.Text)).select_from(sa.table(tables.version_table))
-        return connection.execute(query).scalar()
+        return read_revision(connection, tables)
 
 
 @contextlib.contextmanager

@@ -38,7 +38,14 @@ COMMANDS = (
     "tenant recover acme",
 )
 """Backup, restore and ``doctor`` have stricter tests."""
-QUICK_DAMAGES = ("configdb-sync.sqlite table overwritten", "configdb.sqlite bits flipped")
+QUICK_CELLS = re.compile(
+    r"configdb-sync.sqlite table missing: (admin enc|tenant|history|node forget)"
+    r"|configdb.sqlite bits flipped: (admin dump|admin load|node replace|sync .*-node)"
+)
+QUICK_DAMAGES = re.compile(
+    r"configdb-sync.sqlite (truncated|missing|bits flipped|newer)|configdb.sqlite |configdb.token h|keys wrong"
+)
+"""The other damages and cells run with ``--long``."""
 
 _VARYING_TEXT = re.compile(r"req-[0-9a-f-]+|[\d.]+ s\b|\d{4}-\d\d-\d\d[ T][\d:.]+")
 _usual_results: dict[tuple[str, bool], object] = {}
@@ -56,7 +63,8 @@ def assert_names_the_way_out(result: Result, name: str) -> None:
     assert result.code in {ExitCode.USAGE, ExitCode.PARTIAL}, text
     assert not re.search(r"try again|unavailable|internal|check the database URL", text), text
     assert re.search(r"restore|upgrade|create-key", text), text
-    if not name.endswith(("newer", "bits flipped")):
+    # Only `doctor` and a backup name the file for these.
+    if not re.search(r"newer|(-sync.sqlite|encrypted) bits flipped", name):
         assert Path(DAMAGES[name].file).name in text
 
 
@@ -68,7 +76,8 @@ def describe_result(installation: Installation, result: Result) -> object:
 def iter_cells() -> Iterator[object]:
     for name in DAMAGES:
         for command in COMMANDS:
-            yield pytest.param(name, command, marks=() if name in QUICK_DAMAGES else pytest.mark.long)
+            marks = () if QUICK_CELLS.match(f"{name}: {command}") else pytest.mark.long
+            yield pytest.param(name, command, marks=marks)
 
 
 @pytest.mark.parametrize(("name", "command"), list(iter_cells()))
@@ -82,7 +91,9 @@ def test_command_has_its_usual_result_or_names_the_way_out(install: Install, nam
 
     result = installation.run(command)
 
-    if result.code == ExitCode.OK:
+    if (name, command) == ("keys wrong", "admin encryption list-keys"):
+        assert "not in the key file" in result.out
+    elif result.code == ExitCode.OK:
         assert describe_result(installation, result) == _usual_results[key]
     else:
         assert not DAMAGES[name].is_harmless, result.err
@@ -92,7 +103,9 @@ def test_command_has_its_usual_result_or_names_the_way_out(install: Install, nam
     assert {*installation.state.glob("*.sqlite")} == file_names
 
 
-@pytest.mark.parametrize("name", DAMAGES)
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=() if QUICK_DAMAGES.match(name) else pytest.mark.long) for name in DAMAGES]
+)
 def test_doctor_and_backup_detect_damage_and_restore_repairs_it(install: Install, name: str) -> None:
     damage, installation = DAMAGES[name], apply_damage(install, name)
     results = [installation.run("doctor"), installation.run("admin backup ROOT/new.tgz")]
