@@ -62,6 +62,7 @@ def get_key_usage(session: Session) -> KeyUsage:
             url_without_keys.render_as_string(hide_password=False), description=database_info.description
         )
         with closing(database):
+            bootstrap.migrate(database, database_info.tables)
             value_counts[database_info.description] = conversion.count_values_by_key(database, database_info.tables)
     return KeyUsage(tuple(key.id for key in keys), value_counts)
 

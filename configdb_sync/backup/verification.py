@@ -7,6 +7,7 @@ Other values, such as names and times, have none.
 from __future__ import annotations
 
 import hashlib
+import json
 import sqlite3
 from collections.abc import Callable, Mapping
 from contextlib import closing
@@ -21,7 +22,7 @@ from configdb_sync.common.jsonvalues import EMPTY_DIGEST, combine_digests, decom
 from configdb_sync.configdb_server import schema as configdb_schema
 from configdb_sync.configdb_server.contents import unpack_digests
 from configdb_sync.errors import DamagedStateError, StateError
-from configdb_sync.store import tenant_schema
+from configdb_sync.store import schema, tenant_schema
 from configdb_sync.store.bootstrap import STORE_TABLES, TableSet, open_and_migrate
 from configdb_sync.store.damage import build_damage_error, detect_damage
 from configdb_sync.store.database import Database
@@ -51,8 +52,10 @@ class DatabaseKind:
         return open_and_migrate(url, self.tables, description=self.description, is_converting=True)
 
 
-def _is_state_row_intact(_table: sa.Table, row: _Row) -> bool:
-    if "address" in row:
+def _is_state_row_intact(table: sa.Table, row: _Row) -> bool:
+    if table is tenant_schema.TENANTS:
+        return isinstance(json.loads(row["metadata"]), dict)
+    if table is schema.BLOBS:
         return _has_address(row["body"], row["address"])
     return all(decompress(value) for value in row.values() if isinstance(value, bytes))
 
@@ -64,7 +67,9 @@ class _ConfigDBRowCheck:
         self._digests_by_address: dict[str | None, str] = {None: EMPTY_DIGEST}
 
     def __call__(self, table: sa.Table, row: _Row) -> bool:
-        if table is configdb_schema.contents:
+        if table is configdb_schema.resource_definitions:
+            json.loads(row["content"])
+        elif table is configdb_schema.contents:
             self._digests_by_address[row["address"]] = row["digest"]
             digest = combine_digests(unpack_digests(row["key_digests"]).items())
             return digest == row["digest"] and _has_address(row["body"], row["address"])
@@ -75,13 +80,11 @@ class _ConfigDBRowCheck:
 
 
 def _has_address(body: bytes, address: str) -> bool:
-    """Return whether a blob matches its address. The key of a keyed address may have been dropped, so that is true."""
+    """Return whether a blob matches its address. A keyed address is not compared, because its key may be gone."""
     return hashlib.sha256(decompress(body)).hexdigest() == address or is_keyed(address)
 
 
-STATE_DATABASE = DatabaseKind(
-    "the state database", STORE_TABLES, tenant_schema.TENANTS.metadata, lambda: _is_state_row_intact
-)
+STATE_DATABASE = DatabaseKind("the state database", STORE_TABLES, schema.metadata, lambda: _is_state_row_intact)
 CONFIGDB_DATABASE = DatabaseKind(
     "the ConfigDB database", configdb_schema.SCHEMA, configdb_schema.metadata, _ConfigDBRowCheck
 )

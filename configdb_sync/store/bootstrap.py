@@ -81,7 +81,7 @@ def open_and_migrate(
     """
     database = Database(url, description=description, connections=connections)
     try:
-        _migrate(database, tables)
+        migrate(database, tables)
         if tables.encrypted_tables:
             database.refresh_encryption = functools.partial(_refresh_encryption, database, tables)
             if not is_converting:
@@ -99,14 +99,6 @@ def is_schema_current(url: str, tables: TableSet, *, description: str) -> bool:
     """Return whether a database is at the newest revision, without changing it. Raises ``StateError``."""
     with contextlib.closing(Database(url, description=description, outage_timeout=0)) as database:
         return _read_schema_version(database, tables) == tables.head
-
-
-def read_revision(connection: Connection, tables: TableSet) -> str | None:
-    """Return the revision of the tables, or None if they have not been created."""
-    if not sa.inspect(connection).has_table(tables.version_table):
-        return None
-    query = sa.select(sa.column("version_num", sa.Text)).select_from(sa.table(tables.version_table))
-    return connection.execute(query).scalar()
 
 
 def lock_schema(connection: Connection) -> None:
@@ -155,8 +147,11 @@ def _encrypt_if_empty(database: Database, tables: TableSet) -> None:
         )
 
 
-def _migrate(database: Database, tables: TableSet) -> None:
-    """Upgrade the tables to the newest revision if needed, and recreate their encryption triggers."""
+def migrate(database: Database, tables: TableSet) -> None:
+    """Upgrade the tables to the newest revision if needed, and recreate their encryption triggers.
+
+    No key is needed. Raises ``StateError``.
+    """
 
     def upgrade_if_needed() -> None:
         revision = _read_schema_version(database, tables)
@@ -183,9 +178,13 @@ def _migrate(database: Database, tables: TableSet) -> None:
 
 def _read_schema_version(database: Database, tables: TableSet) -> str | None:
     with database.connect() as connection:
-        if database.is_postgresql and not sa.inspect(connection).has_table(COMMITS.name):
+        inspector = sa.inspect(connection)
+        if not inspector.has_table(tables.version_table):
             return None
-        return read_revision(connection, tables)
+        if database.is_postgresql and not inspector.has_table(COMMITS.name):
+            return None
+        query = sa.select(sa.column("version_num", sa.Text)).select_from(sa.table(tables.version_table))
+        return connection.execute(query).scalar()
 
 
 @contextlib.contextmanager

@@ -18,7 +18,7 @@ from configdb_sync.common import failpoints
 from configdb_sync.common.clock import Clock, SystemClock
 from configdb_sync.common.jsonvalues import decompress
 from configdb_sync.store import encryption
-from configdb_sync.store.bootstrap import TableSet, lock_schema, read_revision
+from configdb_sync.store.bootstrap import TableSet, lock_schema
 from configdb_sync.store.database import Database
 from configdb_sync.store.encryption import (
     EncryptedTable,
@@ -82,11 +82,8 @@ def count_values_by_key(database: Database, tables: TableSet) -> Mapping[str | N
 
     def count_values(connection: Connection) -> Counter[str | None]:
         counts: Counter[str | None] = Counter()
-        table_names = set(sa.inspect(connection).get_table_names())
-        # Only another revision may lack a table. In the current one that is damage, which the query reports (R8).
-        is_current = read_revision(connection, tables) == tables.head
         for table in tables.encrypted_tables:
-            for column in table.encrypted_columns if is_current or table.name in table_names else ():
+            for column in table.encrypted_columns:
                 prefix_expression = select_prefix(column)
                 query = (
                     sa.select(prefix_expression.label("prefix"), sa.func.count())

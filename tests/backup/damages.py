@@ -65,7 +65,7 @@ def flip_values(path: Path, table: str, column: str) -> None:
         for row_id, value in rows:
             assert isinstance(value, (str, bytes))
             content = bytearray(value.encode() if isinstance(value, str) else value)
-            content[-3] ^= 1
+            content[-2] ^= 1
             flipped_value = content.decode() if isinstance(value, str) else bytes(content)
             connection.execute(f"UPDATE {table} SET {column} = ? WHERE rowid = ?", (flipped_value, row_id))
 

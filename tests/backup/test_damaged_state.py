@@ -1,4 +1,4 @@
-"""R8: each recovery command on each kind of damage. It has its usual result, or fails and names the way out."""
+"""R8: each recovery command on each kind of damage. It has its usual result, or fails and names the fix."""
 
 from __future__ import annotations
 
@@ -43,7 +43,8 @@ QUICK_CELLS = re.compile(
     r"|configdb.sqlite bits flipped: (admin dump|admin load|node replace|sync .*-node)"
 )
 QUICK_DAMAGES = re.compile(
-    r"configdb-sync.sqlite (truncated|missing|bits flipped|newer)|configdb.sqlite |configdb.token h|keys wrong"
+    r"configdb-sync.sqlite (truncated|missing|bits flipped|newer)"
+    r"|configdb.sqlite (empty|table|schema|bits flipped|stale)|configdb.token header|keys wrong"
 )
 """The other damages and cells run with ``--long``."""
 
@@ -58,7 +59,7 @@ def apply_damage(install: Install, name: str) -> Installation:
     return installation
 
 
-def assert_names_the_way_out(result: Result, name: str) -> None:
+def assert_names_the_fix(result: Result, name: str) -> None:
     text = f"{result.out} {result.err}"
     assert result.code in {ExitCode.USAGE, ExitCode.PARTIAL}, text
     assert not re.search(r"try again|unavailable|internal|check the database URL", text), text
@@ -81,7 +82,7 @@ def iter_cells() -> Iterator[object]:
 
 
 @pytest.mark.parametrize(("name", "command"), list(iter_cells()))
-def test_command_has_its_usual_result_or_names_the_way_out(install: Install, name: str, command: str) -> None:
+def test_command_has_its_usual_result_or_names_the_fix(install: Install, name: str, command: str) -> None:
     key = command, DAMAGES[name].is_encrypted
     if key not in _usual_results:
         installation = install(is_encrypted=DAMAGES[name].is_encrypted)
@@ -97,7 +98,7 @@ def test_command_has_its_usual_result_or_names_the_way_out(install: Install, nam
         assert describe_result(installation, result) == _usual_results[key]
     else:
         assert not DAMAGES[name].is_harmless, result.err
-        assert_names_the_way_out(result, name)
+        assert_names_the_fix(result, name)
         assert snapshot_contents(installation.root / "nodes") == nodes
         assert snapshot_contents(installation.root / "dump") == {}
     assert {*installation.state.glob("*.sqlite")} == file_names
@@ -114,13 +115,13 @@ def test_doctor_and_backup_detect_damage_and_restore_repairs_it(install: Install
         installation.run_ok("admin restore ROOT/new.tgz --replace")
         return
     for result in results:
-        assert_names_the_way_out(result, name)
+        assert_names_the_fix(result, name)
         assert name.endswith("newer") or Path(damage.file).name in result.out + result.err
     assert not [*installation.root.glob("new.tgz"), *installation.root.rglob(".configdb-sync-*")]
 
     if damage.file == KEY_FILE:
         before = snapshot_contents(installation.state)
-        assert_names_the_way_out(installation.run(RESTORE), name)
+        assert_names_the_fix(installation.run(RESTORE), name)
         assert snapshot_contents(installation.state) == before
         return
     damaged_files = {path.name: path.read_bytes() for path in installation.state.glob(damage.file)}
@@ -141,6 +142,7 @@ def test_doctor_and_backup_detect_damage_and_restore_repairs_it(install: Install
     [
         (STATE_DATABASE_NAME, "run_reports", "body"),
         (STATE_DATABASE_NAME, "fingerprints", "body"),
+        (STATE_DATABASE_NAME, "tenants", "metadata"),
         *(
             (CONFIGDB_DATABASE_NAME, table.name, column.name)
             for table in DATABASES[CONFIGDB_DATABASE_NAME].tables.encrypted_tables

@@ -297,7 +297,7 @@ def test_key_is_not_dropped_while_a_database_is_locked(
     run_ok(encrypted_cli, "history", "list")
     run_ok(encrypted_cli, "admin", "encryption", "add-key")
     run_ok(encrypted_cli, "admin", "encryption", "convert")
-    monkeypatch.setattr("configdb_sync.store.engine._BUSY_SECONDS", 0.1)
+    monkeypatch.setattr("configdb_sync.store.engine.BUSY_SECONDS", 0.1)
     with closing(sqlite3.connect(encrypted_cli.state / "configdb-sync.sqlite", isolation_level=None)) as connection:
         connection.execute("BEGIN IMMEDIATE")
         result = encrypted_cli("admin", "encryption", "drop-key", old_key.id)
