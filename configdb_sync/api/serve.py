@@ -19,7 +19,7 @@ from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.gauges import render_gauges
 from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess, limit_invalid_tokens
-from configdb_sync.web.service import GunicornOptions, parse_listen_address
+from configdb_sync.web.service import TransportOptions, parse_listen_address
 
 _MIN_TOKEN_LENGTH = 16
 
@@ -45,9 +45,9 @@ class ServiceOptions:
     threads: int = 4
 
     @property
-    def transport(self) -> GunicornOptions:
+    def transport(self) -> TransportOptions:
         """The options of the web server."""
-        return GunicornOptions(self.tls_cert, self.tls_key, self.behind_proxy, self.workers, self.threads)
+        return TransportOptions(self.tls_cert, self.tls_key, self.behind_proxy, self.workers, self.threads)
 
     def create_keystone_access(self, cloud: clouds.Cloud, session: Session, endpoint: str) -> Access:
         """Return the Keystone authentication of an endpoint, whose name must be unique within the process."""
@@ -75,7 +75,7 @@ class ConfigDBServerOptions(ServiceOptions):
 def run_configdb_server(
     session: Session, options: ConfigDBServerOptions, on_ready: Callable[[str, Path | None], None]
 ) -> None:
-    """Serve ConfigDB until SIGTERM or SIGINT, then raise ``SystemExit``.
+    """Serve ConfigDB until SIGTERM or SIGINT.
 
     ``on_ready`` receives the server's URL and, with token authentication, the path of the token file. Raises
     ``SettingsError`` or ``StateError`` before it starts listening.

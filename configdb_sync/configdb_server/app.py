@@ -1,12 +1,13 @@
-"""The WSGI application of the ConfigDB server, and the function that runs it under gunicorn."""
+"""The WSGI application of the ConfigDB server, and the function that serves it."""
 
 from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable
+from contextlib import closing
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from werkzeug.exceptions import HTTPException
 from werkzeug.wrappers import Request, Response
@@ -41,14 +42,14 @@ from configdb_sync.store.damage import build_damage_error
 from configdb_sync.store.database import Database
 from configdb_sync.store.keyring import EncryptionKeyError
 from configdb_sync.web.access import ANONYMOUS, METRICS_CALLER, Access, Caller, OpenAccess, has_token
-from configdb_sync.web.errors import INTERNAL_ERROR_MESSAGE, HTTPError, http_error
+from configdb_sync.web.errors import INTERNAL_ERROR_MESSAGE, HTTPError, describe_with_causes, http_error
 from configdb_sync.web.requests import check_unique_names, get_client_address
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIEnvironment
 
     from configdb_sync.policy.enforcer import Policy
-    from configdb_sync.web.service import GunicornOptions, ListenAddress
+    from configdb_sync.web.service import ListenAddress, TransportOptions
 
 log = logging.getLogger(__name__)
 
@@ -124,7 +125,9 @@ class ConfigDBApplication:
             return ANONYMOUS
         if path == METRICS_PATH and self.metrics_source and has_token(request.environ, self.metrics_source.token):
             return METRICS_CALLER
-        return self.access.authenticate(request.environ)
+        caller = self.access.authenticate(request.environ)
+        request.environ["REMOTE_USER"] = caller.name  # for the web server
+        return caller
 
 
 def _log_and_convert_error(error: Exception) -> HTTPError:
@@ -132,7 +135,7 @@ def _log_and_convert_error(error: Exception) -> HTTPError:
     match error:
         case HTTPError():
             if error.status >= 500:
-                log.warning("%s: %s", error.message, str(error.__cause__).partition("\n")[0])
+                log.warning("%s", describe_with_causes(error))
             return error
         case RequestError():
             headers = [("ETag", f'"{error.etag}"')] if isinstance(error, StaleETagError) else []
@@ -212,7 +215,7 @@ class ServerSettings:
     """The settings of a server process. The callables are factories, which each worker calls."""
 
     listen: ListenAddress
-    transport: GunicornOptions
+    transport: TransportOptions
     access: Callable[[], Access]
     database_url: str = field(repr=False)
     policy: Callable[[], Policy] | None = None
@@ -224,18 +227,17 @@ class ServerSettings:
 def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
     """Run the server until SIGTERM or SIGINT. ``announce`` is called with the URL once it accepts connections.
 
-    Exits by raising ``SystemExit``. Before listening, raises ``StateError`` if the database cannot be used, and
-    ``SettingsError`` if the settings would expose the stored passwords.
+    Raises ``StateError`` if the database cannot be used, and ``SettingsError`` if the address cannot be bound or the
+    settings would expose the stored passwords.
     """
-    # Imported here because the in-process server does not need gunicorn.
-    from configdb_sync.web.service import Gunicorn, check_bindable, check_exposure
+    # Imported here because the in-process server does not need Tornado.
+    from configdb_sync.web.service import check_exposure, run_service
 
     listen, options = settings.listen, settings.transport
     check_exposure(listen, options, unauthenticated=settings.unauthenticated)
-    check_bindable(listen)
     open_configdb(settings.database_url, connections=1).close()  # connections must not be inherited by the workers
 
-    def create_worker_app(_ports: list[int]) -> tuple[Any, Any]:
+    def open_application(_ports: list[int]) -> closing[ConfigDBApplication]:
         application = create_app(
             settings.database_url,
             access=settings.access(),
@@ -245,15 +247,12 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
             behind_proxy=options.behind_proxy,
             metrics_source=None if settings.metrics_source is None else settings.metrics_source(),
         )
-        closeable = wsgi_app = application
-        return closeable, wsgi_app
+        return closing(application)
 
-    Gunicorn(
-        "configdb",
-        [listen],
+    run_service(
+        {"--listen": listen},
         options,
-        create_worker_app,
-        render_error=render_error,
-        body_limit=settings.limits.max_body_bytes,
+        open_application,
+        max_body_bytes=settings.limits.max_body_bytes,
         on_ready=lambda ports: announce(f"{options.scheme}://{listen.format(ports[0])}"),
-    ).run()
+    )

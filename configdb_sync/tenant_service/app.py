@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
+from functools import cached_property
 from http import HTTPStatus
 from wsgiref.types import StartResponse, WSGIEnvironment
 
@@ -30,12 +31,12 @@ from configdb_sync.web.errors import (
     MAX_METHOD_LENGTH,
     HTTPError,
     build_method_error,
+    describe_with_causes,
     http_error,
 )
 from configdb_sync.web.requests import (
     Preconditions,
     RequestTarget,
-    discard_body,
     get_client_address,
     get_target,
     parse_query,
@@ -45,6 +46,9 @@ from configdb_sync.web.responses import ApiResponse
 from configdb_sync.web.service import CURRENT_REQUEST, LoggedRequest
 
 log = logging.getLogger(__name__)
+
+ANONYMOUS_RECORDS_PER_MINUTE = 10
+ANONYMOUS_RECORDS_BURST = 100
 
 
 def build_error_response(error: HTTPError, request_id: str) -> ApiResponse:
@@ -87,10 +91,8 @@ class TenantsApplication:
                 environ["REMOTE_ADDR"] = get_client_address(environ, behind_proxy=True)
             response, match = self._respond_to_request(environ, logged_request)
             _set_request_id_and_reason_phrase(response, logged_request.request_id)
-            if response.status_code >= 400 and environ["REQUEST_METHOD"] != "GET":
-                discard_body(environ, 2 * self.context.limits.max_body_bytes)
             elapsed_seconds = self.context.clock.monotonic() - started_at
-            self._record_usage(environ["REQUEST_METHOD"], match, response, logged_request.request_id, elapsed_seconds)
+            self._record_usage(environ, match, response, logged_request.request_id, elapsed_seconds)
             return response(environ, start_response)
         finally:
             CURRENT_REQUEST.reset(context_token)
@@ -113,7 +115,7 @@ class TenantsApplication:
         except ConfigDBSyncError as cause:
             error = translate_error(cause)
             if error.status >= 500:
-                log.warning("%s", error.message, exc_info=error.__cause__)
+                log.warning("%s", describe_with_causes(error))
         except Exception:
             log.exception("unexpected error while handling a request")
             error = http_error(500, INTERNAL_ERROR_MESSAGE)
@@ -166,6 +168,7 @@ class TenantsApplication:
             caller = pages.authenticate(self.context, self.access, environ, match, target)
         else:
             caller = self.access.authenticate(environ, match.resource)
+        environ["REMOTE_USER"] = caller.name  # for the web server and the usage log
         if self.buckets is not None:
             self.buckets.take(self._get_rate_limit_key(caller))
         return caller
@@ -210,9 +213,10 @@ class TenantsApplication:
         return True
 
     def _record_usage(
-        self, method: str, match: Match | None, response: ApiResponse, request_id: str, seconds: float
+        self, environ: WSGIEnvironment, match: Match | None, response: ApiResponse, request_id: str, seconds: float
     ) -> None:
         """Count a request and log it under the tenant in its URL, even if the request was rejected (T14)."""
+        method = environ["REQUEST_METHOD"]
         resource = None if match is None else match.resource
         tenant = None if resource is None else resource.tenant
         endpoint = "public" if self.public else "admin"
@@ -221,7 +225,7 @@ class TenantsApplication:
             self.context.metrics.count_request(
                 endpoint, method, status=status, tenant=tenant, body_bytes=body_bytes, seconds=seconds
             )
-        if usage.is_usage_logged():
+        if usage.is_usage_logged() and ("REMOTE_USER" in environ or self._can_log_anonymous_request()):
             record = usage.UsageRecord(
                 time=format_microseconds(read_microseconds(self.context.clock)),
                 request_id=request_id,
@@ -235,3 +239,15 @@ class TenantsApplication:
                 seconds=round(seconds, 6),
             )
             usage.log_usage(record)
+
+    def _can_log_anonymous_request(self) -> bool:
+        """Return whether the usage log has room for another unauthenticated request (R5)."""
+        try:
+            self._anonymous_log_buckets.take("all")
+        except HTTPError:
+            return False
+        return True
+
+    @cached_property
+    def _anonymous_log_buckets(self) -> TokenBuckets:
+        return TokenBuckets(self.context.clock, rate=ANONYMOUS_RECORDS_PER_MINUTE / 60, burst=ANONYMOUS_RECORDS_BURST)

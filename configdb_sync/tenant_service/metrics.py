@@ -32,16 +32,14 @@ _BUCKET_SECONDS = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1.0, 5.0)
 @contextmanager
 def create_metrics_directory() -> Iterator[Path]:
     """Create the temporary directory in which the workers share their metrics. Call this before forking them."""
-    directory, parent_pid = Path(tempfile.mkdtemp(prefix="configdb-sync-metrics-")), os.getpid()
+    directory = Path(tempfile.mkdtemp(prefix="configdb-sync-metrics-"))
     os.environ["PROMETHEUS_MULTIPROC_DIR"] = str(directory)
     # prometheus-client chose its single-process mode when it was imported, before the variable was set.
     values.ValueClass = values.get_value_class()  # type: ignore[no-untyped-call]
     try:
         yield directory
     finally:
-        # Forked workers also leave through this block.
-        if os.getpid() == parent_pid:
-            shutil.rmtree(directory, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
 
 
 def _create_counter(name: str, description: str, *labels: str) -> Counter:

@@ -1,26 +1,22 @@
-"""Run the tenant service under gunicorn, with checks before and after it starts listening."""
+"""Run the tenant service, with checks before and after it starts listening."""
 
 from __future__ import annotations
 
-import logging
-import os
-import sys
-import threading
-from collections.abc import Callable, Iterable
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from configdb_sync.api.service import ServiceApi
-from configdb_sync.common.clock import SystemClock, generate_request_id
+from configdb_sync.common.clock import SystemClock
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.errors import SettingsError
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.http.proxy_check import find_proxy_problem
 from configdb_sync.policy.enforcer import Policy
 from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.tenant_service import metrics
-from configdb_sync.tenant_service.app import TenantsApplication, build_error_response
+from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ApiLimits, ServiceContext
 from configdb_sync.tenant_service.messages import MAX_UNEXPECTED_BODY_BYTES
 from configdb_sync.tenant_service.status_page.pages import StatusPage
@@ -29,12 +25,7 @@ from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.usage import open_usage_log
 from configdb_sync.web.access import Access, create_rate_limiter
-from configdb_sync.web.service import Gunicorn, GunicornOptions, ListenAddress, check_bindable, check_exposure
-
-log = logging.getLogger(__name__)
-
-_BOOT_ERROR_EXIT_CODE = 3
-"""When a worker exits with this code, gunicorn shuts down instead of restarting it."""
+from configdb_sync.web.service import ListenAddress, TransportOptions, check_exposure, run_service
 
 CreateDrivers = Callable[[Registry, LazyClient, Callable[[str], None]], DriverChain | None]
 """Creates the status drivers. The last argument is the chain's ``on_failure``."""
@@ -51,7 +42,7 @@ class TenantsService:
     admin: ListenAddress
     access: Callable[[], Access]
     database_url: str = field(repr=False)
-    transport: GunicornOptions = field(default_factory=GunicornOptions)
+    transport: TransportOptions = field(default_factory=TransportOptions)
     limits: ApiLimits = field(default_factory=ApiLimits)
     max_listed: int = 100
     unauthenticated: bool = False
@@ -66,7 +57,6 @@ class TenantsService:
     rate: float = 0.0
     admin_rate: float = 0.0
     metrics_tenants: int = 100
-    log_formatter: logging.Formatter | None = None
 
 
 def check_listeners(service: TenantsService) -> None:
@@ -83,44 +73,37 @@ def check_listeners(service: TenantsService) -> None:
 
 
 def serve(service: TenantsService, on_ready: Callable[[list[str]], None]) -> None:
-    """Serve until SIGTERM or SIGINT, then raise ``SystemExit``.
+    """Serve until SIGTERM or SIGINT.
 
-    ``on_ready`` receives the URLs once the self-check has passed. Raises ``SettingsError`` or ``StateError`` before it
-    starts listening.
+    ``on_ready`` receives the URLs once the self-check has passed. Raises ``SettingsError`` or ``StateError`` before
+    that.
     """
     check_listeners(service)
-    check_bindable(service.admin, "--admin")
-    if service.public is not None:
-        check_bindable(service.public, "--public")
     if service.usage_log is not None:
         open_usage_log(service.usage_log)
     # Migrate the database once. Connections must not be inherited by the workers.
     open_registry(service.database_url, connections=1).close()
-    addresses = [service.admin] if service.public is None else [service.admin, service.public]
+    addresses = {"--admin": service.admin} | ({} if service.public is None else {"--public": service.public})
 
-    def start_self_check(worker_age: int, ports: list[int]) -> None:
-        # gunicorn numbers its workers from 1 and calls that number their age. Only the first one runs the check.
-        if worker_age == 1:
-            arguments = (list(zip(addresses, ports, strict=True)), service.transport, on_ready)
-            threading.Thread(target=_run_self_check, args=arguments, daemon=True).start()
+    def check_and_announce(ports: list[int]) -> None:
+        listeners = [replace(address, port=port) for address, port in zip(addresses.values(), ports, strict=True)]
+        for listener in listeners:
+            _check_raw_target(listener, service.transport)
+        on_ready([f"{service.transport.scheme}://{listener.format()}" for listener in listeners])
 
     with metrics.create_metrics_directory() as metrics_directory:
-        Gunicorn(
-            "tenants",
+        run_service(
             addresses,
             service.transport,
-            lambda ports: _create_application(service, metrics_directory, ports),
-            render_error=lambda error: build_error_response(error, generate_request_id()),
-            body_limit=max(service.limits.max_body_bytes, MAX_UNEXPECTED_BODY_BYTES),
-            on_started=start_self_check,
-            formatter=service.log_formatter,
-        ).run()
+            lambda ports: _open_application(service, metrics_directory, ports),
+            max_body_bytes=max(service.limits.max_body_bytes, MAX_UNEXPECTED_BODY_BYTES),
+            on_ready=check_and_announce,
+        )
 
 
-def _create_application(
-    service: TenantsService, metrics_directory: Path, ports: list[int]
-) -> tuple[TenantsApplication, WSGIApplication]:
-    """Set up a worker process. Return the object to close on exit, and the WSGI application."""
+@contextmanager
+def _open_application(service: TenantsService, metrics_directory: Path, ports: list[int]) -> Iterator[WSGIApplication]:
+    """Set up a worker process, and yield its WSGI application."""
     if service.usage_log is not None:
         open_usage_log(service.usage_log)
     context = _create_context(service, metrics_directory)
@@ -136,13 +119,12 @@ def _create_application(
         buckets = create_rate_limiter(context.clock, service.rate if public else service.admin_rate)
         return TenantsApplication(endpoint_context, access, policy, public, buckets, service.transport.behind_proxy)
 
-    admin = create_endpoint(service.access(), public=False)
-    if service.public is None or service.public_access is None:
-        return admin, admin
-    _, public_port = ports
-    return admin, PortDispatcher(
-        public_port, admin, create_endpoint(service.public_access(context.registry), public=True)
-    )
+    with closing(create_endpoint(service.access(), public=False)) as admin:
+        if service.public is None or service.public_access is None:
+            yield admin
+        else:
+            _, public_port = ports
+            yield PortDispatcher(public_port, admin, create_endpoint(service.public_access(context.registry), public=True))
 
 
 def _create_context(service: TenantsService, metrics_directory: Path) -> ServiceContext:
@@ -177,17 +159,12 @@ class PortDispatcher:
         return application(environ, start_response)
 
 
-def _run_self_check(
-    listeners: list[tuple[ListenAddress, int]], transport: GunicornOptions, on_ready: Callable[[list[str]], None]
-) -> None:
-    """Call ``on_ready`` with the URLs if raw request targets reach the application; otherwise stop the service (T1)."""
-    for address, port in listeners:
-        try:
-            problem = find_proxy_problem(address.host, port, tls=transport.certificate is not None, check_proxy=False)
-        except OSError as error:
-            problem = f"cannot connect to {address.format(port)}: {error}"
-        if problem is not None:
-            log.error("the service failed its self-check: %s", problem)
-            sys.stderr.flush()
-            os._exit(_BOOT_ERROR_EXIT_CODE)
-    on_ready([f"{transport.scheme}://{address.format(port)}" for address, port in listeners])
+def _check_raw_target(listener: ListenAddress, transport: TransportOptions) -> None:
+    """Raise ``ConfigDBSyncError`` unless raw request targets reach the application (T1)."""
+    try:
+        tls = transport.certificate is not None
+        problem = find_proxy_problem(listener.host, listener.port, tls=tls, check_proxy=False)
+    except OSError as error:
+        problem = f"cannot connect to {listener.format()}: {error}"
+    if problem is not None:
+        raise ConfigDBSyncError(f"the service failed its self-check: {problem}")

@@ -60,7 +60,7 @@ class TenantServiceOptions(ServiceOptions):
 def run_tenant_service(
     session: Session, options: TenantServiceOptions, on_ready: Callable[[list[str], Path | None], None]
 ) -> None:
-    """Serve the tenant API until SIGTERM or SIGINT, then raise ``SystemExit``.
+    """Serve the tenant API until SIGTERM or SIGINT.
 
     ``on_ready`` is called with the endpoints' URLs (the admin endpoint first) and the path of the token file, which is
     None without token authentication. Raises ``SettingsError`` or ``StateError`` before the service starts listening.
@@ -110,7 +110,6 @@ def run_tenant_service(
         documents=lambda client: ServiceApi(session, client),
         status_page=create_status_page,
         policy=create_policy,
-        log_formatter=formatter,
         max_listed=options.listed,
         usage_log=options.usage_log,
         rate=options.rate,

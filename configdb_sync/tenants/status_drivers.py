@@ -1,17 +1,18 @@
 """Status drivers (S6): plugins, loaded by entry point, that each refine the status reported by the previous one.
 
-Drivers run in separate threads with a deadline, so that a broken one cannot stop the service (R6).
+Drivers are trusted code in the service's process. Each call has a time limit, and any exception is a failure (R6).
 """
 
 from __future__ import annotations
 
-import contextlib
 import threading
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future
 from contextvars import copy_context
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
+from functools import partial
 from importlib.metadata import entry_points
-from typing import Any
+from typing import Any, TypeVar
 
 from cachetools import TTLCache
 
@@ -28,9 +29,13 @@ ENTRY_POINT_GROUP = "configdb_sync.status_drivers"
 DEFAULT_DRIVERS = ("sync", "configdb")
 
 MAX_DEADLINE_SECONDS = 60.0
+MAX_CONCURRENT_POLLS = 4
+"""The most threads per driver, including those that hang."""
 _LOAD_SECONDS = 30.0
 _DEFINITION_CACHE_SECONDS = 5.0
 _MAX_CACHED_ENVIRONMENTS = 1000
+
+Result = TypeVar("Result")
 
 
 @dataclass(frozen=True)
@@ -186,109 +191,33 @@ def load_drivers(names: Sequence[str], services: DriverServices) -> dict[str, St
             raise SettingsError(
                 f"status driver {name!r} is not installed", hint=f"choose from: {', '.join(sorted(loaders))}"
             )
-        try:
-            drivers[name] = _create_driver(loaders[name], services)
-        except _DriverLoadError as error:
+        creation = _start_thread(partial(_create_driver, loaders[name], services))
+        if failure := _wait_for_failure(creation, _LOAD_SECONDS):
             raise SettingsError(
-                f"status driver {name!r} cannot be loaded: {error}",
+                f"status driver {name!r} cannot be loaded: {failure}",
                 hint="reinstall the driver's package, or remove the driver from `drivers`",
-            ) from error.__cause__
+            )
+        drivers[name] = creation.result()
     return drivers
 
 
-class _DriverLoadError(Exception):
-    pass
+class InvalidDriverError(Exception):
+    """A driver does not implement the interface. The message is safe to log: it contains no text from the driver."""
 
 
 def _create_driver(
     load_class: Callable[[], Callable[[DriverServices], StatusDriver]], services: DriverServices
 ) -> StatusDriver:
-    """Create a driver in a separate thread, because third-party code may hang. Raises ``_DriverLoadError``."""
-    drivers: list[StatusDriver] = []
-    errors: list[BaseException] = []
-
-    def create() -> None:
-        try:
-            driver = load_class()(services)
-            _validate_driver(driver)
-            drivers.append(driver)
-        except BaseException as error:  # SystemExit is a failure too.
-            errors.append(error)
-
-    thread = threading.Thread(target=create, daemon=True)
-    thread.start()
-    thread.join(_LOAD_SECONDS)
-    if drivers:
-        return drivers[0]
-    if not errors:
-        raise _DriverLoadError(f"loading took more than {_LOAD_SECONDS:g} s")
-    if isinstance(errors[0], _DriverLoadError):
-        raise errors[0]
-    raise _DriverLoadError(type(errors[0]).__name__) from errors[0]
-
-
-def _validate_driver(driver: StatusDriver) -> None:
+    driver = load_class()(services)
     for method_name in ("get_tenant_status", "get_environment_status", "get_data_source_status"):
         if not callable(getattr(driver, method_name, None)):
-            raise _DriverLoadError(f"the driver has no method {method_name!r}")
+            raise InvalidDriverError(f"the driver has no method {method_name!r}")
     deadline = getattr(driver, "deadline", StatusDriver.deadline)
     if isinstance(deadline, bool) or not isinstance(deadline, int | float) or not 0 < deadline <= MAX_DEADLINE_SECONDS:
-        raise _DriverLoadError(
+        raise InvalidDriverError(
             f"the driver's deadline must be more than 0 and at most {MAX_DEADLINE_SECONDS:g} seconds"
         )
-
-
-MAX_CONCURRENT_POLLS = 4
-"""The most threads per driver, including those that hang."""
-MAX_DRIVER_DETAILS_LENGTH = 65_536
-
-
-class DriverResultError(Exception):
-    """A driver returned an invalid result. The message is safe to log: it contains no text from the driver."""
-
-
-@dataclass
-class _DriverPoll:
-    """One poll of a driver in its own thread, and the results that arrived before the deadline."""
-
-    driver: StatusDriver
-    method_name: str
-    contexts: Sequence[StatusContext]
-    results: list[StatusContext] = field(default_factory=list)
-    failure: str | None = "the driver stopped without a result"
-    is_closed: bool = False
-    is_stuck: bool = False
-    lock: threading.Lock = field(default_factory=threading.Lock)
-    finished: threading.Event = field(default_factory=threading.Event)
-
-    def run(self) -> None:
-        """Call the driver for each context, until one call fails or the deadline passes."""
-        try:
-            # Drivers that do not inherit from StatusDriver may lack this method.
-            begin = getattr(self.driver, "begin", None)
-            if begin is not None:
-                begin()
-            get_status: Callable[[StatusContext], Any] = getattr(self.driver, self.method_name)
-            for context in self.contexts:
-                result = validate_driver_result(context, get_status(replace(context)))
-                with self.lock:
-                    if self.is_closed:
-                        return
-                    self.results.append(result)
-            self.failure = None
-        except BaseException as error:  # SystemExit is a failure too.
-            self.failure = type(error).__name__
-            with contextlib.suppress(Exception):
-                self.failure = str(error) if isinstance(error, (ConfigDBError, DriverResultError)) else self.failure
-        finally:
-            self.finished.set()
-
-    def wait(self, timeout: float) -> tuple[list[StatusContext], str | None]:
-        """Wait for the poll. Return the results so far, and the reason if some are missing."""
-        is_finished = self.finished.wait(timeout)
-        with self.lock:
-            self.is_closed = True
-            return list(self.results), self.failure if is_finished else f"the poll took more than {timeout:g} s"
+    return driver
 
 
 class GuardedDriver:
@@ -297,8 +226,6 @@ class GuardedDriver:
     def __init__(self, driver: StatusDriver) -> None:
         self._driver = driver
         self._slots = threading.BoundedSemaphore(MAX_CONCURRENT_POLLS)
-        self._stuck_count = 0
-        self._lock = threading.Lock()
         self.local = bool(getattr(driver, "local", True))
         self.deadline = float(getattr(driver, "deadline", StatusDriver.deadline))
 
@@ -307,49 +234,61 @@ class GuardedDriver:
 
         After a failure, there are results for only the first few contexts.
         """
-        with self._lock:
-            timeout = 0.0 if self._stuck_count >= MAX_CONCURRENT_POLLS else self.deadline
-        if not self._slots.acquire(timeout=timeout):
+        if not self._slots.acquire(timeout=self.deadline):
             return [], f"{MAX_CONCURRENT_POLLS} earlier polls are still running"
-        driver_poll = _DriverPoll(self._driver, f"get_{resource_kind}_status", contexts)
-        thread = threading.Thread(target=copy_context().run, args=(self._run_and_free_slot, driver_poll), daemon=True)
-        try:
-            thread.start()
-        except RuntimeError:
-            self._slots.release()
-            return [], "no thread could be started"
-        results, failure = driver_poll.wait(self.deadline)
-        with self._lock:
-            if not driver_poll.finished.is_set():
-                driver_poll.is_stuck = True
-                self._stuck_count += 1
-        return results, failure
+        results: list[StatusContext] = []
 
-    def _run_and_free_slot(self, driver_poll: _DriverPoll) -> None:
-        """Run a poll in the current thread, then free its slot."""
+        def collect_results() -> None:
+            # Drivers that do not inherit from StatusDriver may lack this method.
+            getattr(self._driver, "begin", lambda: None)()
+            get_status = getattr(self._driver, f"get_{resource_kind}_status")
+            for context in contexts:
+                result = get_status(context)
+                results.append(validate_driver_result(context, result))
+
+        polling = _start_thread(collect_results)
+        polling.add_done_callback(lambda _: self._slots.release())
+        failure = _wait_for_failure(polling, self.deadline)
+        return list(results), failure
+
+
+def _start_thread(function: Callable[[], Result]) -> Future[Result]:
+    """Call a function in a daemon thread. An executor's thread would keep the process alive if a driver hangs."""
+    future: Future[Result] = Future()
+
+    def run() -> None:
         try:
-            driver_poll.run()
-        finally:
-            with self._lock:
-                self._stuck_count -= driver_poll.is_stuck
-            self._slots.release()
+            future.set_result(function())
+        except BaseException as error:  # SystemExit is a failure too.
+            future.set_exception(error)
+
+    threading.Thread(target=copy_context().run, args=(run,), daemon=True).start()
+    return future
+
+
+def _wait_for_failure(future: Future[Any], seconds: float) -> str | None:
+    """Return why a call of a driver failed, or None if it succeeded in time."""
+    try:
+        error = future.exception(seconds)
+    except TimeoutError:
+        return f"it took more than {seconds:g} s"
+    if error is None:
+        return None
+    # The messages of other exceptions may contain secrets.
+    return str(error) if isinstance(error, ConfigDBError | InvalidDriverError) else type(error).__name__
 
 
 def validate_driver_result(context: StatusContext, result: object) -> StatusContext:
-    """Return a driver's result. Raises ``DriverResultError`` unless it differs only in status and details."""
+    """Return a driver's result. Raises ``InvalidDriverError`` unless it differs only in status and details."""
     if not isinstance(result, StatusContext):
-        raise DriverResultError(f"the driver returned {type(result).__name__}, not a StatusContext")
+        raise InvalidDriverError(f"the driver returned {type(result).__name__}, not a StatusContext")
     if not (result.status is None or isinstance(result.status, Status)):
-        raise DriverResultError(
+        raise InvalidDriverError(
             f"the driver returned {type(result.status).__name__} for a status, not a Status or None"
         )
     if not (result.details is None or isinstance(result.details, str)):
-        raise DriverResultError(f"the driver returned {type(result.details).__name__} for details, not text or None")
-    if result.details is not None and len(result.details) > MAX_DRIVER_DETAILS_LENGTH:
-        raise DriverResultError(
-            f"the driver returned {len(result.details)} characters of details, more than {MAX_DRIVER_DETAILS_LENGTH}"
-        )
+        raise InvalidDriverError(f"the driver returned {type(result.details).__name__} for details, not text or None")
     updated_context = context.with_status(result.status, result.details)
     if result != updated_context:
-        raise DriverResultError("the driver changed more than the status and details")
+        raise InvalidDriverError("the driver changed more than the status and details")
     return updated_context

@@ -286,6 +286,9 @@ class KeystoneAccess:
         token = get_request_token(environ) if environ.get("HTTP_X_AUTH_TOKEN") else None
         if not token or len(token) > _MAX_TOKEN_LENGTH:
             raise self._build_unauthorized_error("the token is too long" if token else "authentication required")
+        if not (token.isascii() and token.isprintable()):
+            # The HTTP client would reject it with an error that quotes it.
+            raise self._build_unauthorized_error("the token is invalid or has expired")
         token_hash = _hash_token(token)
         with self._lock:
             cached_caller = self._cache.get(token_hash)

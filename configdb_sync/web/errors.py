@@ -11,6 +11,7 @@ INTERNAL_ERROR_MESSAGE = "internal server error; see the service log for details
 """The message that clients get for an unexpected exception."""
 MAX_METHOD_LENGTH = 20
 """How much of a client's method is repeated in messages and logs."""
+_MAX_CAUSES = 2
 
 
 @dataclass(eq=False)
@@ -31,6 +32,16 @@ def build_method_error(method: str, allowed_methods: Iterable[str]) -> HTTPError
     names = sorted(allowed_methods)
     message = f"method {method[:MAX_METHOD_LENGTH]} is not allowed; use {' or '.join(names)}"
     return http_error(405, message, ("Allow", ", ".join(names)))
+
+
+def describe_with_causes(error: HTTPError) -> str:
+    """Return one log line for an expected 5xx error, such as an unavailable database. It needs no traceback."""
+    lines = [error.message]
+    cause = error.__cause__
+    while cause is not None and len(lines) <= _MAX_CAUSES:
+        lines.append(str(cause).partition("\n")[0])
+        cause = cause.__cause__
+    return ": ".join(dict.fromkeys(lines))
 
 
 def quote_value(value: object, limit: int = 80) -> str:

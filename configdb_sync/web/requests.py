@@ -5,13 +5,11 @@ The path is decoded one segment at a time and is never normalized. A malformed h
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import re
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from functools import lru_cache
 from typing import Any
 from urllib.parse import unquote_to_bytes
 
@@ -26,7 +24,7 @@ Environ = Mapping[str, Any]
 _MAX_ADDRESS_LENGTH = 64
 _MAX_NAME_LENGTH = 80
 _RAW_TARGET_KEYS = ("RAW_URI", "REQUEST_URI")
-"""The WSGI keys for the raw target: the first is gunicorn's, the second that of waitress, uWSGI and mod_wsgi."""
+"""The WSGI keys for the raw target: ``web.server`` and gunicorn set the first; uWSGI and mod_wsgi set the second."""
 
 _VALID_TARGET = re.compile(r"[\x21\x22\x24-\x7e]*")
 _ABSOLUTE_FORM = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*://[^/?]*")
@@ -55,7 +53,6 @@ def get_client_address(environ: Environ, *, behind_proxy: bool) -> str:
     return forwarded_for[:_MAX_ADDRESS_LENGTH] or str(environ.get("REMOTE_ADDR") or "")
 
 
-@lru_cache(maxsize=1024)
 def parse_target(raw_target: str) -> RequestTarget:
     """Parse a request target in origin-form or absolute-form.
 
@@ -267,17 +264,6 @@ def read_body(environ: Environ, limit: int) -> bytes:
     if not is_chunked and len(content) < length:
         raise http_error(400, f"the body is truncated: received {len(content)} of {length} bytes")
     return content
-
-
-def discard_body(environ: Environ, limit: int) -> None:
-    """Discard the body of a rejected request, unless it is larger than ``limit`` bytes.
-
-    Closing a connection with unread input resets it, and the client might never see the response.
-    """
-    content_length = environ.get("CONTENT_LENGTH") or ""
-    if content_length.isascii() and content_length.isdigit() and 0 < int(content_length) <= limit:
-        with contextlib.suppress(HTTPError):
-            _read_input(environ, int(content_length))
 
 
 def _read_input(environ: Environ, remaining_bytes: int) -> bytes:

@@ -1,4 +1,4 @@
-"""Running a service: listen addresses, safety checks, the gunicorn application and log formatters.
+"""Running a service: listen addresses, safety checks, its processes and its log.
 
 The formatters look up the current request in a context variable, so messages from libraries carry the request ID too.
 Threads that work for a request must run in a copy of its context.
@@ -6,28 +6,32 @@ Threads that work for a request must run in a copy of its context.
 
 from __future__ import annotations
 
+import asyncio
 import ipaddress
 import json
 import logging
-import mmap
+import os
 import resource
 import socket
 import ssl
-from collections.abc import Callable
+import threading
+from collections.abc import Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager, ExitStack, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
+from wsgiref.types import WSGIApplication
 
-from gunicorn.app.base import BaseApplication
-from gunicorn.glogging import Logger
-from werkzeug.wrappers import Response
+from tornado.netutil import bind_sockets
 
 from configdb_sync.errors import SettingsError
-from configdb_sync.web.errors import INTERNAL_ERROR_MESSAGE, HTTPError, http_error
+from configdb_sync.web.server import MAX_CONNECTIONS, WSGIServer
+from configdb_sync.web.workers import WorkerPool
 
-_GRACEFUL_TIMEOUT_SECONDS = 10
+_BACKLOG = 2048
 
 
 @dataclass(frozen=True)
@@ -54,7 +58,7 @@ class ListenAddress:
 
 
 @dataclass(frozen=True)
-class GunicornOptions:
+class TransportOptions:
     """TLS, proxy and concurrency options. ``certificate`` and ``key`` are PEM files and must be set together."""
 
     certificate: Path | None = None
@@ -67,6 +71,21 @@ class GunicornOptions:
     def scheme(self) -> str:
         """``http`` or ``https``."""
         return "http" if self.certificate is None else "https"
+
+    def create_tls_context(self) -> ssl.SSLContext | None:
+        """Return the server's TLS context, or None without TLS. Raises ``SettingsError``."""
+        if self.certificate is None:
+            return None
+        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+        try:
+            # Without a password, an encrypted key would prompt for one on the terminal.
+            context.load_cert_chain(self.certificate, self.key, password=lambda: b"")
+        except (OSError, ValueError) as error:
+            raise SettingsError(
+                f"cannot load the certificate {self.certificate} and its key: {error}",
+                hint="both files must be in PEM format, and the key must not have a passphrase",
+            ) from None
+        return context
 
 
 def parse_listen_address(text: str, flag: str = "--listen") -> ListenAddress:
@@ -84,7 +103,7 @@ def parse_listen_address(text: str, flag: str = "--listen") -> ListenAddress:
     return ListenAddress(host, int(port))
 
 
-def check_exposure(listen: ListenAddress, options: GunicornOptions, *, unauthenticated: bool) -> None:
+def check_exposure(listen: ListenAddress, options: TransportOptions, *, unauthenticated: bool) -> None:
     """Raise ``SettingsError`` if the service would expose secrets or its TLS files are unusable."""
     certificate, key = options.certificate, options.key
     if (certificate is None) != (key is None):
@@ -99,193 +118,104 @@ def check_exposure(listen: ListenAddress, options: GunicornOptions, *, unauthent
             f"listening on {listen.format()} without TLS would send passwords in clear text",
             hint="pass --tls-cert and --tls-key, pass --behind-proxy if a proxy terminates TLS, or listen on 127.0.0.1",
         )
-    if certificate is not None and key is not None:
-        try:
-            ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password=_get_empty_password)
-        except (OSError, ValueError) as error:
-            raise SettingsError(
-                f"cannot load the certificate {certificate} and its key: {error}",
-                hint="both files must be in PEM format, and the key must not have a passphrase",
-            ) from None
+    options.create_tls_context()
 
 
-def check_bindable(listen: ListenAddress, flag: str = "--listen") -> None:
-    """Raise ``SettingsError`` if the address cannot be bound."""
-    # gunicorn would retry five times and then exit with only a log line.
+def run_service(
+    addresses: Mapping[str, ListenAddress],
+    options: TransportOptions,
+    open_application: Callable[[list[int]], AbstractContextManager[WSGIApplication]],
+    *,
+    max_body_bytes: int,
+    on_ready: Callable[[list[int]], None],
+) -> None:
+    """Serve until SIGTERM or SIGINT. Raises ``SettingsError``, or the error that kept a worker from starting.
+
+    Args:
+        addresses: The addresses to listen on, by the name of the option that sets each.
+        options: TLS, proxy and concurrency options.
+        open_application: Called in each worker with the bound ports. See ``WSGIServer`` for what it must do.
+        max_body_bytes: The largest request body that the application accepts.
+        on_ready: Called with the bound ports once all workers are serving. An exception stops the service.
+    """
+    tls = options.create_tls_context()
+    _raise_open_file_limit()
+    with ExitStack() as stack:
+        listeners = [
+            [stack.enter_context(listener) for listener in _bind(address, flag)] for flag, address in addresses.items()
+        ]
+        ports = [sockets[0].getsockname()[1] for sockets in listeners]
+
+        async def serve(report_ready: Callable[[], None], stop_requested: asyncio.Event) -> None:
+            with open_application(ports) as application, ThreadPoolExecutor(options.threads) as executor:
+                server = WSGIServer(application, executor, tls=tls, max_body_bytes=max_body_bytes)
+                for sockets in listeners:
+                    server.add_sockets(sockets)
+                report_ready()
+                await server.serve_until(stop_requested)
+
+        def announce() -> None:
+            on_ready(ports)
+            _notify_systemd()
+
+        for handler in _list_stream_handlers():
+            repetition_filter = RepetitionFilter()
+            handler.addFilter(repetition_filter)
+            stack.callback(handler.removeFilter, repetition_filter)
+        # Close this process's copy of the listeners early, so that new clients are refused rather than kept waiting.
+        WorkerPool(serve, options.workers).run(announce, on_stopping=stack.close)
+
+
+def _bind(listen: ListenAddress, flag: str) -> list[socket.socket]:
     try:
-        address_info, *_ = socket.getaddrinfo(
-            listen.host, listen.port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
-        )
-        family, socket_type, protocol, _, address = address_info
-        with socket.socket(family, socket_type, protocol) as test_socket:
-            test_socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            test_socket.bind(address)
+        return bind_sockets(listen.port, listen.host, backlog=_BACKLOG)
     except OSError as error:
         raise SettingsError(
             f"cannot listen on {listen.format()}: {error.strerror}", hint=f"pass a different address to {flag}"
         ) from None
 
 
-class WorkerLoads:
-    """The connection count of each worker, in shared memory. Workers are identified by their gunicorn ``age``.
+def _raise_open_file_limit() -> None:
+    """Allow enough open files for all connections, as far as the hard limit permits. The usual soft limit is 1024."""
+    soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft_limit, min(2 * MAX_CONNECTIONS, hard_limit)), hard_limit))
 
-    The counts are only a hint, so there is no lock and two workers may share a slot.
+
+def _notify_systemd() -> None:
+    """Tell systemd that the service is ready, if it was started by a unit with ``Type=notify``."""
+    if address := os.environ.get("NOTIFY_SOCKET"):
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify_socket, suppress(OSError):
+            notify_socket.sendto(b"READY=1", f"\0{address[1:]}" if address.startswith("@") else address)
+
+
+class RepetitionFilter(logging.Filter):
+    """Passes at most ``MAX_RECORDS`` warnings and errors per minute from each logging call (R5). Thread-safe.
+
+    Anyone can make a service log a line, for example with a token while Keystone is down. The first record of the next
+    minute says how many were dropped.
     """
 
-    _SLOTS, _NO_WORKER = 64, 255
+    MAX_RECORDS = 10
+    PERIOD_SECONDS = 60.0
 
     def __init__(self) -> None:
-        self._loads = mmap.mmap(-1, self._SLOTS)
-        self._loads[:] = bytes([self._NO_WORKER]) * self._SLOTS
-
-    def record(self, worker_age: int, connection_count: int) -> None:
-        """Record a worker's connection count."""
-        self._loads[worker_age % self._SLOTS] = min(connection_count, self._NO_WORKER)
-
-    def clear_slot(self, worker_age: int) -> None:
-        """Clear the slot of a worker that has exited."""
-        self.record(worker_age, self._NO_WORKER)
-
-    def get_minimum(self) -> int:
-        """Return the lowest connection count of any worker."""
-        return min(self._loads[:])
-
-
-class Gunicorn(BaseApplication):  # type: ignore[misc]  # gunicorn has no types
-    """Runs a service under gunicorn with threaded workers. ``run`` exits only by raising ``SystemExit``.
-
-    Args:
-        name: The process name.
-        listen: The addresses to listen on.
-        options: TLS, proxy and concurrency options.
-        app_factory: Called in each worker with the bound ports. Returns an object to close at exit, and the WSGI
-            application.
-        render_error: Renders protocol errors in the service's error format.
-        body_limit: The maximum body size in bytes. A larger body is not passed to the application.
-        on_ready: Called once in the parent process with the bound ports.
-        on_started: Called in each worker with its age and the bound ports.
-        formatter: The formatter for gunicorn's log.
-    """
-
-    def __init__(
-        self,
-        name: str,
-        listen: list[ListenAddress],
-        options: GunicornOptions,
-        app_factory: Callable[[list[int]], tuple[Any, Any]],
-        *,
-        render_error: Callable[[HTTPError], Response],
-        body_limit: int,
-        on_ready: Callable[[list[int]], None] | None = None,
-        on_started: Callable[[int, list[int]], None] | None = None,
-        formatter: logging.Formatter | None = None,
-    ) -> None:
-        self._name = name
-        self._render_error = render_error
-        self.body_limit = body_limit
-        self.loads = WorkerLoads()
-        self._formatter = formatter
-        self._listen = listen
-        self._options = options
-        self._app_factory = app_factory
-        self._on_ready = on_ready
-        self._on_started = on_started
-        self._ports: list[int] = []
-        self._closeable: Any = None  # set in each worker
         super().__init__()
+        self._lock = threading.Lock()
+        self._periods: dict[tuple[str, int], tuple[float, int]] = {}
 
-    def load_config(self) -> None:
-        """Configure gunicorn."""
-        options = self._options
-        max_open_files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-        settings: dict[str, Any] = {
-            "bind": [listen.format() for listen in self._listen],
-            "worker_class": "configdb_sync.web.worker.Worker",
-            "workers": options.workers,
-            "threads": options.threads,
-            "limit_request_line": 8190,
-            "limit_request_fields": 64,
-            "http_parser": "python",
-            # Do not let headers override the scheme, path or address. The services read proxy headers themselves.
-            "forwarded_allow_ips": "",
-            "secure_scheme_headers": {},
-            "forwarder_headers": "",
-            "worker_connections": min(1000, max_open_files // 2),
-            "keepalive": 75,
-            "graceful_timeout": _GRACEFUL_TIMEOUT_SECONDS,
-            "loglevel": "warning",
-            "proc_name": self._name,
-            "umask": 0o077,
-            "when_ready": self._record_ports_and_announce,
-            "post_worker_init": self._announce_worker_start,
-            "worker_exit": self._close_application,
-            "child_exit": lambda _arbiter, worker: self.loads.clear_slot(worker.age),
-        }
-        if options.certificate is not None:
-            settings.update(certfile=str(options.certificate), keyfile=str(options.key))
-        # Newer releases open a control socket in the home directory, which may not exist.
-        if "control_socket_disable" in self.cfg.settings:
-            settings["control_socket_disable"] = True
-        if self._formatter is not None:
-            settings["logger_class"] = _build_logger_class(self._formatter)
-        for name, value in settings.items():
-            self.cfg.set(name, value)
-
-    def serialize_error(self, status: int) -> bytes:
-        """Return the raw HTTP response for a protocol error."""
-        return serialize_protocol_error(self._render_error, status)
-
-    def load(self) -> Any:
-        """Create the WSGI application. Called in each worker."""
-        self._closeable, application = self._app_factory(self._ports)
-        return application
-
-    def _record_ports_and_announce(self, arbiter: Any) -> None:
-        self._ports = [listener.sock.getsockname()[1] for listener in arbiter.LISTENERS]
-        if self._on_ready is not None:
-            self._on_ready(self._ports)
-
-    def _announce_worker_start(self, worker: Any) -> None:
-        if self._on_started is not None:
-            self._on_started(worker.age, self._ports)
-
-    def _close_application(self, _arbiter: Any, _worker: Any) -> None:
-        if self._closeable is not None:
-            self._closeable.close()
-
-
-def _build_logger_class(formatter: logging.Formatter) -> type[Logger]:
-    class FormattedLogger(Logger):  # type: ignore[misc]  # gunicorn has no types
-        def setup(self, cfg: Any) -> None:
-            super().setup(cfg)
-            for handler in self.error_log.handlers:
-                handler.setFormatter(formatter)
-
-    return FormattedLogger
-
-
-_PROTOCOL_ERRORS = {
-    408: "timed out waiting for the request",
-    413: "the body is too large or has more than 100000 chunks",
-    414: "the request line is longer than 8190 characters",
-    417: "the value of the Expect header is not supported",
-    431: "the headers are too long, or there are more than 64 of them",
-    500: INTERNAL_ERROR_MESSAGE,
-    501: "the transfer coding is not supported",
-}
-
-
-def serialize_protocol_error(render_error: Callable[[HTTPError], Response], status: int) -> bytes:
-    """Return a raw HTTP error response that closes the connection."""
-    response = render_error(http_error(status, _PROTOCOL_ERRORS.get(status, "malformed HTTP request")))
-    headers = [*response.get_wsgi_headers({}), ("Connection", "close")]
-    lines = [f"HTTP/1.1 {response.status}", *(f"{name}: {value}" for name, value in headers), "", ""]
-    return "\r\n".join(lines).encode("latin-1") + response.get_data()
-
-
-def _get_empty_password() -> bytes:
-    # Without this callback, an encrypted key would prompt for its passphrase on the terminal.
-    return b""
+    def filter(self, record: logging.LogRecord) -> bool:
+        """Return whether to log the record."""
+        if record.levelno < logging.WARNING:
+            return True
+        source = (record.pathname, record.lineno)
+        with self._lock:
+            started_at, count = self._periods.get(source, (record.created, 0))
+            if not 0 <= record.created - started_at < self.PERIOD_SECONDS:
+                if count > self.MAX_RECORDS:
+                    record.msg = f"{record.msg} ({count - self.MAX_RECORDS} similar messages were not logged)"
+                started_at, count = record.created, 0
+            self._periods[source] = (started_at, count + 1)
+        return count < self.MAX_RECORDS
 
 
 @dataclass
@@ -345,6 +275,9 @@ class JsonFormatter(logging.Formatter):
 def install_formatter(formatter: logging.Formatter) -> None:
     """Use ``formatter`` for all log output on standard error, including Python warnings."""
     logging.captureWarnings(True)
-    for handler in logging.getLogger().handlers:
-        if type(handler) is logging.StreamHandler:
-            handler.setFormatter(formatter)
+    for handler in _list_stream_handlers():
+        handler.setFormatter(formatter)
+
+
+def _list_stream_handlers() -> list[logging.Handler]:
+    return [handler for handler in logging.getLogger().handlers if type(handler) is logging.StreamHandler]

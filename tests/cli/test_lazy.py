@@ -14,7 +14,7 @@ from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
 
 OPTIONAL_LIBRARIES = (
-    *("alembic", "mako", "requests", "keystoneauth1", "gunicorn", "rich", "jinja2", "stomp", "psycopg"),
+    *("alembic", "mako", "requests", "keystoneauth1", "tornado", "rich", "jinja2", "stomp", "psycopg"),
     *("oslo_policy", "sqlalchemy.dialects.postgresql", "sqlalchemy.orm"),
 )
 API_MODULES = ("configdb_sync.api", "sqlalchemy", "werkzeug")

@@ -19,7 +19,7 @@ from click.testing import CliRunner
 from configdb_sync.cli.serve import serve
 from configdb_sync.configdb_server.app import create_app
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.web.service import GunicornOptions, ListenAddress, check_exposure, parse_listen_address
+from configdb_sync.web.service import ListenAddress, TransportOptions, check_exposure, parse_listen_address
 from tests.support.configdb_server import NODE, Api
 from tests.support.service import create_sample_environment, run_configdb_server
 from tests.web.servers import create_certificate
@@ -39,7 +39,7 @@ def test_server_creates_a_token_serves_and_stops_cleanly(tmp_path: Path) -> None
             session.headers.update(headers)
             for number in range(3):
                 assert session.put(f"{url}{NODE}/values", json={"a": number}, timeout=20).status_code == 204
-            # A chunked body that is larger than gunicorn's read buffer.
+            # A chunked body that is larger than the server's read buffer.
             chunks = iter([b'{"a":"', b"x" * 300_000, b'"}'])
             response = session.put(
                 f"{url}{NODE}/values", data=chunks, headers={"Content-Type": "application/json"}, timeout=20
@@ -71,7 +71,7 @@ def test_server_accepts_long_urls_and_rejects_truncated_bodies(tmp_path: Path) -
             )
             connection.sendall(head.encode() + b'{"a":1}')
             connection.shutdown(socket.SHUT_WR)
-            assert b"400" in connection.makefile("rb").readline()
+            assert connection.recv(100) == b""
         assert requests.get(f"{url}{NODE}/values", timeout=20).json() == {}
 
 
@@ -81,7 +81,7 @@ def test_server_serves_https_and_rejects_a_missing_key_file(tmp_path: Path) -> N
     with run_configdb_server(*arguments, "--workers", "1") as (url, _):
         assert url.startswith("https://127.0.0.1:")
         assert requests.get(url + "/components", verify=str(certificate), timeout=20).status_code == 401
-    options = GunicornOptions(certificate, tmp_path / "missing.pem")
+    options = TransportOptions(certificate, tmp_path / "missing.pem")
     with pytest.raises(SettingsError, match=r"cert\.pem"):
         check_exposure(ListenAddress("127.0.0.1", 0), options, unauthenticated=True)
 
@@ -89,15 +89,17 @@ def test_server_serves_https_and_rejects_a_missing_key_file(tmp_path: Path) -> N
 @pytest.mark.parametrize(
     ("host", "options", "unauthenticated", "fragment"),
     [
-        ("0.0.0.0", GunicornOptions(), False, "--behind-proxy"),
-        ("::", GunicornOptions(), False, "--tls-cert"),
-        ("example.org", GunicornOptions(), False, "--tls-cert"),
-        ("0.0.0.0", GunicornOptions(behind_proxy=True), True, "--auth token"),
-        ("127.0.0.1", GunicornOptions(behind_proxy=True), True, "--auth token"),
-        ("127.0.0.1", GunicornOptions(certificate=Path("c")), True, "--tls-key"),
+        ("0.0.0.0", TransportOptions(), False, "--behind-proxy"),
+        ("::", TransportOptions(), False, "--tls-cert"),
+        ("example.org", TransportOptions(), False, "--tls-cert"),
+        ("0.0.0.0", TransportOptions(behind_proxy=True), True, "--auth token"),
+        ("127.0.0.1", TransportOptions(behind_proxy=True), True, "--auth token"),
+        ("127.0.0.1", TransportOptions(certificate=Path("c")), True, "--tls-key"),
     ],
 )
-def test_unsafe_exposure_is_rejected(host: str, options: GunicornOptions, unauthenticated: bool, fragment: str) -> None:
+def test_unsafe_exposure_is_rejected(
+    host: str, options: TransportOptions, unauthenticated: bool, fragment: str
+) -> None:
     with pytest.raises(SettingsError) as exc_info:
         check_exposure(ListenAddress(host, 0), options, unauthenticated=unauthenticated)
     assert fragment in str(exc_info.value)
@@ -105,8 +107,8 @@ def test_unsafe_exposure_is_rejected(host: str, options: GunicornOptions, unauth
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "127.9.9.9", "::1", "localhost"])
 def test_loopback_needs_no_authentication_or_tls(host: str) -> None:
-    check_exposure(ListenAddress(host, 0), GunicornOptions(), unauthenticated=True)
-    check_exposure(ListenAddress(host, 0), GunicornOptions(behind_proxy=True), unauthenticated=False)
+    check_exposure(ListenAddress(host, 0), TransportOptions(), unauthenticated=True)
+    check_exposure(ListenAddress(host, 0), TransportOptions(behind_proxy=True), unauthenticated=False)
 
 
 def test_listen_address_must_be_host_and_port() -> None:

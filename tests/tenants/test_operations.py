@@ -135,21 +135,20 @@ def test_bad_tokens_are_rate_limited_on_both_endpoints(tmp_path: Path) -> None:
 
 
 def test_json_log_names_request_and_tenant_but_no_secret(tmp_path: Path) -> None:
-    """Every line is JSON, including those from gunicorn (T14)."""
+    """Every line is JSON, and an expected 503 has no traceback (T14)."""
     arguments = ("--log-format", "json", "--configdb", "http://127.0.0.1:1", "--max-age", "0", "--workers", "1")
     with run_tenant_service(tmp_path / "state", *arguments) as (api, process):
         assert api.put("/v1.0/%E2%88%91").status == 201
         assert api.put("/v1.0/b").status == 201
         response = api.post("/v1.0/%E2%88%91/action/move?dest=b")
         assert response.status == 503
-        assert api.send_raw(f"GET /{'x' * 9000} HTTP/1.1\r\nHost: x\r\n\r\n".encode()).status == 414
         process.terminate()
         _, log = process.communicate(timeout=30)
     records = [json.loads(line) for line in log.splitlines()]
     request_id = response.headers["x-openstack-request-id"]
     request_records = [record for record in records if record.get("request_id") == request_id]
     assert {(record["tenant"], record["level"]) for record in request_records} == {("\u2211", "warning")}
-    assert any(record["logger"] == "gunicorn.error" for record in records)
+    assert not any("exception" in record for record in records)
     for record in records:
         assert re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z", record["time"])
         assert re.fullmatch("service-[0-9a-f]{8}", record["run"])

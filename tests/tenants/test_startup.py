@@ -15,7 +15,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 from configdb_sync.tenant_service.service import TenantsService, check_listeners
 from configdb_sync.web.access import OpenAccess
-from configdb_sync.web.service import GunicornOptions, ListenAddress
+from configdb_sync.web.service import ListenAddress, TransportOptions
 from tests.tenants.support import run_cli_command, run_tenant_service
 
 
@@ -25,8 +25,8 @@ from tests.tenants.support import run_cli_command, run_tenant_service
         ("0.0.0.0", {}, "--tls-cert"),
         ("127.0.0.1", {"public": ListenAddress("10.0.0.1", 2)}, "--tls-cert"),
         ("127.0.0.1", {"public": ListenAddress("127.0.0.2", 1)}, "--public"),
-        ("127.0.0.1", {"unauthenticated": True, "transport": GunicornOptions(behind_proxy=True)}, "--auth"),
-        ("127.0.0.1", {"transport": GunicornOptions(certificate=Path("x"))}, "--tls-key"),
+        ("127.0.0.1", {"unauthenticated": True, "transport": TransportOptions(behind_proxy=True)}, "--auth"),
+        ("127.0.0.1", {"transport": TransportOptions(certificate=Path("x"))}, "--tls-key"),
     ],
 )
 def test_unsafe_listener_is_rejected(admin_host: str, options: dict[str, Any], expected_flag: str) -> None:

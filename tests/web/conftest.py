@@ -1,4 +1,4 @@
-"""Running services. Both use the same worker, so one is tested with TLS and the other without."""
+"""Running services. Both use the same web server, so one is tested with TLS and the other without."""
 
 from __future__ import annotations
 
@@ -8,17 +8,24 @@ import pytest
 
 from tests.web.servers import Server, create_certificate, run_service
 
+# No test that uses these servers waits for a time limit, and none must hit one on a slow machine.
+_SETUP = "server.GRACE_SECONDS = server.IDLE_SECONDS = 3600"
+
 
 @pytest.fixture(scope="session")
 def tls_configdb_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    """A server with room for few connections, because each handshake takes time."""
     directory = tmp_path_factory.mktemp("configdb")
-    with run_service("configdb", directory, create_certificate(directory)) as server:
+    with run_service("configdb", directory, create_certificate(directory), setup=_SETUP, max_open_files=128) as server:
+        server.prepare_for_writes()
         yield server
 
 
 @pytest.fixture(scope="session")
 def plain_tenant_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
-    with run_service("tenants", tmp_path_factory.mktemp("tenants"), None) as server:
+    directory = tmp_path_factory.mktemp("tenants")
+    arguments = ("--public", "127.0.0.1:0", "--usage-log", str(directory / "usage"))
+    with run_service("tenants", directory, None, *arguments, setup=_SETUP, max_open_files=1024) as server:
         yield server
 
 

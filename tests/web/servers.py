@@ -16,12 +16,12 @@ from typing import Any
 
 from tests.support.processes import build_environ
 
-GRACE_SECONDS = 2.0
-TIMEOUT_SECONDS = 30.0
-_START_SCRIPT = f"""
-from configdb_sync.web import connections
-connections.TIMEOUTS = connections.ClientTimeouts(grace={GRACE_SECONDS}, linger=1.0)
+TIMEOUT_SECONDS = 120.0
+_START_SCRIPT = """
+import os, resource
 from configdb_sync.cli.main import main
+from configdb_sync.web import server, service, workers
+{setup}
 main()
 """
 _ARGUMENTS = {
@@ -50,14 +50,26 @@ class Server:
 
     kind: str
     port: int
+    public_port: int
     tls: bool
     log: Path
     token: str
+    process: subprocess.Popen[str]
 
     @property
     def path(self) -> str:
         """A URL path that requires a token."""
         return "/components" if self.kind == "configdb" else "/v1.0"
+
+    @property
+    def write_path(self) -> str:
+        """A URL path that accepts a PUT with a body."""
+        return "/environments/5/resources/globals/values" if self.kind == "configdb" else "/v1.0/acme"
+
+    @property
+    def load_fields(self) -> dict[str, object]:
+        """The fields for the head of a ``Load``."""
+        return {"path": self.write_path, "token": self.token, "size": 2**26 if self.kind == "configdb" else 2**20}
 
     def connect_tcp(self) -> socket.socket:
         return socket.create_connection(("127.0.0.1", self.port), TIMEOUT_SECONDS)
@@ -82,26 +94,37 @@ class Server:
         lines = [f"{method} {path} HTTP/1.1", "Host: x", f"X-Auth-Token: {self.token}", *headers, "", ""]
         return "\r\n".join(lines).encode("latin-1")
 
-    def get(self, *headers: str) -> Response:
-        """Send an authenticated GET for ``path`` on a new connection, and return the response."""
-        (response,) = parse_responses(self.exchange(self.build_head("GET", self.path, "Connection: close", *headers)))
+    def request(self, method: str, path: str, body: bytes = b"", *headers: str) -> Response:
+        """Send an authenticated request on a new connection, and return the response."""
+        headers += ("Connection: close", "Content-Type: application/json", f"Content-Length: {len(body)}")
+        (response,) = parse_responses(self.exchange(self.build_head(method, path, *headers) + body))
         return response
 
-    def assert_error_format(self, response: Response) -> None:
-        """Assert that a response is an error in the service's format."""
-        assert response.headers["content-type"] == "application/json"
-        if self.kind == "configdb":
-            assert response.headers["server-product"].startswith("configdb-sync/")
-            assert response.json["status"] == response.status
-        else:
-            error = response.json["error"]
-            assert error["code"] == response.status
-            assert error["request_id"] == response.headers["x-openstack-request-id"]
+    def get(self, *headers: str) -> Response:
+        """Return the response to an authenticated GET for ``path``."""
+        return self.request("GET", self.path, b"", *headers)
+
+    def prepare_for_writes(self) -> None:
+        """Create what ConfigDB needs to store a document at ``write_path``."""
+        for path, value in (
+            ("/components", {"name": "fuel", "resource_definitions": [{"name": "globals"}]}),
+            ("/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": []}),
+        ):
+            assert self.request("POST", path, json.dumps(value).encode()).status == 201
+
+    def list_workers(self) -> set[int]:
+        """Return the process IDs of the workers."""
+        workers = set()
+        for path in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                if f"\nPPid:\t{self.process.pid}\n" in (path / "status").read_text():
+                    workers.add(int(path.name))
+        return workers
 
 
 def read_until_closed(connection: socket.socket) -> bytes:
     data = b""
-    with contextlib.suppress(ConnectionResetError, ssl.SSLError):
+    with contextlib.suppress(ConnectionError, ssl.SSLError):
         while chunk := connection.recv(65536):
             data += chunk
     return data
@@ -130,10 +153,19 @@ def parse_responses(content: bytes) -> list[Response]:
 
 
 @contextlib.contextmanager
-def run_service(kind: str, directory: Path, certificate: tuple[Path, Path] | None, *arguments: str) -> Iterator[Server]:
-    """Run a service that waits only ``GRACE_SECONDS`` for slow clients."""
+def run_service(
+    kind: str,
+    directory: Path,
+    certificate: tuple[Path, Path] | None,
+    *arguments: str,
+    setup: str = "",
+    max_open_files: int | None = None,
+) -> Iterator[Server]:
+    """Run a service with one worker, unless the arguments say otherwise. ``setup`` is Python code that runs first."""
     state_dir, log_path = directory / "state", directory / "log"
-    command = [sys.executable, "-c", _START_SCRIPT, *_ARGUMENTS[kind], *arguments]
+    if max_open_files is not None:
+        setup += f"\nresource.setrlimit(resource.RLIMIT_NOFILE, ({max_open_files}, {max_open_files}))"
+    command = [sys.executable, "-c", _START_SCRIPT.format(setup=setup), *_ARGUMENTS[kind], *arguments]
     if certificate is not None:
         certificate_file, key_file = certificate
         command += ["--tls-cert", str(certificate_file), "--tls-key", str(key_file)]
@@ -143,10 +175,12 @@ def run_service(kind: str, directory: Path, certificate: tuple[Path, Path] | Non
         )
         try:
             assert process.stdout is not None
-            match = _URL_PATTERN.search(process.stdout.readline())
-            assert match is not None, log_path.read_text()
-            token = (state_dir / f"{kind}.token").read_text().strip()
-            yield Server(kind, int(match[1]), certificate is not None, log_path, token)
+            lines = [process.stdout.readline() for _ in range(3 if "--public" in arguments else 1)]
+            ports = [int(port) for port in _URL_PATTERN.findall("".join(lines))]
+            assert ports, log_path.read_text()
+            token_file = state_dir / f"{kind}.token"
+            token = token_file.read_text().strip() if token_file.exists() else ""
+            yield Server(kind, ports[0], ports[-1], certificate is not None, log_path, token, process)
         finally:
             process.terminate()
             process.communicate(timeout=TIMEOUT_SECONDS)

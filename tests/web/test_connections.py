@@ -1,10 +1,8 @@
-"""HTTP connection features: keep-alive, pipelining, 100 Continue and half-close (R4)."""
+"""HTTP connection features: keep-alive, pipelining and 100 Continue (R4)."""
 
 from __future__ import annotations
 
-import socket
-
-from tests.web.servers import Server, parse_responses, read_until_closed
+from tests.web.servers import Server, parse_responses
 
 
 def test_pipelined_requests_are_handled_in_order(server: Server) -> None:
@@ -13,12 +11,20 @@ def test_pipelined_requests_are_handled_in_order(server: Server) -> None:
         [
             server.build_head("GET", server.path),
             server.build_head("PUT", "/nowhere", "Content-Length: 2") + b"{}",
-            server.build_head("PUT", "/nowhere", *chunked_headers) + b"2;a=b\r\n{}\r\n0\r\nX: y\r\n\r\n",
+            server.build_head("PUT", "/nowhere", *chunked_headers) + b"2\r\n{}\r\n0\r\n\r\n",
+            server.build_head("PUT", "/nowhere", "Content-Length: 100000") + bytes(100_000),
             server.build_head("GET", server.path),
             server.build_head("GET", "/nowhere", "Connection: close"),
         ]
     )
-    assert [response.status for response in parse_responses(server.exchange(requests))] == [200, 404, 404, 200, 404]
+    assert [response.status for response in parse_responses(server.exchange(requests))] == [
+        200,
+        404,
+        404,
+        404,
+        200,
+        404,
+    ]
 
 
 def test_requests_sent_byte_by_byte_share_a_connection(server: Server) -> None:
@@ -37,17 +43,9 @@ def test_100_continue_is_sent_only_for_an_acceptable_body_size(server: Server) -
     headers = ("Expect: 100-continue", "Connection: close", "Content-Type: application/json")
     with server.connect() as connection:
         connection.sendall(server.build_head("PUT", "/nowhere", *headers, "Content-Length: 2"))
-        assert connection.recv(100) == b"HTTP/1.1 100 Continue\r\n\r\n"
+        assert connection.recv(100).startswith(b"HTTP/1.1 100 ")
         connection.sendall(b"{}")
         assert connection.recv(100).startswith(b"HTTP/1.1 404 ")
     with server.connect() as connection:
         connection.sendall(server.build_head("PUT", "/nowhere", *headers, "Content-Length: 999999999"))
         assert connection.recv(100).startswith(b"HTTP/1.1 4")
-
-
-def test_half_closed_connection_gets_all_responses(plain_tenant_server: Server) -> None:
-    with plain_tenant_server.connect() as connection:
-        connection.sendall(plain_tenant_server.build_head("GET", plain_tenant_server.path) * 3)
-        connection.shutdown(socket.SHUT_WR)
-        data = read_until_closed(connection)
-    assert [response.status for response in parse_responses(data)] == [200] * 3

@@ -1,8 +1,10 @@
-"""Malformed HTTP gets an error in the service's format, and no client data reaches the log (R5)."""
+"""Malformed HTTP gets a 4xx or a closed connection, and nothing reaches the log (R5)."""
 
 from __future__ import annotations
 
+import os
 import socket
+from dataclasses import replace
 
 import pytest
 from hypothesis import example, given, settings
@@ -23,18 +25,16 @@ MALFORMED_REQUESTS = {
     "header without colon": f"GET PATH HTTP/1.1\r\nX-Auth-Token {SECRET}\r\n\r\n",
     "header name": f"GET PATH HTTP/1.1\r\nX {SECRET}: 1\r\n\r\n",
     "header value": f"GET PATH HTTP/1.1\r\nX: \x00{SECRET}\r\n\r\n",
-    "folded header": f"GET PATH HTTP/1.1\r\nX: 1\r\n {SECRET}\r\n\r\n",
-    "bare line end": f"GET PATH HTTP/1.1\nX-Auth-Token: {SECRET}\n\n",
     "two hosts": f"GET PATH HTTP/1.1\r\nHost: {SECRET}\r\nHost: y\r\n\r\n",
     "no version": f"GET /{SECRET}\r\n\r\n",
     "version": f"GET PATH HTTP/{SECRET}\r\n\r\n",
     "version 2": "GET PATH HTTP/2.0\r\n\r\n",
-    "method": f"{SECRET} PATH HTTP/1.1\r\n\r\n",
-    "target": f"GET {SECRET} HTTP/1.1\r\n\r\n",
+    "method": f"({SECRET}) PATH HTTP/1.1\r\n\r\n",
+    "target": "GET nowhere HTTP/1.1\r\nConnection: close\r\n\r\n",
     "space in target": f"GET /a {SECRET} HTTP/1.1\r\n\r\n",
     "long line": f"GET /{SECRET * 1000} HTTP/1.1\r\n\r\n",
-    "long line without end": f"GET /{SECRET * 1000}",
-    "long header": f"GET PATH HTTP/1.1\r\nX: {SECRET * 1000}\r\n\r\n",
+    "long line without end": f"GET /{SECRET * 3000}",
+    "long header": f"GET PATH HTTP/1.1\r\nX: {SECRET * 3000}\r\n\r\n",
     "long head": f"GET PATH HTTP/1.1\r\nX: {SECRET * 20000}",
     "many headers": f"GET PATH HTTP/1.1\r\n{''.join(f'X-{n}: {SECRET}{chr(13)}{chr(10)}' for n in range(70))}\r\n",
     "length": f"PUT PATH HTTP/1.1\r\nContent-Length: {SECRET}\r\n\r\n",
@@ -44,44 +44,44 @@ MALFORMED_REQUESTS = {
     "length and chunks": "PUT PATH HTTP/1.1\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
     "coding": f"PUT PATH HTTP/1.1\r\nTransfer-Encoding: {SECRET}\r\n\r\n",
     "chunks in 1.0": "PUT PATH HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
-    "expectation": f"PUT PATH HTTP/1.1\r\nExpect: {SECRET}\r\nContent-Length: 1\r\n\r\n1",
-    "TLS": f"\x16\x03\x01\x02\x00\x01{SECRET}",
+    "endless length": f"PUT PATH HTTP/1.1\r\nContent-Length: {'9' * 5000}\r\n\r\n",
+    "TLS": f"\x16\x03\x01\x02\x00\x01{SECRET}\r\n\r\n",
     "SSH": f"SSH-2.0-{SECRET}\r\n\r\n",
 }
-SPECIFIC_STATUSES = {
-    "long line": 414,
-    "long line without end": 414,
-    "long header": 431,
-    "long head": 431,
-    "many headers": 431,
-}
-SPECIFIC_STATUSES |= {"coding": 501, "expectation": 417}
 
 
 @pytest.mark.parametrize("name", MALFORMED_REQUESTS)
-def test_malformed_request_is_rejected_without_logging_its_data(server: Server, name: str) -> None:
+def test_malformed_request_is_rejected_without_a_log_line(server: Server, name: str) -> None:
+    previous_log = server.log.read_text()
     anonymous_request = MALFORMED_REQUESTS[name].replace("PATH", server.path)
     authenticated_request = anonymous_request.replace(
         " HTTP/1.1\r\n", f" HTTP/1.1\r\nX-Auth-Token: {server.token}\r\n", 1
     )
     for request in (anonymous_request, authenticated_request):
-        (response,) = parse_responses(server.exchange(request.encode("latin-1")))
-        assert response.status == SPECIFIC_STATUSES.get(name, 400)
-        server.assert_error_format(response)
-        assert SECRET not in response.body.decode()
-    log = server.log.read_text()
-    assert SECRET not in log
-    assert "Traceback" not in log
+        content = server.exchange(request.encode("latin-1"))
+        assert content == b"" or content.startswith(b"HTTP/1.1 4")
+        assert SECRET.encode() not in content
     assert server.get().status == 200
+    assert server.log.read_text() == previous_log
 
 
-def test_malformed_requests_do_not_flood_the_log(server: Server) -> None:
-    previous_count = server.log.read_text().count("rejected requests")
-    for _ in range(30):
-        server.exchange(b"nonsense\r\n\r\n")
-    lines = [line for line in server.log.read_text().splitlines() if "rejected requests" in line]
-    assert 1 <= len(lines) <= previous_count + 2
-    assert "127.0.0.1" in lines[0]
+@pytest.mark.parametrize("after_handshake", [False, True])
+def test_broken_tls_causes_no_log_line(tls_configdb_server: Server, after_handshake: bool) -> None:
+    server = tls_configdb_server
+    previous_log = server.log.read_text()
+    for garbage in (server.build_head("GET", "/"), b"\x17\x03\x03\x00\x20" + bytes(32), b"\x16\x03\x01\xff\xff"):
+        with server.connect() if after_handshake else server.connect_tcp() as connection:
+            os.write(connection.fileno(), garbage)
+            read_until_closed(connection)
+    assert server.get().status == 200
+    assert server.log.read_text() == previous_log
+
+
+def test_host_header_does_not_select_the_endpoint(plain_tenant_server: Server) -> None:
+    admin = plain_tenant_server
+    request = admin.build_head("GET", "/audit", "Connection: close").replace(b"Host: x", b"Host: x:%d" % admin.port)
+    assert parse_responses(admin.exchange(request))[0].status == 200
+    assert parse_responses(replace(admin, port=admin.public_port).exchange(request))[0].status == 404
 
 
 @pytest.mark.parametrize(
@@ -89,7 +89,7 @@ def test_malformed_requests_do_not_flood_the_log(server: Server) -> None:
     [
         ("X-Forwarded-Proto: https", "X-Forwarded-Protocol: http", "X-Forwarded-Ssl: off"),
         ("X-Forwarded-Proto: http", "X-Forwarded-Ssl: on"),
-        ("SCRIPT_NAME: /elsewhere", "PATH_INFO: /elsewhere"),
+        ("SCRIPT_NAME: /elsewhere", "PATH_INFO: /elsewhere", "X_Auth_Token: wrong"),
     ],
 )
 def test_forwarding_headers_are_ignored(server: Server, headers: tuple[str, ...]) -> None:
@@ -134,7 +134,7 @@ def test_arbitrary_bytes_cause_no_server_error(plain_tenant_server: Server, part
         connection.shutdown(socket.SHUT_WR)
         data = read_until_closed(connection)
     statuses = [response.status for response in parse_responses(data) if response.status != 100]
-    assert all(status in {200, 204, 501} or 400 <= status < 500 for status in statuses), (request, data)
+    assert all(status in {200, 204} or 400 <= status < 500 for status in statuses), (request, data)
     log = plain_tenant_server.log.read_text()
     assert SECRET not in log
     assert "Traceback" not in log

@@ -1,0 +1,79 @@
+"""The processes of a service: a dead worker is replaced, and all end together without losing a request."""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.common.exit_codes import ExitCode
+from tests.support.processes import run
+from tests.support.waiting import wait_until
+from tests.web.servers import Server, parse_responses, read_until_closed, run_service
+
+
+def is_running(pid: int) -> bool:
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
+def is_refusing_connections(server: Server) -> bool:
+    try:
+        server.connect().close()
+    except ConnectionError:
+        return True
+    return False
+
+
+def test_dead_workers_are_replaced_and_all_end_with_their_killed_parent(tmp_path: Path) -> None:
+    with run_service("configdb", tmp_path, None, "--workers", "2") as server:
+        old_workers = server.list_workers()
+        for pid, number in zip(old_workers, (signal.SIGKILL, signal.SIGTERM), strict=True):
+            os.kill(pid, number)
+        wait_until(lambda: len(server.list_workers() - old_workers) == 2)
+        assert server.get().status == 200
+        workers = server.list_workers()
+        server.process.kill()
+        wait_until(lambda: not any(map(is_running, workers)))
+    assert "Traceback" not in server.log.read_text()
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+def test_request_in_progress_is_finished_at_shutdown(tmp_path: Path, number: signal.Signals) -> None:
+    with (
+        run_service("tenants", tmp_path, None, setup="workers.STOP_SECONDS = server.GRACE_SECONDS = 600") as server,
+        server.connect() as idle,
+        server.connect() as uploading,
+    ):
+        uploading.sendall(server.build_head("PUT", server.write_path, "Content-Length: 2", "Expect: 100-continue"))
+        assert uploading.recv(100).startswith(b"HTTP/1.1 100 ")
+        for pid in (server.process.pid, *server.list_workers()):  # as a terminal does
+            os.kill(pid, number)
+        wait_until(lambda: is_refusing_connections(server))
+        assert read_until_closed(idle) == b""
+        uploading.sendall(b"{}")
+        (response,) = parse_responses(read_until_closed(uploading))
+        assert (response.status, response.headers["connection"]) == (201, "close")
+        assert server.process.wait(120) == 0
+    assert server.log.read_text() == ""
+
+
+def test_worker_that_cannot_start_ends_the_service_before_systemd_is_notified(tmp_path: Path) -> None:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as systemd:
+        systemd.bind("")  # picks an abstract address
+        address = f"@{systemd.getsockname()[1:].decode()}"
+        arguments = ("serve", "tenants", "--admin", "127.0.0.1:0", "--drivers", "absent")
+        result = run(tmp_path / "state", *arguments, NOTIFY_SOCKET=address)
+        assert (result.returncode, result.stdout) == (ExitCode.USAGE, "")
+        assert "'absent' is not installed" in result.stderr
+        assert "Traceback" not in result.stderr
+        with pytest.raises(BlockingIOError):
+            systemd.recv(100)
+        with run_service("configdb", tmp_path, None, setup=f"os.environ['NOTIFY_SOCKET'] = {address!r}"):
+            systemd.settimeout(120)
+            assert systemd.recv(100) == b"READY=1"
