@@ -49,6 +49,8 @@ _MIN_BUFFER_BYTES = 128 * 1024 * 1024
 _CONTENT_LENGTH = re.compile(r"[0-9]{1,18}")
 _ORIGIN = re.compile(r"^https?://[^/?]*", re.IGNORECASE)
 _POLL_SECONDS = 0.25
+_FEW_CONNECTIONS = 8
+_ACCEPT_PAUSE_SECONDS = 0.0005
 
 
 class WSGIServer(HTTPServer):
@@ -88,6 +90,9 @@ class WSGIServer(HTTPServer):
         """Register a new connection."""
         self.clients.add(Client(stream, address[0], stream.socket.getsockname()[:2]), GRACE_SECONDS)
         super().handle_stream(stream, address)
+        if 1 < len(self.clients) <= _FEW_CONNECTIONS:
+            # Tornado accepts all waiting connections at once, so one worker would get all those of a sync.
+            self.clock.sleep(_ACCEPT_PAUSE_SECONDS)
 
     def start_request(self, server_conn: object, request_conn: httputil.HTTPConnection) -> httputil.HTTPMessageDelegate:
         """Return the handler of a connection's next request. Tornado calls this once the last response is sent."""

@@ -182,7 +182,7 @@ def _unpack_wheel(wheel: Path, target: Path) -> None:
                 if relative_path.split("/")[0] in {"purelib", "platlib"}:
                     raise BuildError(f"{wheel.name} has libraries in {directory}, which this build cannot unpack")
                 continue
-            if "/tests/" not in member.filename:
+            if "/tests/" not in member.filename and not member.filename.startswith("tornado/test/"):
                 archive.extract(member, target)
 
 

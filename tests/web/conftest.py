@@ -16,7 +16,7 @@ _SETUP = "server.GRACE_SECONDS = server.IDLE_SECONDS = 3600"
 def tls_configdb_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
     """A server with room for few connections, because each handshake takes time."""
     directory = tmp_path_factory.mktemp("configdb")
-    with run_service("configdb", directory, create_certificate(directory), setup=_SETUP, max_open_files=128) as server:
+    with run_service("configdb", directory, create_certificate(directory), setup=_SETUP, max_open_files=64) as server:
         server.prepare_for_writes()
         yield server
 

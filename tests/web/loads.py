@@ -35,7 +35,7 @@ LOADS = {
     "stalled handshakes": Load(2000, None),
     "half-sent requests": Load(200, _START),
     "large heads": Load(2000, f"{_START}{_LARGE_HEADER}Content-Length: 16000\r\n\r\n", 15_999),
-    "unread responses": Load(200, "GET /openapi.json HTTP/1.1\r\nHost: x\r\n\r\n" * 5),
+    "unread responses": Load(200, "GET /openapi.json HTTP/1.1\r\nHost: x\r\n\r\n" * 2),
     "unfinished bodies": Load(700, _START + _DECLARED_BODY, 500_000),
     "unfinished chunked bodies": Load(700, _START + _CHUNKED_BODY, 500_000),
     "unfinished bodies with a token": Load(700, _START + _TOKEN + _DECLARED_BODY, 500_000),

@@ -43,7 +43,7 @@ def test_dead_workers_are_replaced_and_all_end_with_their_killed_parent(tmp_path
     assert "Traceback" not in server.log.read_text()
 
 
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+@pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGINT, marks=pytest.mark.long)])
 def test_request_in_progress_is_finished_at_shutdown(tmp_path: Path, number: signal.Signals) -> None:
     with (
         run_service("tenants", tmp_path, None, setup="workers.STOP_SECONDS = server.GRACE_SECONDS = 600") as server,

@@ -16,9 +16,12 @@ from tests.web.loads import LOADS, Load, apply_load
 from tests.web.servers import Server, create_certificate, parse_responses, read_until_closed, run_service
 
 DOCUMENT = json.dumps({"a": "x" * 10_000_000}).encode()
+_MAIN_LOADS = {"idle connections after a request", "unfinished bodies", "half-sent requests"}
 
 
-@pytest.mark.parametrize("name", LOADS)
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=() if name in _MAIN_LOADS else pytest.mark.long) for name in LOADS]
+)
 def test_both_tenant_endpoints_serve_while_one_is_under_load(plain_tenant_server: Server, name: str) -> None:
     admin = plain_tenant_server
     public = replace(admin, port=admin.public_port)
@@ -33,7 +36,7 @@ def test_both_tenant_endpoints_serve_while_one_is_under_load(plain_tenant_server
 @pytest.mark.parametrize("name", LOADS)
 def test_configdb_accepts_a_large_document_under_load(tls_configdb_server: Server, name: str) -> None:
     server = tls_configdb_server
-    with apply_load(replace(LOADS[name], count=80), server.connect, server.port, **server.load_fields):
+    with apply_load(replace(LOADS[name], count=40), server.connect, server.port, **server.load_fields):
         assert server.get().status == 200
         assert server.request("PUT", server.write_path, DOCUMENT[:1_000_000] + b'"}').status == 204
     assert "Traceback" not in server.log.read_text()

@@ -49,7 +49,7 @@ _SHARED_OPTIONS: tuple[Callable[[Any], Any], ...] = (
     ),
     file_option("--tls-cert", text="TLS certificate and its chain, in PEM format."),
     file_option("--tls-key", text="Unencrypted private key of the certificate, in PEM format."),
-    click.option("--behind-proxy", is_flag=True, help="A reverse proxy terminates TLS and buffers slow clients."),
+    click.option("--behind-proxy", is_flag=True, help="A reverse proxy terminates TLS and sets X-Forwarded-For."),
     field_option(ServiceOptions, "--workers", "N", "Number of processes.", click.IntRange(1, 64)),
     field_option(ServiceOptions, "--threads", "N", "Number of threads in each process.", click.IntRange(1, 64)),
 )
