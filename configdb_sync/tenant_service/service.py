@@ -124,7 +124,9 @@ def _open_application(service: TenantsService, metrics_directory: Path, ports: l
             yield admin
         else:
             _, public_port = ports
-            yield PortDispatcher(public_port, admin, create_endpoint(service.public_access(context.registry), public=True))
+            yield PortDispatcher(
+                public_port, admin, create_endpoint(service.public_access(context.registry), public=True)
+            )
 
 
 def _create_context(service: TenantsService, metrics_directory: Path) -> ServiceContext:

@@ -25,8 +25,6 @@ from pathlib import Path
 from typing import Any
 from wsgiref.types import WSGIApplication
 
-from tornado.netutil import bind_sockets
-
 from configdb_sync.errors import SettingsError
 from configdb_sync.web.server import MAX_CONNECTIONS, WSGIServer
 from configdb_sync.web.workers import WorkerPool
@@ -141,16 +139,13 @@ def run_service(
     tls = options.create_tls_context()
     _raise_open_file_limit()
     with ExitStack() as stack:
-        listeners = [
-            [stack.enter_context(listener) for listener in _bind(address, flag)] for flag, address in addresses.items()
-        ]
-        ports = [sockets[0].getsockname()[1] for sockets in listeners]
+        listeners = [stack.enter_context(_bind(address, flag)) for flag, address in addresses.items()]
+        ports = [listener.getsockname()[1] for listener in listeners]
 
         async def serve(report_ready: Callable[[], None], stop_requested: asyncio.Event) -> None:
             with open_application(ports) as application, ThreadPoolExecutor(options.threads) as executor:
                 server = WSGIServer(application, executor, tls=tls, max_body_bytes=max_body_bytes)
-                for sockets in listeners:
-                    server.add_sockets(sockets)
+                server.add_sockets(listeners)
                 report_ready()
                 await server.serve_until(stop_requested)
 
@@ -166,13 +161,20 @@ def run_service(
         WorkerPool(serve, options.workers).run(announce, on_stopping=stack.close)
 
 
-def _bind(listen: ListenAddress, flag: str) -> list[socket.socket]:
+def _bind(listen: ListenAddress, flag: str) -> socket.socket:
+    """Return a non-blocking listener. ``[::]`` accepts IPv4 too. Raises ``SettingsError``."""
+    is_ipv6 = ":" in listen.host
+    family = socket.AF_INET6 if is_ipv6 else socket.AF_INET
     try:
-        return bind_sockets(listen.port, listen.host, backlog=_BACKLOG)
-    except OSError as error:
+        listener = socket.create_server(
+            (listen.host, listen.port), family=family, backlog=_BACKLOG, dualstack_ipv6=is_ipv6
+        )
+    except (OSError, ValueError) as error:
         raise SettingsError(
-            f"cannot listen on {listen.format()}: {error.strerror}", hint=f"pass a different address to {flag}"
+            f"cannot listen on {listen.format()}: {error}", hint=f"pass a different address to {flag}"
         ) from None
+    listener.setblocking(False)
+    return listener
 
 
 def _raise_open_file_limit() -> None:

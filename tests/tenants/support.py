@@ -124,15 +124,13 @@ class Api:
             with context.wrap_socket(plain_socket) as connection:
                 yield connection
 
-    def send_raw(self, request: bytes, *, half_close: bool = False) -> Reply:
+    def send_raw(self, request: bytes) -> Reply:
         """Send bytes on a new connection, and return the response."""
         response = b""
         with self.connect() as connection:
             # A server that rejects a request early may not read all of it.
             with contextlib.suppress(OSError):
                 connection.sendall(request)
-            if half_close:
-                connection.shutdown(socket.SHUT_WR)
             with contextlib.suppress(ConnectionResetError, ssl.SSLEOFError):
                 while chunk := connection.recv(65536):
                     response += chunk

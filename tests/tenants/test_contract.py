@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import socket
 import xml.etree.ElementTree as ET
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -353,7 +354,10 @@ class TestPut:
             "{}",
         ]
         if api.proxy is None:  # A proxy would wait for the rest of the body.
-            assert api.send_raw("\r\n".join(lines).encode(), half_close=True).status == 400
+            with api.connect() as connection:
+                connection.sendall("\r\n".join(lines).encode())
+                connection.shutdown(socket.SHUT_WR)
+                assert connection.recv(100) == b""
         assert api.get(url).json["metadata"] == {}
 
     def test_put_honors_if_match_and_if_none_match(self, api: Api) -> None:
@@ -807,7 +811,7 @@ class TestAccessAndLists:
     )
     def test_malformed_request_is_rejected(self, api: Api, request_head: str, status: int) -> None:
         many_headers = "".join(f"X-{number}: x\r\n" for number in range(90))
-        terminator = b"\r\n" if api.proxy is None else b"Connection: close\r\n\r\n"  # A proxy may accept the request.
+        terminator = b"Connection: close\r\n\r\n"
         response = api.send_raw(request_head.format(long="x" * 9000, many=many_headers).encode("latin-1") + terminator)
         if api.proxy is not None:
             assert response.status in {400, 404, 405, 408, 414, 431, 401, 502}

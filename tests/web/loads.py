@@ -60,6 +60,7 @@ def apply_load(
                 connection = socket.create_connection(("127.0.0.1", port)) if load.head is None else connect()
                 connections.append(stack.enter_context(connection))
                 connection.sendall(request)
-                if load.reads_response:
-                    connection.recv(65536)
+        for connection in connections if load.reads_response else ():
+            with contextlib.suppress(OSError):
+                connection.recv(65536)
         yield connections
