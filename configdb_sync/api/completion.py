@@ -16,6 +16,7 @@ from configdb_sync.api.arguments import Level, parse_level
 from configdb_sync.api.embedded import EMBEDDED
 from configdb_sync.api.session import Session
 from configdb_sync.backup.archive import CONFIGDB_DATABASE_NAME, STATE_DATABASE_NAME
+from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import RECORDS_DATA_SOURCE, natural_sort_key
 from configdb_sync.configdb.changes import require_environment
 from configdb_sync.configdb.client import ConfigDBClient
@@ -25,6 +26,7 @@ from configdb_sync.http.session import RetryPolicy
 from configdb_sync.inventory.keys import get_value, parse_key
 from configdb_sync.inventory.nodes import Inventory, list_roles
 from configdb_sync.inventory.storage import load_inventory
+from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.settings.state_directory import locate_state
 from configdb_sync.store.bootstrap import is_schema_current
 from configdb_sync.store.database import Database
@@ -87,13 +89,20 @@ class Suggestions:
             level_path = self._inventory.select(nodes, roles)[0].levels
         with self._open_client() as client:
             definition_ids = self._get_definition_ids_by_data_source(client)
-            for definition_id in [definition_ids[data_source]] if data_source else definition_ids.values():
-                document = client.get_effective(self._environment_id, level_path, definition_id)
-                block = get_value(document, parse_key(parent_key) if parent_key else ())
-                for key in block if isinstance(block, dict) else ():
-                    # Skip segments that need quotes, because the shell would strip them.
-                    if format_key([key]) == key and key.isprintable():
-                        yield f"{parent_key}.{key}" if parent_key else key
+            documents = {
+                name: client.get_effective(self._environment_id, level_path, definition_id)
+                for name, definition_id in definition_ids.items()
+            }
+            storage = OverrideStorage.open(client, self._environment_id)
+            # No placeholder is shown, so the masking key, which might have to be created, is not needed.
+            masker = storage.load_masker(Masker(b""), storage.read_rules()).with_secrets_in(documents.values())
+        parent_path = parse_key(parent_key) if parent_key else ()
+        for document in [documents[data_source]] if data_source else documents.values():
+            block = get_value(document, parent_path)
+            for key in block if isinstance(block, dict) else ():
+                # Skip segments that need quotes, because the shell would strip them.
+                if format_key([key]) == key and key.isprintable() and masker.mask_path((*parent_path, key))[-1] == key:
+                    yield f"{parent_key}.{key}" if parent_key else key
 
     def list_run_ids(self) -> list[str]:
         """Return the IDs of recent runs, newest first."""

@@ -12,14 +12,16 @@ from configdb_sync.api.session import Session
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json
 from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath
 from configdb_sync.configdb import changes, edits
-from configdb_sync.configdb.model import OVERRIDES, VALUES
+from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import format_key
+from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.inventory.nodes import UnknownNodeError
 from configdb_sync.overrides import raw_edits
+from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.raw_documents import RawDocuments, RawResult
-from configdb_sync.overrides.rules import DamagedRulesError, mask_records
+from configdb_sync.overrides.rules import NO_RULES, DamagedRulesError
+from configdb_sync.overrides.secrets import mask_records
 from configdb_sync.overrides.validation import Secret, check_value, unwrap_value
 
 _DOCUMENT_KINDS = (VALUES, OVERRIDES)
@@ -37,10 +39,19 @@ class Config:
     environment_id: int
     session: Session = field(repr=False)
 
-    def get(self, data_source: str, key: Key | None = None, *, level: Level = None, kind: str | None = None) -> Json:
+    def get(
+        self,
+        data_source: str,
+        key: Key | None = None,
+        *,
+        level: Level = None,
+        kind: str | None = None,
+        show_secrets: bool = True,
+    ) -> Json:
         """Return a level's effective data, or with ``kind`` only its own ``values`` or ``overrides``.
 
-        Secrets are masked only in the ``records`` data source. Raises ``NoSuchKeyError``.
+        The result is plain data that can be written back, so secrets are masked only if ``show_secrets`` is false.
+        Raises ``NoSuchKeyError``.
         """
         path = () if key is None else parse_key(key)
         _check_document_kind(kind)
@@ -53,28 +64,30 @@ class Config:
                 else client.get_effective(address.env, address.levels, address.definition)
             )
             try:
-                return edits.get_value(_mask_secrets_in_records(documents, data_source, document), path)
+                value = edits.get_value(document, path)
             except edits.NoSuchKeyError as error:
                 documents.resolve_levels(parse_level(level))  # If the node does not exist, raise that error instead.
                 raise changes.add_location_to_error(error, address) from None
+            return value if show_secrets else _mask_value(documents.manager, address, document, path)
 
     def get_with_levels(
-        self, data_source: str, key: Key | None = None, *, level: Level = None
+        self, data_source: str, key: Key | None = None, *, level: Level = None, show_secrets: bool = True
     ) -> dict[str, tuple[Json, str]]:
         """Return the effective value of ``key``, or of each top-level key, and the level that it comes from."""
+        path = () if key is None else parse_key(key)
         with self._open_documents() as documents:
             address = documents.locate(documents.resolve_levels(parse_level(level), allow_new=True), data_source)
             values_and_origins = documents.manager.storage.client.lookup(
                 address.env, address.levels, address.definition
             )
-            values = _mask_secrets_in_records(
-                documents, data_source, {name: value for name, (value, _) in values_and_origins.items()}
-            )
-        if key is None:
-            return {name: (values[name], origin) for name, (_, origin) in values_and_origins.items()}
-        path = parse_key(key)
-        _, origin = values_and_origins[path[0]]
-        return {format_key(path): (edits.get_value(values, path), origin)}
+            document = {name: value for name, (value, _) in values_and_origins.items()}
+            value = edits.get_value(document, path)
+            if not show_secrets:
+                value = _mask_value(documents.manager, address, document, path)
+        if path:
+            return {format_key(path): (value, values_and_origins[path[0]][1])}
+        origins = [origin for _, origin in values_and_origins.values()]
+        return {name: (block, origin) for (name, block), origin in zip(value.items(), origins, strict=True)}
 
     def resolve_level(self, level: Level) -> LevelPath:
         """Return the complete path of a level, which need not exist yet."""
@@ -225,14 +238,15 @@ def _require_key_or_all_keys(kind: str, *, has_key: bool, all_keys: bool) -> Non
         raise SettingsError("give either `key` or `all_keys`", hint=f"`all_keys` selects all {kind} of this level")
 
 
-def _mask_secrets_in_records(documents: RawDocuments, data_source: str, document: Document) -> Json:
-    """Return the document, with secrets masked if it belongs to the ``records`` data source, which stores the rules."""
-    if data_source != RECORDS_DATA_SOURCE:
-        return document
-    masker = documents.manager.masker
+def _mask_value(manager: OverrideManager, address: DocumentAddress, document: Document, path: KeyPath) -> Json:
+    """Return the value at ``path`` with secrets masked. Raises ``DamagedRulesError``: any value might be sensitive."""
+    if address.data_source != RECORDS_DATA_SOURCE:
+        masker = manager.load_masker(manager.storage.read_rules_for_levels([address.levels]), address.levels)
+        return masker.with_secrets_in([document]).mask(path, edits.get_value(document, path))
+    rule_set = NO_RULES
     with suppress(DamagedRulesError):  # Damaged rules must stay readable, so that they can be repaired.
-        masker = documents.manager.storage.read_rules().extend_masker(masker)
-    return mask_records(document, masker)
+        rule_set = manager.storage.read_rules()
+    return edits.get_value(mask_records(document, manager.load_masker(rule_set, address.levels)), path)
 
 
 def _resolve_target_levels(

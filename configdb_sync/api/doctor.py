@@ -15,8 +15,8 @@ from configdb_sync.api.workspace import Workspace
 from configdb_sync.backup.state_copy import verify_secrets
 from configdb_sync.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
-from configdb_sync.common.masking import is_secret_name
 from configdb_sync.common.names import natural_sort_key
+from configdb_sync.common.secret_patterns import is_secret_name
 from configdb_sync.common.staging import list_abandoned_directories
 from configdb_sync.configdb.connect import CATALOG
 from configdb_sync.errors import BusError, ConfigDBSyncError, NodeError, StateError

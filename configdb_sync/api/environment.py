@@ -147,6 +147,7 @@ class Environment:
         hiera_yaml: str | Path | None = None,
         calling_class: str | None = None,
         calling_module: str | None = None,
+        show_secrets: bool = False,
     ) -> LookupResult:
         """Return what Puppet reads for a key, according to the effective data in ConfigDB (U24).
 
@@ -158,10 +159,11 @@ class Environment:
             files: Read this directory of node trees instead of ConfigDB.
             hiera_yaml: Use the hierarchy in this file instead of the node's own.
             calling_class, calling_module: The Puppet code that makes the lookup.
+            show_secrets: Do not mask ``display_value`` and the explanation. ``value`` is never masked.
 
         Raises ``SettingsError`` for invalid arguments or if the nodes disagree, and ``ConfigDBError``.
         """
-        return Queries(self.session, self.id, parse_selection(node, role)).lookup(
+        return _build_queries(self, node, role, show_secrets=show_secrets).lookup(
             parse_key(key),
             merge=merge,
             explain=explain,
@@ -178,13 +180,14 @@ class Environment:
         exact: bool = False,
         node: Names | None = None,
         role: Names | None = None,
+        show_secrets: bool = False,
     ) -> SearchResult[KeyMatch]:
         """Return the keys that end in ``pattern``, whose segments are globs, on all or the selected nodes (U26).
 
-        ``value`` is a glob too, unless ``exact`` is set. A secret is matched only by its exact value.
-        Raises ``SettingsError`` and ``ConfigDBError``.
+        ``value`` is a glob too, unless ``exact`` is set. Without ``show_secrets``, a secret is masked, and is matched
+        only by its exact value. Raises ``SettingsError`` and ``ConfigDBError``.
         """
-        queries = Queries(self.session, self.id, parse_selection(node, role))
+        queries = _build_queries(self, node, role, show_secrets=show_secrets)
         return queries.find(parse_pattern(pattern, value, exact=exact))
 
     def find_stored(
@@ -195,9 +198,10 @@ class Environment:
         exact: bool = False,
         node: Names | None = None,
         role: Names | None = None,
+        show_secrets: bool = False,
     ) -> SearchResult[StoredKey]:
         """Like ``find``, but return the levels at which each key is stored as a value or as an override (U16)."""
-        queries = Queries(self.session, self.id, parse_selection(node, role))
+        queries = _build_queries(self, node, role, show_secrets=show_secrets)
         return queries.find_stored(parse_pattern(pattern, value, exact=exact))
 
     def compare(
@@ -207,13 +211,20 @@ class Environment:
         key: Key | None = None,
         node: Names | None = None,
         role: Names | None = None,
+        show_secrets: bool = False,
     ) -> Comparison:
         """Compare all or the selected nodes with each other, or with those of an ``other`` environment (U26).
 
         Raises ``MissingKeyError`` if no node has ``key``, ``SettingsError`` and ``ConfigDBError``.
         """
-        selection, path = parse_selection(node, role), None if key is None else parse_key(key)
-        queries = Queries(self.session, self.id, selection)
+        queries, path = (
+            _build_queries(self, node, role, show_secrets=show_secrets),
+            None if key is None else parse_key(key),
+        )
         if other is None:
             return queries.compare_nodes(path)
-        return queries.compare_environments(Queries(other.session, other.id, selection), path)
+        return queries.compare_environments(_build_queries(other, node, role, show_secrets=show_secrets), path)
+
+
+def _build_queries(env: Environment, node: Names | None, role: Names | None, *, show_secrets: bool) -> Queries:
+    return Queries(replace(env.session, show_secrets=show_secrets), env.id, parse_selection(node, role))

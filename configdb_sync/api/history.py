@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from datetime import timedelta
 
 from configdb_sync.api.arguments import Level, parse_level
-from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.override_manager import build_manager, open_manager
 from configdb_sync.api.session import Session
 from configdb_sync.common.names import MAX_NAME_LENGTH
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, DocumentVersion
@@ -28,7 +28,6 @@ from configdb_sync.history.versions import DocumentVersions, VersionDiff
 from configdb_sync.http.session import RetryPolicy
 from configdb_sync.overrides.expiry import parse_duration
 from configdb_sync.overrides.raw_documents import RawDocuments, RawResult, check_not_records
-from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.store.runs import RunStore
 from configdb_sync.sync.version_history import get_history_provider
 
@@ -144,12 +143,11 @@ class History:
         """Return an environment's changes with secrets masked, the newest first."""
         session = self.session.for_environment(environment_id)
         with session.open_client(policy=_NO_RETRIES) as client:
-            rule_set = OverrideStorage.open(client, environment_id).read_rules()
-        if rule_set.revision == 0:
-            # The history may be empty or lost. The manager finds out by checking the nodes for blocks that rules wrote.
-            with open_manager(session, environment_id) as manager:
-                rule_set = manager.read_rules()
-        masker = rule_set.extend_masker(session.masker)
+            manager = build_manager(session, client, environment_id)
+            rule_set = manager.read_rules()
+            if not rule_set.history:
+                return []
+            masker = manager.load_masker(rule_set)
         return [ChangeEntry.from_change(environment_id, change, masker) for change in reversed(rule_set.history)]
 
     def _read_run_details(self, run_id: str) -> RunDetails:
@@ -166,7 +164,7 @@ class History:
         session = self.session.for_environment(environment_id)
         with open_manager(session, environment_id) as manager:
             rule_set = manager.read_rules()
-            change, masker = find_change(rule_set, revision), rule_set.extend_masker(manager.masker)
+            change, masker = find_change(rule_set, revision), manager.load_masker(rule_set)
             return read_change_details(
                 RawDocuments(manager), get_history_provider(manager.storage.client, session.versions), change, masker
             )
@@ -191,9 +189,9 @@ class DocumentHistory:
         with self._open_versions() as document:
             return document.address, document.versions
 
-    def diff(self, old: int | None = None, new: str | int = LAST) -> VersionDiff:
-        """Return the masked differences between two versions. ``old`` defaults to the one before ``new``."""
-        with self._open_versions() as document:
+    def diff(self, old: int | None = None, new: str | int = LAST, *, show_secrets: bool = False) -> VersionDiff:
+        """Return the differences between two versions. ``old`` defaults to the one before ``new``."""
+        with self._open_versions(show_secrets=show_secrets) as document:
             return document.compare(old, _parse_number_or_last(new, "version"))
 
     def undo(self, version: str | int = LAST, *, reason: str | None = None, dry_run: bool = False) -> RawResult:
@@ -207,15 +205,16 @@ class DocumentHistory:
             return document.restore(version, reason=reason, dry_run=dry_run)
 
     @contextmanager
-    def _open_versions(self, *, lock: bool = False) -> Iterator[DocumentVersions]:
-        with open_manager(self.session, self.environment_id, lock=lock) as manager:
+    def _open_versions(self, *, lock: bool = False, show_secrets: bool = False) -> Iterator[DocumentVersions]:
+        session = replace(self.session, show_secrets=show_secrets)
+        with open_manager(session, self.environment_id, lock=lock) as manager:
             documents = RawDocuments(manager)
             # A node that has been forgotten still has versions.
             address = documents.locate(
                 documents.resolve_levels(parse_level(self.level), allow_new=True), self.data_source
             )
             yield DocumentVersions(
-                documents, get_history_provider(manager.storage.client, self.session.versions), address, self.kind
+                documents, get_history_provider(manager.storage.client, session.versions), address, self.kind
             )
 
 

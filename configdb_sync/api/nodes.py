@@ -75,9 +75,9 @@ class EnvironmentNodes:
         selected_nodes = inventory.select(*parse_selection(node, role))
         return [_build_known_node(selected_node, inventory) for selected_node in selected_nodes]
 
-    def show(self, name: str | int) -> NodeDetails:
-        """Return a node with its hierarchy and overrides."""
-        with open_manager(self.session, self.environment_id) as manager:
+    def show(self, name: str | int, *, show_secrets: bool = False) -> NodeDetails:
+        """Return a node with its hierarchy and overrides, whose values are masked unless ``show_secrets`` is set."""
+        with open_manager(replace(self.session, show_secrets=show_secrets), self.environment_id) as manager:
             node = manager.inventory.resolve(*parse_names(name, "node"))
             hierarchy = next((data.hierarchy for data in manager.read_nodes([node], keys=())), ())
             return NodeDetails(_build_known_node(node, manager.inventory), hierarchy, manager.list_overrides([node]))

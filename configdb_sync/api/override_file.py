@@ -56,16 +56,14 @@ def read_overrides_file(path: Path) -> OverridesFile:
     return parse_file(read_text_file(path, "the overrides file", "check the path"), path)
 
 
-def export_overrides_file(manager: OverrideManager, name: str | None, *, with_secrets: bool) -> ExportResult:
+def export_overrides_file(manager: OverrideManager, name: str | None) -> ExportResult:
     """Return all rules as an overrides file; see ``Overrides.export``."""
     name = f"export-{generate_run_id()[-12:]}" if name is None else name
     check_name(name)
     rule_set = manager.read_rules()
     rules = rule_set.rules
     nodes = list(manager.read_nodes(manager.inventory.nodes, {rule.key[0] for rule in rules}))
-    variables_by_rule = (
-        {} if with_secrets else export.assign_secret_variables(rules, rule_set.extend_masker(manager.masker))
-    )
+    variables_by_rule = export.assign_secret_variables(rules, manager.load_masker(rule_set))
     proposals = [export.build_proposal_to_recreate(rule, rules, nodes, manager.now) for rule in rules]
     entries = tuple(export.build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)
     content = FileContent(version=2, name=name, environment=manager.storage.environment_id, overrides=entries)

@@ -5,9 +5,11 @@ from __future__ import annotations
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
+from dataclasses import replace
 
 from configdb_sync.api.session import Session
 from configdb_sync.common.clock import generate_run_id
+from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.storage import OverrideStorage
@@ -25,15 +27,19 @@ def open_manager(session: Session, environment_id: int, *, lock: bool = False) -
     with ExitStack() as stack:
         client = stack.enter_context(session.open_client())
         check_writable = stack.enter_context(_lock_for_writing(session, environment_id)) if lock else lambda _: None
-        yield OverrideManager(
-            OverrideStorage.open(client, environment_id),
-            session.load_inventory(client, environment_id),
-            session.masker,
-            session.author,
-            session.clock.now(),
-            session.settings.keep_versions,
-            check_writable,
-        )
+        yield replace(build_manager(session, client, environment_id), check_writable=check_writable)
+
+
+def build_manager(session: Session, client: ConfigDBClient, environment_id: int) -> OverrideManager:
+    """Return a manager for reading. Raises ``UnknownNameError`` if the environment does not exist."""
+    return OverrideManager(
+        OverrideStorage.open(client, environment_id),
+        session.load_inventory(client, environment_id),
+        session.masker,
+        session.author,
+        session.clock.now(),
+        session.settings.keep_versions,
+    )
 
 
 @contextmanager

@@ -152,15 +152,15 @@ class Overrides:
             request = ChangeRequest("unset", lambda rule_set: edits.unset_rules(rule_set, scopes, key_paths), reason)
             return manager.change(request, dry_run=dry_run)
 
-    def export(self, *, name: str | None = None, with_secrets: bool = False) -> ExportResult:
+    def export(self, *, name: str | None = None, show_secrets: bool = False) -> ExportResult:
         """Return all rules as the text of an overrides file (U28). Raw overrides are left out.
 
         Args:
             name: The file's ``name``. The default is random, so that two exports never prune each other's rules.
-            with_secrets: Write secrets in clear text, instead of references to environment variables.
+            show_secrets: Write secrets in clear text, instead of references to environment variables.
         """
-        with open_manager(self.session, self.environment_id) as manager:
-            return export_overrides_file(manager, name, with_secrets=with_secrets)
+        with open_manager(replace(self.session, show_secrets=show_secrets), self.environment_id) as manager:
+            return export_overrides_file(manager, name)
 
     def apply(
         self,
@@ -247,6 +247,7 @@ class Overrides:
         role: Names | None = None,
         expiring: str | timedelta | None = None,
         data_sources: Collection[str] | None = None,
+        show_secrets: bool = False,
     ) -> Sequence[OverrideStatus]:
         """Return the rules, followed by the raw overrides, each with its state on every node.
 
@@ -254,14 +255,16 @@ class Overrides:
             node, role: Only the overrides that apply to these nodes.
             expiring: Only the rules that have expired, or expire within this time.
             data_sources: Only the overrides that apply to these data sources.
+            show_secrets: Do not mask the values.
         """
         names, roles = parse_names(node, "node"), parse_names(role, "role")
-        with open_manager(self.session, self.environment_id) as manager:
+        session = replace(self.session, show_secrets=show_secrets)
+        with open_manager(session, self.environment_id) as manager:
             expiry_cutoff = _compute_expiry(None, expiring, manager.now)
             nodes = manager.inventory.select(names, roles) if names or roles else None
             statuses = manager.list_overrides(nodes, data_sources)
             if expiry_cutoff is None:
-                history_provider = get_history_provider(manager.storage.client, self.session.versions)
+                history_provider = get_history_provider(manager.storage.client, session.versions)
                 return _add_last_write_to_raw_overrides(statuses, RawDocuments(manager), history_provider)
         return [
             status

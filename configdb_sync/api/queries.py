@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -16,12 +16,13 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath, format_names
 from configdb_sync.configdb import changes, model
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.errors import DocumentError, NodeError, SettingsError, UnknownNameError
+from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError, SettingsError, UnknownNameError
 from configdb_sync.hiera import hierarchy
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import LayerBuilder, NodeSettings, PuppetCaller
 from configdb_sync.hiera.lookup import HieraLookupError, MergeStrategy
+from configdb_sync.http.session import RetryPolicy
 from configdb_sync.inventory.discovery import select_in_source
 from configdb_sync.inventory.keys import is_overlapping, suggest_keys
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
@@ -30,9 +31,11 @@ from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries import comparison, explanation
 from configdb_sync.queries.comparison import Difference
 from configdb_sync.queries.node_settings import read_node_settings
-from configdb_sync.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
+from configdb_sync.queries.results import Comparison, LookupResult, MatchT, MissingKeyError, SearchResult
 from configdb_sync.queries.search import KeyMatch, Pattern, Search, group_matches
 from configdb_sync.queries.stored_keys import StoredKey, find_stored_keys
+
+_NO_RETRIES = RetryPolicy(attempts=1)
 
 
 @dataclass
@@ -64,14 +67,18 @@ class _StoredNodes:
                 hint=f"upload them with `configdb-sync sync --env {self.environment.id}`",
             )
 
-    def read_documents(self, key: KeyPath | None) -> dict[str, comparison.NodeDocuments]:
-        """Return the effective data by node ID. With ``key``, keep only its top-level key."""
-        return {node.node: node.documents if key is None else node.select_key(key[0]) for node in self.iter_settings()}
+    def read_documents(self, key: KeyPath | None, base: Masker) -> tuple[dict[str, comparison.NodeDocuments], Masker]:
+        """Return the effective data by node ID, and a masker for it. With ``key``, keep only its top-level key."""
+        documents_by_node: dict[str, comparison.NodeDocuments] = {}
+        masker = self.load_masker(base)
+        for node in self.iter_settings():
+            masker = masker.with_secrets_in(node.documents.values())
+            documents_by_node[node.node] = node.documents if key is None else node.select_key(key[0])
+        return documents_by_node, masker
 
-    def extend_masker(self, masker: Masker) -> Masker:
-        """Return a masker that also hides the values of the environment's sensitive rules."""
-        storage = OverrideStorage.open(self.client, self.environment.id)
-        return storage.extend_masker(masker, (node.levels for node in self.nodes))
+    def load_masker(self, base: Masker) -> Masker:
+        """Return the environment's masker. Raises ``DamagedRulesError``, since any value might be sensitive."""
+        return _load_masker(self.client, self.environment.id, base, [node.levels for node in self.nodes])
 
 
 @dataclass(frozen=True)
@@ -112,8 +119,13 @@ class Queries:
                 client, environment = None, None
             try:
                 first_node, lookup = _look_up_on_nodes(nodes, key, strategy)
+                masker, masking_notes = self._load_node_masker(client, first_node, explain=explain)
+                notes += masking_notes
+                if lookup.exists:
+                    lookup = replace(
+                        lookup, display_value=explanation.look_up_masked(first_node, key, strategy, masker)
+                    )
                 if explain:
-                    masker = self._load_masker(first_node.levels)
                     details = explanation.explain(client, environment, first_node, key, strategy, masker=masker)
                     lookup = replace(lookup, explanation=details)
             except HieraLookupError as error:
@@ -125,16 +137,14 @@ class Queries:
     def find(self, pattern: Pattern) -> SearchResult[KeyMatch]:
         """Return the keys that match a pattern."""
         with self._open_stored_nodes() as stored_nodes:
-            masker = stored_nodes.extend_masker(self.session.masker)
-            search = Search(pattern, masker)
+            search = Search(pattern, stored_nodes.load_masker(self.session.masker))
             matches = group_matches(
                 (node.node, layer.name, path, value)
                 for node in stored_nodes.iter_settings()
                 for layer in node.all_layers
                 for path, value in search.find_matches(layer.name, layer.document)
             )
-        masked_matches = tuple(replace(match, value=masker.mask(match.path, match.value)) for match in matches)
-        return SearchResult(masked_matches, tuple(stored_nodes.notes))
+        return SearchResult(_mask_matches(matches, pattern, search.masker), tuple(stored_nodes.notes))
 
     def find_stored(self, pattern: Pattern) -> SearchResult[StoredKey]:
         """Return the matching keys at all levels, or at those that the selected nodes read."""
@@ -145,16 +155,16 @@ class Queries:
             innermost_paths = [(), *(node.levels for node in nodes)]
             if self.selection.selects_all_nodes:
                 innermost_paths += inventory.vacant_levels
-            masker = storage.extend_masker(self.session.masker, innermost_paths)
+            search = Search(pattern, _load_masker(client, self.environment_id, self.session.masker, innermost_paths))
             matches = find_stored_keys(
                 client,
                 self.environment_id,
                 {source: storage.definitions[source] for source in storage.data_sources},
                 dict.fromkeys(path[:depth] for path in innermost_paths for depth in range(len(path) + 1)),
-                Search(pattern, masker),
+                search,
                 parallel=self.session.reader_threads,
             )
-        masked_matches = tuple(replace(match, value=masker.mask(match.path, match.value)) for match in matches)
+        masked_matches = _mask_matches(matches, pattern, search.masker)
         return SearchResult(masked_matches, tuple(self._describe_missing_nodes(inventory, nodes)))
 
     def compare_nodes(self, key: KeyPath | None) -> Comparison:
@@ -164,13 +174,12 @@ class Queries:
                 raise SettingsError(
                     f"only node {stored_nodes.nodes[0].id} is selected", hint="name at least two with `node`"
                 )
-            node_documents = stored_nodes.read_documents(key)
+            node_documents, masker = stored_nodes.read_documents(key, self.session.masker)
             differences = (
                 comparison.compare_nodes(node_documents) if key is None else comparison.compare_key(node_documents, key)
             )
             if key is not None and not differences:
                 raise _build_missing_key_error("no node has the key", key, stored_nodes.iter_settings())
-            masker = stored_nodes.extend_masker(self.session.masker)
         key_differences = tuple((_mask_difference(difference, masker),) for difference in differences)
         return Comparison((self.environment_id,), key_differences, len(node_documents), tuple(stored_nodes.notes), key)
 
@@ -181,10 +190,11 @@ class Queries:
                 "`node` cannot be combined with two environments", hint="name one environment, or use `role`"
             )
         with self._open_stored_nodes() as first_nodes, other._open_stored_nodes() as second_nodes:
-            env_documents = first_nodes.read_documents(key), second_nodes.read_documents(key)
+            first_documents, masker = first_nodes.read_documents(key, self.session.masker)
+            second_documents, masker = second_nodes.read_documents(key, masker)
+            env_documents = first_documents, second_documents
             if key is not None and not any(comparison.compare_key(documents, key) for documents in env_documents):
                 raise _build_missing_key_error("no node has the key", key, first_nodes.iter_settings())
-            masker = second_nodes.extend_masker(first_nodes.extend_masker(self.session.masker))
         notes = [*first_nodes.notes, *second_nodes.notes]
         if comparison.has_mixed_layouts(*env_documents):
             env_documents = (
@@ -227,14 +237,25 @@ class Queries:
             return [f"{note} To drop removed nodes, see `configdb-sync node forget --env {self.environment_id}`."]
         return [f"{note} Check that they are running. Removed nodes can be dropped only if Nailgun is configured."]
 
-    def _load_masker(self, levels: LevelPath) -> Masker:
-        """Return a masker that also hides the values of the sensitive rules that apply at these levels."""
-        with self.session.open_client() as client:
-            try:
-                storage = OverrideStorage.open(client, self.environment_id)
-            except UnknownNameError:
-                return self.session.masker  # Files can be queried before the first sync.
-            return storage.extend_masker(self.session.masker, [levels])
+    def _load_node_masker(
+        self, client: ConfigDBClient | None, node: NodeSettings, *, explain: bool
+    ) -> tuple[Masker, list[str]]:
+        """Return the masker for a lookup on a node, and notes about it. Without a client, the node is a directory."""
+        masker = self.session.masker
+        if masker.show_secrets:
+            return masker, []
+        try:
+            with nullcontext(client) if client else self.session.open_client(policy=_NO_RETRIES) as open_client:
+                masker = _load_masker(open_client, self.environment_id, masker, [node.levels])
+        except UnknownNameError:
+            pass  # Files can be queried before the first sync.
+        except ConfigDBSyncError as error:
+            if explain:
+                raise
+            # The real value is still available, and is needed most when ConfigDB is down or damaged.
+            note = f"All values are masked, because it is unknown which are secret: {error.message}"
+            return masker.with_secrets(keys=[()]), [note]
+        return masker.with_secrets_in(node.documents.values()), []
 
     def _read_settings_from_files(
         self, directory: Path, layer_builder: LayerBuilder, notes: list[str]
@@ -310,6 +331,23 @@ def _read_hierarchy(path: Path) -> hierarchy.Hierarchy:
         raise SettingsError(f"cannot use {path}: {reason}", hint="give a node's hiera.yaml") from None
 
 
+def _load_masker(client: ConfigDBClient, environment_id: int, base: Masker, level_paths: Sequence[LevelPath]) -> Masker:
+    """Return the masker for the documents at these levels, which knows the secrets at the first of them."""
+    if base.show_secrets:
+        return base
+    storage = OverrideStorage.open(client, environment_id)
+    return storage.load_masker(base, storage.read_rules_for_levels(level_paths), level_paths[:1])
+
+
+def _mask_matches(matches: Iterable[MatchT], pattern: Pattern, masker: Masker) -> tuple[MatchT, ...]:
+    """Return the masked matches. A value that turned out to be a secret after a glob had matched it is left out."""
+    return tuple(
+        replace(match, path=masker.mask_path(match.path), value=masker.mask(match.path, match.value))
+        for match in matches
+        if pattern.matches_value(match.path, match.value, masker)
+    )
+
+
 def _mask_difference(difference: Difference, masker: Masker) -> Difference:
     groups = tuple(replace(group, value=masker.mask(difference.path, group.value)) for group in difference.groups)
-    return replace(difference, groups=groups)
+    return replace(difference, path=masker.mask_path(difference.path), groups=groups)

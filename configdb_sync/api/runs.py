@@ -14,7 +14,10 @@ from configdb_sync.api.arguments import Selection
 from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import can_forget_nodes, get_provider, open_source
+from configdb_sync.common.masking import is_secret_path
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.nailgun.roster import Roster
 from configdb_sync.plugin.dashboard_link import update_link
 from configdb_sync.settings.loader import Settings
 from configdb_sync.store.runs import RunInfo
@@ -100,7 +103,7 @@ def open_run(
             client,
             node_source.nodes,
             database,
-            session.masker,
+            session.masker.with_secrets(fields=_fetch_secret_fields(session, node_source.roster)),
             options,
             NullListener() if listener is None else listener,
             session.clock,
@@ -109,6 +112,22 @@ def open_run(
             source=node_source.source,
             can_forget_nodes=can_forget_nodes(session, options.environment, source),
         )
+
+
+def _fetch_secret_fields(session: Session, roster: Roster | None) -> set[KeyPath]:
+    """Return the fields that Fuel declares as secret and whose names do not show it. Failures are only logged."""
+    fields: set[KeyPath] = set()
+    try:
+        # A Nailgun that hangs must not use up the run's time.
+        client = None if roster is None else session.connect_nailgun(fail_fast=True)
+        if roster is not None and client is not None:
+            with client:
+                fields |= client.get_secret_fields(roster.environment)
+                if roster.nodes:  # All nodes of an environment have the same fields.
+                    fields |= client.get_node_secret_fields(roster.nodes[0].uid)
+    except ConfigDBSyncError as error:
+        _LOG.warning("cannot read the types of Fuel's settings, so new password fields may not be masked: %s", error)
+    return {path for path in fields if not is_secret_path(path)}
 
 
 class SyncJob:

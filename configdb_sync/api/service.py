@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
-from configdb_sync.common.jsonvalues import ABSENT, Document, Json, dumps, is_json_equal
+from configdb_sync.common.jsonvalues import ABSENT, Document, Json, is_json_equal
 from configdb_sync.common.masking import Masker, contains_mask
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb import changes
@@ -56,9 +56,10 @@ class ServiceApi:
             documents = RawDocuments(manager)
             return replace(address, levels=documents.resolve_levels(address.levels))
 
-    def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
-        """Return the masker for the documents at a level."""
-        return OverrideStorage.open(self.get_client(), environment_id).extend_masker(self.session.masker, [levels])
+    def load_masker(self, environment_id: int, levels: LevelPath, data_sources: Collection[str]) -> Masker:
+        """Return the masker for the documents at a level, which knows the secrets in ``data_sources``."""
+        storage = OverrideStorage.open(self.get_client(), environment_id)
+        return storage.load_masker(self.session.masker, storage.read_rules_for_levels([levels]), [levels], data_sources)
 
     def get_history_provider(self) -> HistoryProvider:
         """Return the source of document versions."""
@@ -68,7 +69,7 @@ class ServiceApi:
         """Return an environment's rules with their history, and the masker for their values."""
         with open_manager(self.environment(environment_id).session, environment_id) as manager:
             rule_set = manager.storage.read_rules()
-            return rule_set, rule_set.extend_masker(manager.masker)
+            return rule_set, manager.load_masker(rule_set)
 
     def list_overrides(
         self, environment_id: int, *, expiring: str | None, data_sources: Collection[str] | None
@@ -119,7 +120,7 @@ class ServiceApi:
     def _read_plain_and_masked(self, address: DocumentAddress) -> tuple[Document, Document]:
         """Return a document's effective data twice: unmasked, and with the values of sensitive rules masked."""
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
-        return effective, self.load_masker(address.env, address.levels).mask_sensitive((), effective)
+        return effective, self.load_masker(address.env, address.levels, ()).mask_sensitive((), effective)
 
 
 def _select_raw_blocks(
@@ -134,7 +135,7 @@ def _select_raw_blocks(
     for key, submitted_block in submitted_document.items():
         is_unedited = is_json_equal(submitted_block, masked_document.get(key, ABSENT))
         block = effective_data[key] if is_unedited else submitted_block
-        if contains_mask(dumps(block)):
+        if contains_mask([key, block]):
             raise SettingsError(
                 f"the value of {format_key([key])} contains the placeholder of a masked secret",
                 hint="replace the placeholder with the real value",

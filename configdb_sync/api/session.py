@@ -67,7 +67,8 @@ class Session:
 
     ``run_id`` and ``author`` are recorded with every change. ``environment_id`` is the environment whose plugin
     settings are included in ``settings``, if any. ``load_settings`` reads the settings for another environment.
-    ``shared_client`` is used instead of a new connection, and is left open.
+    ``shared_client`` is used instead of a new connection, and is left open. ``show_secrets`` turns masking off, and
+    is only for queries, whose results are not stored.
     """
 
     settings: Settings
@@ -77,6 +78,7 @@ class Session:
     environment_id: int | None = None
     load_settings: Callable[[int], Settings] | None = field(default=None, repr=False)
     shared_client: ConfigDBClient | None = field(default=None, repr=False)
+    show_secrets: bool = False
 
     def for_environment(self, environment_id: int) -> Session:
         """Return a session that includes an environment's plugin settings. Raises ``SettingsError``."""
@@ -96,8 +98,8 @@ class Session:
 
     @functools.cached_property
     def masker(self) -> Masker:
-        """Masks secrets in values."""
-        return Masker(self.state.read_mask_key())
+        """Masks what looks like a secret. ``OverrideStorage.load_masker`` adds an environment's other secrets."""
+        return Masker(self.state.read_mask_key(), show_secrets=self.show_secrets)
 
     @property
     def service_id(self) -> str:

@@ -20,9 +20,10 @@ from configdb_sync.cli.options import (
     read_text,
     reason_option,
     selection_options,
+    show_secrets_option,
     with_environment,
 )
-from configdb_sync.cli.output import output_option
+from configdb_sync.cli.output import output_option, show_masking_note
 from configdb_sync.cli.override_options import dry_run_option
 from configdb_sync.cli.override_output import show_raw_change
 from configdb_sync.common.exit_codes import ExitCode
@@ -72,6 +73,7 @@ def config() -> None:
 @click.option("--show-lookup", "-s", is_flag=True, help="Show which level each key comes from.")
 @click.option("--values", is_flag=True, help="Only the values of this level.")
 @click.option("--overrides", is_flag=True, help="Only the overrides of this level.")
+@show_secrets_option
 def get_value(
     env: Environment,
     *,
@@ -82,11 +84,14 @@ def get_value(
     show_lookup: bool,
     values: bool,
     overrides: bool,
+    show_secrets: bool,
 ) -> None:
     """Print a data source, or one key of it.
 
     Prints values and overrides merged, as the nodes get them. The formats text and plain are the same. To see in which
     data sources and at which levels a key is stored, use `configdb-sync find KEY --stored`.
+
+    Secrets are masked, and `config set` rejects a mask. Use --show-secrets for data that you want to write back.
     """
     if data_source is None:
         raise SettingsError(
@@ -97,10 +102,13 @@ def get_value(
         raise SettingsError("--show-lookup, --values and --overrides cannot be combined", hint="give only one of them")
     value_format = "plain" if output_format == "text" else output_format
     if show_lookup:
-        click.echo(typed.render_lookup(env.config.get_with_levels(data_source, key, level=level), value_format))
+        value: Json = env.config.get_with_levels(data_source, key, level=level, show_secrets=show_secrets)
+        click.echo(typed.render_lookup(value, value_format))
     else:
         kind = "values" if values else "overrides" if overrides else None
-        click.echo(typed.render_value(env.config.get(data_source, key, level=level, kind=kind), value_format))
+        value = env.config.get(data_source, key, level=level, kind=kind, show_secrets=show_secrets)
+        click.echo(typed.render_value(value, value_format))
+    show_masking_note(value)
 
 
 @config.command("set", example="configdb-sync config set --env 1 --data-source globals --key debug --type bool -v true")

@@ -12,8 +12,15 @@ from configdb_sync.api.session import Session
 from configdb_sync.cli import completion
 from configdb_sync.cli.help import command
 from configdb_sync.cli.history_output import VERSION_DIFF_TABLE, VersionDiffOutput, show_version_diff
-from configdb_sync.cli.options import data_source_option, level_option, selection_options, target_option, with_session
-from configdb_sync.cli.output import show_lines, show_notes
+from configdb_sync.cli.options import (
+    data_source_option,
+    level_option,
+    selection_options,
+    show_secrets_option,
+    target_option,
+    with_session,
+)
+from configdb_sync.cli.output import show_lines, show_masking_note, show_notes
 from configdb_sync.cli.queries import QUERY_SETTINGS
 from configdb_sync.cli.tables import Table, TableOutput, format_table, table_options
 from configdb_sync.common.exit_codes import ExitCode
@@ -104,6 +111,7 @@ def _parse_environment_ids(
 @click.option("--old", type=int, metavar="VERSION", help="The older version.  [default: the one before --new]")
 @click.option("--new", metavar="VERSION", help="The newer version.  [default: the newest]")
 @click.option("--exit-code", is_flag=True, help="Exit with 10 if there is a difference.")
+@show_secrets_option
 @table_options(ComparisonOutput | VersionDiffOutput, _DIFFERENCES, VERSION_DIFF_TABLE)
 def diff(
     session: Session,
@@ -119,6 +127,7 @@ def diff(
     old: int | None,
     new: str | None,
     exit_code: bool,
+    show_secrets: bool,
     output: TableOutput,
 ) -> ExitCode:
     """Compare nodes, environments or versions.
@@ -131,7 +140,7 @@ def diff(
     diff -r NAME --level nodes=2  two versions of a document
 
     Nodes are grouped by value, the smallest group first. If many keys differ, only a summary is printed; use --key or
-    --details to see their values. Secrets are masked.
+    --details to see their values.
     """
     if data_source is None:
         _reject_given_options(
@@ -148,12 +157,17 @@ def diff(
     with Workspace.from_session(session) as workspace:
         env, *other_envs = [*map(workspace.environment, environments)] or [workspace.environment()]
         if data_source is None:
-            comparison = env.compare(*other_envs, key=key, node=node, role=role)
+            comparison = env.compare(*other_envs, key=key, node=node, role=role, show_secrets=show_secrets)
             _show_comparison(comparison, output, details=details)
+            show_masking_note(
+                [(item.path, group.value) for items in comparison.keys for item in items for group in item.groups]
+            )
             has_differences = comparison.has_differences
         else:
-            version_diff = env.history.document(data_source, level=level, values=values).diff(old, new or "last")
+            document = env.history.document(data_source, level=level, values=values)
+            version_diff = document.diff(old, new or "last", show_secrets=show_secrets)
             show_version_diff(version_diff, output)
+            show_masking_note([(change.path, change.before, change.after) for change in version_diff.changes])
             has_differences = bool(version_diff.changes)
     return ExitCode.DRIFT if exit_code and has_differences else ExitCode.OK
 

@@ -19,10 +19,11 @@ from configdb_sync.cli.options import (
     NAILGUN_SETTINGS,
     reason_option,
     selection_options,
+    show_secrets_option,
     target_option,
     with_environment,
 )
-from configdb_sync.cli.output import output_option, show_escaped_lines, show_json, show_lines
+from configdb_sync.cli.output import output_option, show_escaped_lines, show_json, show_lines, show_masking_note
 from configdb_sync.cli.override_options import dry_run_option
 from configdb_sync.cli.override_output import format_override_status, format_rule_change, show_errors_or_next_step
 from configdb_sync.cli.tables import Table, TableOutput, table_options
@@ -125,13 +126,15 @@ def list_nodes(env: Environment, *, output: TableOutput, **selection: Any) -> No
 @node.command("show", example="configdb-sync node show node-2")
 @with_environment(*CONNECTION_SETTINGS)
 @click.argument("name", shell_complete=completion.complete_nodes)
+@show_secrets_option
 @output_option(NodeDetailsOutput)
-def show_node(env: Environment, *, name: str, output_format: str) -> None:
+def show_node(env: Environment, *, name: str, show_secrets: bool, output_format: str) -> None:
     """Show a node's names, roles, hierarchy and overrides.
 
     NAME is its ID, host name, FQDN or name in the Fuel UI.
     """
-    details = env.nodes.show(name)
+    details = env.nodes.show(name, show_secrets=show_secrets)
+    show_masking_note([status.value for status in details.overrides])
     if output_format != "text":
         overrides = [status.to_record() for status in details.overrides]
         show_json(NodeDetailsOutput(env.id, _build_node_row(details.node), details.hierarchy, overrides), output_format)

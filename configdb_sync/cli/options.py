@@ -277,6 +277,7 @@ level_option = target_option(
     help="Level in the hierarchy: nodes=46 or nodes=<FQDN>. May be repeated or comma-separated.  [default: the root]",
 )
 reason_option = click.option("--reason", metavar="TEXT", help="Reason for the change, recorded in the history.")
+show_secrets_option = click.option("--show-secrets", is_flag=True, help="Show secrets in clear text.")
 
 
 def selection_options(function: F) -> F:

@@ -25,6 +25,7 @@ import msgspec
 
 from configdb_sync.cli.help import add_options_to_suggestions, is_quiet
 from configdb_sync.common.jsonvalues import OUTPUT_VERSION
+from configdb_sync.common.masking import contains_mask
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.common.private_files import write_file_atomically
 from configdb_sync.configdb import typed
@@ -162,6 +163,12 @@ def show_notes(notes: Iterable[str]) -> None:
     """Print several notes, with control characters escaped."""
     for note in notes:
         show_note(sanitize_line(note))
+
+
+def show_masking_note(printed_values: object) -> None:
+    """Say so on standard error if values contain a masked secret. ``--quiet`` does not hide this from a script."""
+    if contains_mask(printed_values):
+        show_message("Secrets are masked. Add --show-secrets to see them.", err=True)
 
 
 _MAX_PROGRESS_LINES = 10

@@ -21,10 +21,11 @@ from configdb_sync.cli.options import (
     read_text,
     reason_option,
     selection_options,
+    show_secrets_option,
     target_option,
     with_environment,
 )
-from configdb_sync.cli.output import show_escaped_lines, show_message
+from configdb_sync.cli.output import show_escaped_lines, show_masking_note, show_message
 from configdb_sync.cli.override_file import apply_overrides, export_overrides
 from configdb_sync.cli.override_options import (
     CHANGE_SETTINGS,
@@ -180,18 +181,20 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
 @selection_options
 @click.option("--expiring", metavar="DURATION", help="Only rules that have expired, or expire within this time.")
 @click.option("--details", is_flag=True, help="Show each override's author, reason, and state on each node.")
+@show_secrets_option
 @table_options(OverrideList, _OVERRIDES)
-def list_overrides(env: Environment, *, details: bool, output: TableOutput, **filters: Any) -> None:
+def list_overrides(env: Environment, *, details: bool, show_secrets: bool, output: TableOutput, **filters: Any) -> None:
     """List rules and raw overrides, with their state.
 
     On each node an override is pending (the file does not have it yet), synced, shadowed or blocked.
     """
-    statuses = env.overrides.list(**filters)
+    statuses = env.overrides.list(show_secrets=show_secrets, **filters)
     if details and statuses and output.is_text:
         show_escaped_lines(line for status in statuses for line in format_override_status(status))
     else:
         message = "No override matches." if any(filters.values()) else f"Environment {env.id} has no overrides."
         output.show(OverrideList(env.id, [status.to_record() for status in statuses]), empty_message=message)
+    show_masking_note([status.value for status in statuses])
     for warning in env.overrides.check_upgrade():
         show_escaped_lines([f"Warning: {warning.message}"], err=True)
 

@@ -13,7 +13,7 @@ import msgspec
 
 from configdb_sync.api import Environment
 from configdb_sync.cli.help import DocumentedCommand, add_options_to_suggestions
-from configdb_sync.cli.options import file_option, read_text, reason_option, with_environment
+from configdb_sync.cli.options import file_option, read_text, reason_option, show_secrets_option, with_environment
 from configdb_sync.cli.output import output_option, show_json, show_message, write_output_file
 from configdb_sync.cli.override_options import (
     CHANGE_SETTINGS,
@@ -70,20 +70,20 @@ class ApplyOutput(msgspec.Struct):
     "--output", "-o", "output", text="Write this file, with mode 0600.  [default: standard output]", allow_dash=True
 )
 @click.option("--name", metavar="NAME", help="The name that identifies the file's rules.  [default: a random name]")
-@click.option("--with-secrets", is_flag=True, help="Write secrets in clear text.")
-def export_overrides(env: Environment, *, output: Path | None, name: str | None, with_secrets: bool) -> None:
+@show_secrets_option
+def export_overrides(env: Environment, *, output: Path | None, name: str | None, show_secrets: bool) -> None:
     """Write all rules as an overrides file.
 
     Each secret becomes a reference to an environment variable, which must be set when the file is applied.
     """
-    export = env.overrides.export(name=name, with_secrets=with_secrets)
+    export = env.overrides.export(name=name, show_secrets=show_secrets)
     if output is None or str(output) == "-":
         click.echo(export.text, nl=False)
     else:
         write_output_file(output, export.text, "--output")
         show_message(f"Wrote {format_count(len(export.rules), 'rule')} to {output}.")
     if export.variables:
-        _show_warning("Secrets are left out. Set these variables before you apply the file:")
+        _show_warning("Secrets are left out. Add --show-secrets, or set these variables before you apply the file:")
         for variable in export.variables:
             _show_warning(f"  {variable}")
     if export.omitted:

@@ -39,7 +39,8 @@ def show_raw_change(result: RawResult, verb: str, *, dry_run: bool) -> ExitCode:
     ``verb`` says what happened to the keys, such as "deleted".
     """
     for document in result.documents:
-        address, keys = document.address, format_names(map(format_key, document.changed_keys))
+        address = document.address
+        keys = format_names(format_key(result.masker.mask_path(key)) for key in document.changed_keys)
         outcome = f"{'would be ' if dry_run else ''}{verb}: {keys}" if keys else "nothing to do"
         show_message(
             sanitize_line(f"{address.data_source} at {address.level_text}, environment {address.env}: {outcome}.")

@@ -18,10 +18,11 @@ from configdb_sync.cli.options import (
     file_option,
     read_text,
     selection_options,
+    show_secrets_option,
     target_option,
     with_environment,
 )
-from configdb_sync.cli.output import output_option, show_json, show_lines, show_note, show_notes
+from configdb_sync.cli.output import output_option, show_json, show_lines, show_masking_note, show_note, show_notes
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.names import format_level_path, sanitize_line
@@ -115,23 +116,26 @@ _STORED_KEYS = Table(
 @file_option("--hiera-yaml", "hiera_yaml", text="Use this hiera.yaml instead of the node's.")
 @click.option("--class", "calling_class", metavar="NAME", help="The Puppet class that makes the lookup.")
 @click.option("--module", "calling_module", metavar="NAME", help="The Puppet module that makes the lookup.")
+@show_secrets_option
 @output_option(Explanation | Any)
 def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any) -> None:
     """Print what Puppet on a node reads for a key.
 
     Reads ConfigDB with all overrides or, with --from, the node's files. Data sources are searched in the order of the
     node's hiera.yaml, or in Fuel's default order if that is unknown. Needs --node or --role; several nodes must read
-    the same value. Secrets are masked only with --explain.
+    the same value. Secrets are masked, also where they are interpolated.
     """
     lookup = env.lookup(key, **options)
     if lookup.explanation is None:
         if lookup.exists:
-            click.echo(typed.render_value(lookup.value, "plain" if output_format == "text" else output_format))
+            click.echo(typed.render_value(lookup.display_value, "plain" if output_format == "text" else output_format))
     elif output_format == "text":
         show_lines(map(sanitize_line, _format_explanation(lookup.explanation)))
     else:
         show_json(lookup.explanation, output_format)
     show_notes(lookup.notes)
+    layers = lookup.explanation.layers if lookup.explanation else ()
+    show_masking_note([lookup.display_value, *(layer.value for layer in layers)])
     if lookup.error is not None:
         raise lookup.error
 
@@ -149,6 +153,7 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
     is_flag=True,
     help="Show the levels at which a key is stored; add `-c levels` to list them all.",
 )
+@show_secrets_option
 @table_options(EffectiveKeyList | StoredKeyList, _EFFECTIVE_KEYS, _STORED_KEYS)
 def find_keys(
     env: Environment,
@@ -158,19 +163,19 @@ def find_keys(
     value_file: Path | None,
     stored: bool,
     output: TableOutput,
-    **selection: Any,
+    **options: Any,
 ) -> None:
     """Find keys and values on all nodes.
 
     PATTERN matches the end of a key, so `user` also finds `rabbit.user`. Each segment may contain *, ? and [...].
-    Secrets are masked, and match a value only exactly.
+    Without --show-secrets, secrets are masked, and match a value only exactly.
     """
     if value_file is not None:
         if value is not None:
             raise SettingsError("--value cannot be combined with --value-file", hint="give only one of them")
         value = read_text(value_file, "the value file", "check --value-file").removesuffix("\n").removesuffix("\r")
     search = env.find_stored if stored else env.find
-    search_result = search(pattern, value=value, exact=value_file is not None, **selection)
+    search_result = search(pattern, value=value, exact=value_file is not None, **options)
     show_notes(search_result.notes)
     rows: list[Any] = [_build_row(match) for match in search_result.matches]
     if not rows and output.is_text:
@@ -180,6 +185,7 @@ def find_keys(
         replace(output, table=_STORED_KEYS).show(StoredKeyList(env.id, rows))
     else:
         output.show(EffectiveKeyList(env.id, rows))
+    show_masking_note([(row.key, row.value) for row in rows])
 
 
 def _build_row(match: KeyMatch | StoredKey) -> EffectiveKeyRow | StoredKeyRow:

@@ -102,11 +102,11 @@ def _to_masked_json(path: Sequence[str], value: Json, masker: Masker, *, sort_ke
     return _to_json_text(masker.mask(path, value), sort_keys=sort_keys)
 
 
-def _format_first_items(path: Sequence[str], items: list[Json], masker: Masker, max_length: int) -> str:
-    """Join the masked items of a list, stopping after the first that exceeds ``max_length``."""
+def _format_first_items(path: Sequence[str], items: list[Json], masker: Masker, max_length: int, start: int = 0) -> str:
+    """Join the masked items of a list from index ``start``, stopping after the first that exceeds ``max_length``."""
     text = ""
-    for item in items:
-        text += (", " if text else "") + _to_masked_json(path, item, masker)
+    for index in range(start, len(items)):
+        text += (", " if text else "") + _to_masked_json((*path, str(index)), items[index], masker)
         if len(text) > max_length:
             break
     return text
@@ -116,8 +116,11 @@ def _format_items_around(path: Sequence[str], items: list[Json], index: int, mas
     """Return a list's masked text from the item before ``index`` to at least ``max_length`` characters after it."""
     start_index = max(index - 1, 0)
     # Keys are sorted so that a different key order is not mistaken for the difference.
-    item_texts = [_to_masked_json(path, item, masker, sort_keys=True) for item in items[start_index : index + 1]]
-    if following_text := _format_first_items(path, items[index + 1 :], masker, max_length):
+    item_texts = [
+        _to_masked_json((*path, str(position)), item, masker, sort_keys=True)
+        for position, item in enumerate(items[start_index : index + 1], start_index)
+    ]
+    if following_text := _format_first_items(path, items, masker, max_length, index + 1):
         item_texts.append(following_text)
     return f"{_ELLIPSIS if start_index else '['}{', '.join(item_texts)}]"
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from configdb_sync.common.jsonvalues import Document, Json, find_changed_paths, is_json_equal
 from configdb_sync.common.names import suggest_names
+from configdb_sync.common.secret_patterns import may_be_secret
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 
@@ -156,9 +157,13 @@ def _parse_index(items: list[Json], key: str) -> int | None:
 def _build_key_hint(container: Json, missing_key: str = "") -> str:
     """Return a hint that lists the keys or indexes of ``container``, and those similar to ``missing_key``."""
     if isinstance(container, dict):
-        keys = sorted(container)
+        keys = sorted(key for key in container if not may_be_secret(key))
         key_list = ", ".join(keys[:_MAX_KEYS_IN_HINT]) + (", ..." if len(keys) > _MAX_KEYS_IN_HINT else "")
-        return f"{suggest_names(missing_key, keys)}available keys: {key_list}" if keys else "the mapping is empty"
+        return (
+            f"{suggest_names(missing_key, keys)}available keys: {key_list or '...'}"
+            if container
+            else "the mapping is empty"
+        )
     if isinstance(container, list):
         return f"use a list index from 0 to {len(container) - 1}" if container else "the list is empty"
     return "the parent is not a mapping or a list"

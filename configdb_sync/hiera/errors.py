@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from configdb_sync.common.masking import is_secret_name
+from configdb_sync.common.secret_patterns import is_secret_name
 from configdb_sync.common.yaml_input import Position
 from configdb_sync.errors import DocumentError
 

@@ -20,6 +20,9 @@ from configdb_sync.hiera.keys import split_key
 LookupKey: TypeAlias = "tuple[str | int, ...]"
 """The segments of a dotted key. The first is a string; a later integer is a list index."""
 
+Transform: TypeAlias = Callable[[Sequence[str], Json], Json]
+"""Given a key and its value, returns the value to use instead."""
+
 _INDEX = re.compile(r"[+-]?[0-9]{1,9}", re.ASCII)
 _EXPRESSION = re.compile(r"%\{([^}]*)\}")
 _METHOD = re.compile(r"""(?P<name>\w+)\((?:"(?P<double_quoted>[^"]+)"|'(?P<single_quoted>[^']+)')\)""", re.ASCII)
@@ -81,12 +84,14 @@ def lookup(
     layers: Sequence[Layer],
     merge: MergeStrategy = MergeStrategy.FIRST,
     scope: Mapping[str, Json] | None = None,
+    transform: Transform | None = None,
 ) -> HieraResult:
     """Look up ``key`` in ``layers``, which are ordered highest priority first.
 
-    ``scope`` has the variables for interpolation, without the ``::`` prefix. Raises ``HieraLookupError``.
+    ``scope`` has the variables for interpolation, without the ``::`` prefix. ``transform`` replaces each value that
+    is interpolated from another key. Raises ``HieraLookupError``.
     """
-    return _LookupContext(layers, scope or {}).look_up(key, merge)
+    return _LookupContext(layers, scope or {}, transform).look_up(key, merge)
 
 
 def interpolate(value: Json, scope: Mapping[str, Json]) -> tuple[Json, frozenset[str]]:
@@ -99,7 +104,8 @@ def interpolate(value: Json, scope: Mapping[str, Json]) -> tuple[Json, frozenset
 
 
 class _LookupContext:
-    def __init__(self, layers: Sequence[Layer], scope: Mapping[str, Json]) -> None:
+    def __init__(self, layers: Sequence[Layer], scope: Mapping[str, Json], transform: Transform | None = None) -> None:
+        self._transform = transform
         self._layers = layers
         self._scope = scope
         self._unknown_variables: set[str] = set()
@@ -179,7 +185,9 @@ class _LookupContext:
         raise HieraLookupError("the value calls a function that is not a Hiera interpolation function")
 
     def _look_up_first_match(self, key: str) -> Json:
-        return self.look_up(_parse_interpolated_key(key), MergeStrategy.FIRST).value
+        segments = _parse_interpolated_key(key)
+        value = self.look_up(segments, MergeStrategy.FIRST).value
+        return value if self._transform is None else self._transform([*map(str, segments)], value)
 
     def _get_variable(self, name: str) -> Json:
         key = _parse_interpolated_key(name)

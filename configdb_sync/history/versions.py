@@ -61,7 +61,8 @@ class DocumentVersions:
         new = self._find_version(new).number
         if old is None:
             old = next((version.number for version in self.versions if version.number < new), 0)
-        masker = self._rule_set.extend_masker(self.documents.manager.masker)
+        masker = self.documents.manager.load_masker(self._rule_set, self.address.levels)
+        masker = masker.with_keys_of_copies(self._read_content(self.versions[0].number))
         changes = diff.diff_documents(self._read_content(old), self._read_content(new), masker)
         return VersionDiff(self.address, self.kind, old, new, changes)
 

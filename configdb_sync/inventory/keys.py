@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_valid_unicode
+from configdb_sync.common.secret_patterns import may_be_secret
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key, split_key
 
@@ -111,7 +112,7 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
                 break
             for name in difflib.get_close_matches(segment, list(parent), _MAX_SUGGESTIONS, _MIN_SIMILARITY):
                 candidate = (*path[:depth], name, *path[depth + 1 :])
-                if get_value(document, candidate) is not ABSENT:
+                if get_value(document, candidate) is not ABSENT and not may_be_secret(name):
                     scores[candidate] = difflib.SequenceMatcher(None, segment, name).ratio()
         for top_key, top_value in document.items():
             if isinstance(top_value, dict) and path[-1] in top_value and (top_key, path[-1]) != path:

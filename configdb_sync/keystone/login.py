@@ -19,7 +19,7 @@ from keystoneauth1.identity import generic
 from keystoneauth1.identity.base import BaseIdentityPlugin
 
 from configdb_sync.common import tls_errors
-from configdb_sync.common.masking import is_secret_name
+from configdb_sync.common.secret_patterns import is_secret_name
 from configdb_sync.errors import (
     AccessError,
     ConfigDBError,

@@ -150,6 +150,14 @@ class NailgunClient:
         )
         return settings
 
+    def get_secret_fields(self, env: int) -> frozenset[tuple[str, ...]]:
+        """Return the keys of an environment's settings that the Fuel UI treats as secret, including plugins' (Y20)."""
+        return self._get_cluster_resource(env, "attributes", model.parse_cluster_secret_fields)
+
+    def get_node_secret_fields(self, node_id: str) -> frozenset[tuple[str, ...]]:
+        """Like ``get_secret_fields``, for the attributes that plugins add to a node. Empty if the node is gone."""
+        return self._get(f"/api/nodes/{node_id}/attributes", model.parse_node_secret_fields) or frozenset()
+
     def get_deployment_data(self, env: int, node_ids: Sequence[str]) -> dict[str, Mapping[str, Json]]:
         """Return the data that Nailgun would deploy to the given nodes now, by node ID (U21).
 

@@ -22,6 +22,9 @@ MASTER_UID = "master"
 COMMON_UID = "common"
 """The uid under which split deployment data lists the values shared by all nodes."""
 
+_SECRET_TYPES = ("password", "file")
+"""The types of the Fuel UI's secret fields. Files are keys and licenses. ``hidden`` fields are mostly constants."""
+
 _T = TypeVar("_T")
 _Id = Annotated[int, msgspec.Meta(gt=0, lt=10**18)]
 _Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
@@ -221,6 +224,32 @@ def parse_plugin_settings(body: Json, plugin: str) -> PluginSettings | None:
         if name != "metadata" and isinstance(attribute, dict) and "value" in attribute
     }
     return PluginSettings(metadata.enabled is True, values, attributes.get("metadata", {}))
+
+
+def parse_cluster_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
+    """Return the keys that the secret fields of an environment's attributes have in its deployment data."""
+    fields = parse_node_secret_fields(_convert_body(body, _AttributesBody, "the attribute list").editable)
+    # Nailgun moves the fields of this section to the top level.
+    return frozenset(path[1:] if path[0] == "common" else path for path in fields)
+
+
+def parse_node_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
+    """Return the section and name of each secret field in a node's attributes, in all versions of a plugin."""
+    return frozenset(
+        (section_name, name)
+        for section_name, section in _convert_body(body, dict[str, Json], "the attribute list").items()
+        for attributes in _list_attribute_sets(section)
+        for name, attribute in attributes.items()
+        if isinstance(attribute, dict) and attribute.get("type") in _SECRET_TYPES
+    )
+
+
+def _list_attribute_sets(section: Json) -> list[dict[str, Json]]:
+    """Return a section and, for a plugin, its versions. A malformed section must not hide the fields of the others."""
+    try:
+        return [section, *msgspec.convert(section, _PluginSection).metadata.versions]
+    except msgspec.ValidationError:
+        return [section] if isinstance(section, dict) else []
 
 
 def _find_chosen_attributes(plugin: _PluginMetadata) -> dict[str, Json]:

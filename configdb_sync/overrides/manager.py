@@ -6,11 +6,13 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
+from itertools import chain, islice
 from typing import TypeAlias
 
 from configdb_sync.common import failpoints
 from configdb_sync.common.jsonvalues import ABSENT, Document, find_changed_paths, is_json_equal
 from configdb_sync.common.masking import Masker, is_secret_path
+from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.model import OVERRIDES
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
 from configdb_sync.hiera.layers import LayerBuilder
@@ -63,13 +65,14 @@ class OverrideManager:
     """Lists and changes the overrides of one environment. Changes require the environment's lock.
 
     Attributes:
+        base_masker: The masker that ``load_masker`` extends.
         max_history: The number of history entries to keep.
         check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now.
     """
 
     storage: OverrideStorage
     inventory: Inventory
-    masker: Masker
+    base_masker: Masker
     author: str
     now: datetime
     max_history: int
@@ -78,6 +81,15 @@ class OverrideManager:
     def read_rules(self) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if they are unreadable or have been lost."""
         return self._check_rules_not_lost(self.storage.read_rules())
+
+    def load_masker(self, rule_set: RuleSet, levels: LevelPath = ()) -> Masker:
+        """Return the environment's masker. It knows the secrets at ``levels``, and those of one node.
+
+        Fuel gives all nodes the same passwords, so reading one node is enough.
+        """
+        is_node = any(node.levels == levels for node in self.inventory.nodes)
+        sample_paths = [] if is_node else [node.levels for node in self.inventory.nodes[:1]]
+        return self.storage.load_masker(self.base_masker, rule_set, [levels, *sample_paths])
 
     def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
         """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
@@ -88,12 +100,17 @@ class OverrideManager:
     ) -> list[OverrideStatus]:
         """Return all rules and then all raw overrides, or only those that apply to ``nodes`` and ``sources``."""
         rule_set = self.storage.read_rules()
-        masker = rule_set.extend_masker(self.masker)
+        masker = self.storage.load_masker(self.base_masker, rule_set)
         node_states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
         raw_overrides: dict[RawAddress, RawOverride] = {}
         for data in self.read_nodes(self.inventory.nodes if nodes is None else nodes):
             check_rules_exist(rule_set, data.ledger)
             rendering = render(data, rule_set.rules, self.now)
+            if rule_set.rules or data.raw:
+                documents = [*data.values.items(), *rendering.effective.items()]
+                masker = masker.with_secrets_in(
+                    document for source, document in documents if sources is None or source in sources
+                )
             for rule in rendering.rules:
                 if sources is None or any(source in sources for source in find_target_sources(data, rule)):
                     node_states[rule][data.node.id] = self._compute_state(rendering, rule)
@@ -279,11 +296,13 @@ class OverrideManager:
         """
         raw_overrides = {override.address: override for override in reported_raw}
         raw_states: dict[RawAddress, dict[str, NodeState]] = defaultdict(dict)
-        masker = rule_set.extend_masker(self.masker)
+        node_data = iter(old_and_new_data)
+        first_node_data = list(islice(node_data, 1))
+        masker = self.load_masker(rule_set, first_node_data[0][0].node.levels if first_node_data else ())
         rule_states: dict[Rule, dict[str, NodeState]] = {rule: {} for rule in rule_set.rules if rule in reported_rules}
         value_changes: dict[tuple[object, ...], ValueChange] = {}
         warnings: dict[OverrideWarning, list[str]] = defaultdict(list)
-        for data, new_data in old_and_new_data:
+        for data, new_data in chain(first_node_data, node_data):
             rendering = render(new_data, rule_set.rules, self.now)
             self._check_changed_sources_writable(rendering)
             for override in new_data.raw:
@@ -292,14 +311,15 @@ class OverrideManager:
             for rule in reported_rules.intersection(rendering.rules):
                 rule_states[rule][data.node.id] = self._compute_state(rendering, rule)
             before, after = data.compute_effective(data.rendered), rendering.effective
+            masker = masker.with_secrets_in([*before.values(), *after.values()])
             for source in {**before, **after}:
                 for key in find_changed_paths(before.get(source, {}), after.get(source, {})):
-                    old_value, new_value = (
-                        masker.mask(key, get_value(documents, (source, *key))) for documents in (before, after)
-                    )
+                    values = [get_value(documents, (source, *key)) for documents in (before, after)]
+                    masker = masker.with_keys_of_copies(values[0], key)
+                    old_value, new_value = (masker.mask(key, value) for value in values)
                     change_key = (source, key, compute_digest(old_value), compute_digest(new_value))
                     value_change = value_changes.setdefault(
-                        change_key, ValueChange(source, key, old_value, new_value, [])
+                        change_key, ValueChange(source, masker.mask_path(key), old_value, new_value, [])
                     )
                     value_change.node_ids.append(data.node.id)
             # A change can block other rules, as when it removes the node rule that settled a conflict.

@@ -195,7 +195,7 @@ class RawDocuments:
     ) -> ChangeResult:
         """Apply ``request`` with the edited blocks in its history entry, if the environment can hold a history."""
         if RECORDS_DATA_SOURCE not in self._definitions:
-            return ChangeResult(None, (), (), {}, self.manager.masker)
+            return ChangeResult(None, (), (), {}, self.manager.base_masker)
         blocks = [
             block
             for document_edit in document_edits

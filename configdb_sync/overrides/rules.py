@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
 from typing import Annotated, Literal, TypeAlias, get_args
@@ -12,10 +12,8 @@ import msgspec
 
 from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps, hash_value, loads
-from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath, format_level_path, natural_sort_key
 from configdb_sync.common.redaction import describe_validation_error
-from configdb_sync.configdb import typed
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
@@ -243,41 +241,5 @@ class RuleSet:
             tuple(sorted({*self.sensitive_keys, *(rule.key for rule in change.added if rule.sensitive)})),
         )
 
-    def extend_masker(self, masker: Masker) -> Masker:
-        """Return a masker that also hides the values of sensitive rules, and copies of them under other keys."""
-        rules = [*self.rules, *(rule for change in self.history for rule in change.removed)]
-        leaves = [leaf for rule in rules if rule.sensitive for _, leaf in typed.iter_leaves(rule.value)]
-        return replace(
-            masker,
-            secret_keys=masker.secret_keys.union(self.sensitive_keys),
-            secret_values=masker.secret_values.union(leaf for leaf in leaves if isinstance(leaf, str)),
-        )
-
 
 NO_RULES = RuleSet(0, (), (), ())
-
-
-def mask_records(data: Json, masker: Masker) -> Json:
-    """Return a document of the ``records`` data source without secrets. The document may be damaged.
-
-    Values there are not stored under their usual keys, so each is masked entirely if its top-level key has a secret.
-    """
-    secret_top_level_keys = {key[0] for key in masker.secret_keys}
-
-    def mask_recursively(item: Json) -> Json:
-        if isinstance(item, list):
-            return [mask_recursively(child) for child in item]
-        if not isinstance(item, dict):
-            return item
-        key = item.get("key")
-        is_secret_rule = item.get("sensitive") or (
-            isinstance(key, list) and key and str(key[0]) in secret_top_level_keys
-        )
-        return {
-            name: masker.format_placeholder(child)
-            if name in secret_top_level_keys or (name == "value" and is_secret_rule)
-            else mask_recursively(child)
-            for name, child in item.items()
-        }
-
-    return masker.mask((), mask_recursively(data))

@@ -37,6 +37,7 @@ from configdb_sync.overrides.ledger import BlockDigest, Ledger, compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.rules import NO_RULES, DamagedRulesError, RuleSet
+from configdb_sync.overrides.secrets import build_masker
 
 RENDER_COMMENT = "rendered from override rules"
 """The history comment of a rendered document."""
@@ -78,16 +79,40 @@ class OverrideStorage:
         document, _ = self.read_rules_document()
         return RuleSet.from_document(document)
 
-    def extend_masker(self, masker: Masker, level_paths: Iterable[LevelPath]) -> Masker:
-        """Return a masker that also hides the values of sensitive rules, for the documents at these levels.
-
-        Raises ``DamagedRulesError`` if the rules are unreadable or lost, since any rendered value might be sensitive.
-        """
+    def read_rules_for_levels(self, level_paths: Iterable[LevelPath]) -> RuleSet:
+        """Return the rules. Raises ``DamagedRulesError`` also if they are lost but were rendered at these levels."""
         rule_set = self.read_rules()
         if rule_set.revision == 0:
             for levels in level_paths:
                 check_rules_exist(rule_set, self.read_ledger(levels))
-        return rule_set.extend_masker(masker)
+        return rule_set
+
+    def load_masker(
+        self,
+        base: Masker,
+        rule_set: RuleSet,
+        level_paths: Iterable[LevelPath] = (),
+        data_sources: Collection[str] | None = None,
+    ) -> Masker:
+        """Return the environment's masker, which also masks copies of the secrets that are stored at these levels.
+
+        A tenant's masker must search only its own ``data_sources``: it would confirm a guess at any other secret.
+        """
+        if base.show_secrets:
+            return base
+        records_id = self.definitions.get(RECORDS_DATA_SOURCE)
+        records = {} if records_id is None else self.client.get_values(self.environment_id, (), records_id)
+        sources = [name for name in self.data_sources if data_sources is None or name in data_sources]
+        return build_masker(base, records, rule_set, self._iter_documents(level_paths if sources else (), sources))
+
+    def _iter_documents(self, level_paths: Iterable[LevelPath], data_sources: Collection[str]) -> Iterator[Document]:
+        """Yield the values and overrides at these levels and above them."""
+        documents = DocumentCache(self.client, self.environment_id)
+        for levels in dict.fromkeys(path[:depth] for path in level_paths for depth in range(len(path) + 1)):
+            etags = self.client.get_etags(self.environment_id, levels)
+            for name in data_sources:
+                yield documents.read(levels, self.definitions[name], "values", etags)
+                yield documents.read(levels, self.definitions[name], "overrides", etags)
 
     def read_rules_document(self) -> tuple[Document, str | None]:
         """Return the rules document and its ETag. Raises ``SettingsError`` if the environment cannot hold one."""

@@ -122,10 +122,10 @@ def check_value(key: KeyPath, value: Json, *, sensitive: bool = False) -> None:
     # The rules document nests values further, and must stay readable.
     if _measure_depth(value) > _MAX_DEPTH:
         raise InvalidRuleError(f"the value of {key_text} is nested too deeply", hint=f"use at most {_MAX_DEPTH} levels")
-    if contains_mask(dumps(value)):
+    if contains_mask([key, value]):
         raise InvalidRuleError(
             f"the value of {key_text} contains a masked placeholder copied from output",
-            hint="replace it with the real secret",
+            hint="replace it with the real secret, which `configdb-sync lookup KEY --node NODE --show-secrets` prints",
         )
     if (sensitive or is_secret_path(key)) and isinstance(value, str) and not value.strip():
         raise InvalidRuleError(

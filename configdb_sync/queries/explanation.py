@@ -17,7 +17,7 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, StoredEnvironment
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import NodeSettings
-from configdb_sync.hiera.lookup import HieraResult, MergeStrategy, lookup
+from configdb_sync.hiera.lookup import HieraLookupError, HieraResult, MergeStrategy, lookup
 
 
 class LayerOutcome(StrEnum):
@@ -69,6 +69,19 @@ def look_up(settings: NodeSettings, path: KeyPath, merge: MergeStrategy) -> Hier
     return replace(hiera_result, exists=False, value=None)
 
 
+def look_up_masked(settings: NodeSettings, path: KeyPath, merge: MergeStrategy, masker: Masker) -> Json:
+    """Return the masked value of a key that exists, including the secrets that are interpolated from other keys."""
+    block = lookup(path[:1], settings.layers, merge, settings.variables).value
+    # Interpolation can put a secret's label next to it.
+    masker = masker.with_secrets_in([{path[0]: block}])
+    try:
+        masked_document = {path[0]: lookup(path[:1], settings.layers, merge, settings.variables, masker.mask).value}
+        return masker.mask(path, edits.get_value(masked_document, path))
+    except (HieraLookupError, edits.NoSuchKeyError):
+        # The path, or an interpolated one, leads through a key that is itself a secret.
+        return masker.format_placeholder(edits.get_value({path[0]: block}, path))
+
+
 def explain(
     client: ConfigDBClient | None,
     environment: StoredEnvironment | None,
@@ -96,7 +109,9 @@ def explain(
         for level, kind, document in documents:
             if path[0] not in document:
                 continue
-            value = masker.mask(path, edits.get_value(document, path)) if edits.has_key(document, path) else UNSET
+            value = UNSET
+            if edits.has_key(document, path):
+                value = masker.with_secrets_in([document]).mask(path, edits.get_value(document, path))
             layers.append(ExplainedLayer(layer.name, level, kind, outcome, value))
             if outcome is not LayerOutcome.HIDDEN:
                 outcome = LayerOutcome.COVERED
@@ -109,7 +124,7 @@ def explain(
         data_source=sources.pop() if len(sources) == 1 else None,
         layers=tuple(layers),
         unknown_variables=tuple(sorted(hiera_result.unknown_variables)),
-        value=masker.mask(path, hiera_result.value) if hiera_result.exists else UNSET,
+        value=look_up_masked(settings, path, merge, masker) if hiera_result.exists else UNSET,
     )
 
 

@@ -31,6 +31,7 @@ class LookupResult:
         explanation: If requested, the documents of the first node that have the key.
         notes: Why Hiera on the node might give another result.
         error: Set if the key does not exist.
+        display_value: The value to print. Its secrets are masked, unless the lookup was made with ``show_secrets``.
     """
 
     _value: Json = field(repr=False)
@@ -38,6 +39,7 @@ class LookupResult:
     explanation: Explanation | None = None
     notes: tuple[str, ...] = ()
     error: MissingKeyError | None = None
+    display_value: Json = field(default=None, repr=False)
 
     @property
     def exists(self) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import fnmatch
 import re
+import threading
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -27,8 +28,8 @@ class Pattern:
     """
 
     parts: tuple[str, ...]
-    value: str | None = None
-    json_value: JsonOrAbsent = ABSENT
+    value: str | None = field(default=None, repr=False)
+    json_value: JsonOrAbsent = field(default=ABSENT, repr=False)
     exact: bool = False
 
     def matches_key(self, path: KeyPath) -> bool:
@@ -71,16 +72,22 @@ def parse_pattern(key: str | Sequence[str], value: str | None = None, *, exact: 
 
 
 class Search:
-    """Searches many documents for a pattern. Blocks that are shared with the previous document are searched once."""
+    """Searches many documents for a pattern. Blocks that are shared with the previous document are searched once.
+
+    ``masker`` knows the secrets of all documents that have been searched. Thread-safe.
+    """
 
     def __init__(self, pattern: Pattern, masker: Masker) -> None:
         self._pattern = pattern
-        self._masker = masker
+        self.masker = masker
+        self._lock = threading.Lock()
         self._is_match_by_segment: dict[str, bool] = {}
         self._matches_by_block: dict[tuple[str, str], tuple[Json, list[tuple[KeyPath, Json]]]] = {}
 
     def find_matches(self, data_source: str, document: Mapping[str, Json]) -> Iterator[tuple[KeyPath, Json]]:
         """Yield each matching key of a document with its value. A match does not include its subkeys."""
+        with self._lock:
+            self.masker = self.masker.with_secrets_in([document])
         for key, block in document.items():
             cached_block, matches = self._matches_by_block.get((data_source, key), (ABSENT, []))
             if cached_block is not block:
@@ -99,7 +106,7 @@ class Search:
                 self._is_match_by_segment[key] = is_candidate
             if is_candidate:
                 path = (*parent_path, key)
-                if self._pattern.matches_key(path) and self._pattern.matches_value(path, value, self._masker):
+                if self._pattern.matches_key(path) and self._pattern.matches_value(path, value, self.masker):
                     yield path, value
             if type(value) is dict:
                 yield from self._find_matches_recursively((*parent_path, key), value.items())

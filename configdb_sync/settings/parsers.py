@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
-from configdb_sync.common.masking import is_secret_name
 from configdb_sync.common.names import MAX_TENANT_ID_LENGTH
+from configdb_sync.common.secret_patterns import is_secret_name
 from configdb_sync.errors import SettingsError
 
 T = TypeVar("T")

@@ -29,8 +29,8 @@ class DocumentReader(Protocol):
     def resolve(self, address: DocumentAddress) -> DocumentAddress:
         """Resolve the node name in an address."""
 
-    def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
-        """Return the masker for the documents at a level."""
+    def load_masker(self, environment_id: int, levels: LevelPath, data_sources: Collection[str]) -> Masker:
+        """Return the masker for the documents at a level, which knows the secrets in ``data_sources``."""
 
     def read_rules(self, environment_id: int) -> tuple[RuleSet, Masker]:
         """Return an environment's rules with their history, and the masker for their values."""

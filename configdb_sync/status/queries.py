@@ -173,11 +173,10 @@ def list_version_changes(
 
     Raises ``ConfigDBError`` or ``StateError``.
     """
-    versions = [
-        version
-        for version in provider.list_versions(address, kind)
-        if before_version is None or version.number < before_version
-    ]
+    versions = provider.list_versions(address, kind)
+    if versions:
+        masker = masker.with_keys_of_copies(provider.get_version(address, kind, versions[0].number))
+    versions = [version for version in versions if before_version is None or version.number < before_version]
     # One more version than the page holds is needed to compute the changes of the last one.
     contents = [provider.get_version(address, kind, version.number) for version in versions[: limit + 1]]
     page = build_page(versions, limit, lambda version: str(version.number))

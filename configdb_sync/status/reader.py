@@ -16,6 +16,7 @@ from typing import TypeVar
 import msgspec
 
 from configdb_sync.common.clock import Clock, SystemClock
+from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
@@ -265,18 +266,19 @@ class StatusReader:
         address = self._resolve_document_address(resource, query)
         client = self.require_document_reader().get_client()
         all_leaves = list_leaves(*read_levels(client, address.env, address.levels, address.definition))
-        leaves = all_leaves
+        masker = self._load_masker(path, address)
+        # Paths are masked first, because they also appear in the marker and could be searched letter by letter.
+        leaves = [(masker.mask_path(leaf.path), leaf) for leaf in all_leaves]
         if query.key:
-            leaves = [leaf for leaf in leaves if query.key.casefold() in format_key(leaf.path).casefold()]
+            leaves = [(key, leaf) for key, leaf in leaves if query.key.casefold() in format_key(key).casefold()]
         limit = self.limits.select_page_size(query.limit, self.limits.max_page_size)
-        page = _paginate(leaves, query.marker, limit, lambda leaf: environment_lists.format_marker(leaf.path))
-        masker = self.require_document_reader().load_masker(address.env, address.levels)
+        page = _paginate(leaves, query.marker, limit, lambda item: environment_lists.format_marker(item[0]))
         return LayersView(
             **msgspec.structs.asdict(build_data_source_view(path.tenant, resource)),
             level=dict(address.levels),
             key_count=len(all_leaves),
             overridden_count=sum(leaf.is_overridden for leaf in all_leaves),
-            leaves=[representations.build_leaf_item(leaf, masker) for leaf in page.items],
+            leaves=[representations.build_leaf_item(leaf, masker) for _, leaf in page.items],
             leaves_next=_build_next_url(build_url(path), query, page.marker),
         )
 
@@ -293,7 +295,7 @@ class StatusReader:
             self.require_document_reader().get_history_provider(),
             address,
             kind,
-            masker=self.require_document_reader().load_masker(address.env, address.levels),
+            masker=self._load_masker(path, address),
             before_version=None if query.marker is None else int(query.marker),
             limit=self.limits.select_page_size(query.limit, _VERSIONS_PER_PAGE),
         )
@@ -314,6 +316,10 @@ class StatusReader:
         if self.documents is None:
             raise StatusNotFoundError("this service is not connected to ConfigDB")
         return self.documents
+
+    def _load_masker(self, path: ResourcePath, address: DocumentAddress) -> Masker:
+        data_sources = self.read_owners(address.env, path.tenant)
+        return self.require_document_reader().load_masker(address.env, address.levels, data_sources)
 
     def _resolve_document_address(self, resource: Resource, query: DataSourceQuery) -> DocumentAddress:
         if query.level is None:

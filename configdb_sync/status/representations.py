@@ -456,7 +456,7 @@ def build_leaf_item(leaf: Leaf, masker: Masker) -> LeafItem:
         return UNSET if value is ABSENT else masker.mask(leaf.path, value)
 
     return LeafItem(
-        key=list(leaf.path),
+        key=list(masker.mask_path(leaf.path)),
         values=mask(leaf.values),
         override=mask(leaf.override),
         effective=mask(leaf.effective),

@@ -20,7 +20,7 @@ from sqlalchemy import Engine, ExceptionContext, event
 from sqlalchemy.exc import ArgumentError, DBAPIError, NoSuchModuleError, OperationalError
 
 from configdb_sync.common.clock import Clock
-from configdb_sync.common.masking import is_secret_name
+from configdb_sync.common.secret_patterns import is_secret_name
 from configdb_sync.errors import StateError
 from configdb_sync.store import damage, sqlite_files
 

@@ -40,7 +40,9 @@ def diff_documents(before: Document, after: Document, masker: Masker) -> tuple[L
 
     An added or removed mapping is reported leaf by leaf. Lists are leaves.
     """
-    return tuple(_diff_values((), dict(before), dict(after), masker))
+    masker = masker.with_secrets_in([before, after])
+    changes = _diff_values((), dict(before), dict(after), masker)
+    return tuple(replace(change, path=masker.mask_path(change.path)) for change in changes)
 
 
 def add_provenance(
@@ -65,13 +67,17 @@ def _copy_with_provenance(change: LeafChange, provenance: Provenance | None) -> 
 
 def diff_new_document(document: Document, masker: Masker) -> tuple[LeafChange, ...]:
     """Return one addition for each top-level key of a new document."""
-    return tuple(_build_addition(key, format_masked_value((key,), value, masker)) for key, value in document.items())
+    masker = masker.with_secrets_in([document])
+    return tuple(
+        _build_addition(masker.mask_path((key,)), format_masked_value((key,), value, masker))
+        for key, value in document.items()
+    )
 
 
 @functools.lru_cache(maxsize=4096)
-def _build_addition(key: str, value_text: str | None) -> LeafChange:
+def _build_addition(path: Path, value_text: str | None) -> LeafChange:
     # Cached to save memory, like _copy_with_provenance.
-    return LeafChange((key,), None, value_text)
+    return LeafChange(path, None, value_text)
 
 
 def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: Masker) -> Iterator[LeafChange]:
@@ -79,6 +85,9 @@ def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: 
         return
     old_mapping, new_mapping = _mapping_or_empty(before), _mapping_or_empty(after)
     if not old_mapping and not new_mapping:
+        if isinstance(before, str) and isinstance(after, str) and masker.contains_secret_value(after):
+            # A key that holds a copy of a password held a copy of the previous one, which may no longer be known.
+            before = before and masker.format_placeholder(before)
         yield LeafChange(path, *format_difference(path, before, after, masker))
         return
     if before is not ABSENT and not isinstance(before, dict):

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime
 
-from configdb_sync.common.jsonvalues import find_changed_paths, hash_value
+from configdb_sync.common.jsonvalues import Document, find_changed_paths, hash_value
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_level_path, format_names
 from configdb_sync.hiera.keys import format_key
@@ -23,6 +23,7 @@ from configdb_sync.overrides.ledger import HeldBackValue, Ledger
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.rules import RuleSet, select_active_rules
+from configdb_sync.overrides.secrets import build_masker
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind, find_held_back_values
 from configdb_sync.store.records import Record
@@ -31,12 +32,12 @@ from configdb_sync.store.records import Record
 class RunRules:
     """The override rules for one run. Expiry is evaluated at ``now`` for all nodes. Thread-safe."""
 
-    def __init__(self, storage: OverrideStorage, masker: Masker, now: datetime) -> None:
+    def __init__(self, storage: OverrideStorage, masker: Masker, records: Document, now: datetime) -> None:
         self._storage = storage
         self._lock = threading.Lock()
         self.now = now
         self.rule_set = storage.read_rules()
-        self.masker = self.rule_set.extend_masker(masker)
+        self.masker = build_masker(masker, records, self.rule_set)
 
     def get_current_rules(self, ledger: Ledger) -> RuleSet:
         """Return the rules to render for a node. Raises ``DamagedRulesError`` if the stored rules have been lost.
@@ -72,7 +73,7 @@ class RunRules:
         """Read the rules again. If their revision has changed, use them and mask the secrets that they add."""
         rule_set = storage.read_rules()
         if rule_set.revision != self.rule_set.revision:
-            self.rule_set, self.masker = rule_set, rule_set.extend_masker(self.masker)
+            self.rule_set, self.masker = rule_set, build_masker(self.masker, {}, rule_set)
 
     def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
         """Return a digest of the rules that apply to a node, for its fingerprint."""

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cache, partial
 from typing import NamedTuple, TypeVar
 
-from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, Json
+from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, Document, Json
+from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath
 from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError
 from configdb_sync.hiera import hierarchy
@@ -213,9 +214,13 @@ class NodePlanner:
             node, plan.inventory_node, {**node_map.sources, **source_paths}, loaded_documents
         )
 
+        @cache  # Only documents that change need it.
+        def get_masker() -> Masker:
+            return self._context.rules.masker.with_secrets_in(_iter_node_documents(loaded_documents, rendering))
+
         def plan_document(name: str, _path: str) -> DocumentWork | None:
             loaded = loaded_documents[name]
-            return None if loaded is None else self._plan_document(node, loaded, rendering)
+            return None if loaded is None else self._plan_document(node, loaded, rendering, get_masker)
 
         work_by_source = self._run_for_each_source(
             node, {name: source_paths[name] for name in loaded_documents}, plan_document
@@ -361,7 +366,9 @@ class NodePlanner:
         except DocumentError as error:
             raise error.with_context(node=snapshot.node_id, file=path) from error
 
-    def _plan_document(self, node: _NodeInputs, loaded: _LoadedDocument, rendering: Rendering | None) -> DocumentWork:
+    def _plan_document(
+        self, node: _NodeInputs, loaded: _LoadedDocument, rendering: Rendering | None, get_masker: Callable[[], Masker]
+    ) -> DocumentWork:
         """Decide what to upload and write for one document, and add the outcome to the node's plan."""
         context, remote, plan = self._context, node.remote, node.plan
         source, node_values = loaded
@@ -386,7 +393,7 @@ class NodePlanner:
         )
         change = None
         if stored_digest != node_values.digest or decision.file_action is not FileAction.NONE or updates_overrides:
-            change = build_document_change(source, remote, stored_digest, decision, context.rules.masker)
+            change = build_document_change(source, remote, stored_digest, decision, get_masker())
             if rendering is not None:
                 file_changes = add_provenance(change.file_changes, data_source, rendering)
                 change = replace(change, file_changes=file_changes, updates_overrides=updates_overrides)
@@ -421,6 +428,18 @@ class NodePlanner:
         if unsafe_change is not None and unsafe_change not in self._context.approved_changes:
             node.plan.unsafe_changes.append(unsafe_change)
             raise build_unsafe_error(unsafe_change)
+
+
+def _iter_node_documents(
+    loaded_documents: Mapping[str, _LoadedDocument | None], rendering: Rendering | None
+) -> Iterator[Document]:
+    """Yield a node's documents, with and without overrides. One may hold a copy of a secret in another."""
+    for loaded in filter(None, loaded_documents.values()):
+        yield loaded.node_values.values
+        if loaded.source.document is not None:
+            yield loaded.source.document.values
+    if rendering is not None:
+        yield from rendering.effective.values()
 
 
 def _iter_document_notes(loaded: _LoadedDocument, stored_digest: str) -> Iterator[str]:

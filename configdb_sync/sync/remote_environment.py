@@ -8,6 +8,7 @@ from functools import partial
 
 from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Document, Json, is_json_equal
+from configdb_sync.common.masking import Path
 from configdb_sync.common.names import (
     RECORDS_DATA_SOURCE,
     LevelPath,
@@ -20,6 +21,7 @@ from configdb_sync.configdb.model import Component, Definition, DocumentAddress,
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, EnvironmentMismatchError, NodeError, UnsupportedError
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.inventory.storage import add_to_index
+from configdb_sync.overrides.secrets import add_secret_fields, read_secret_fields
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.settings.parsers import DEFAULT_LEVELS, Levels
 from configdb_sync.sync.decision import LevelDocuments
@@ -31,7 +33,13 @@ from configdb_sync.sync.run_options import RunOptions
 class RemoteEnvironment:
     """One run's view of an environment in ConfigDB. Thread-safe."""
 
-    def __init__(self, client: ConfigDBClient, options: RunOptions, owners: Owners | None = None) -> None:
+    def __init__(
+        self,
+        client: ConfigDBClient,
+        options: RunOptions,
+        owners: Owners | None = None,
+        secret_fields: frozenset[Path] = frozenset(),
+    ) -> None:
         self._client = client
         self._environment_id = options.environment
         self._addresses = options.addresses
@@ -43,6 +51,7 @@ class RemoteEnvironment:
         self._component_names: dict[int, str] = {}
         self._records_id: int | None = None
         self._root_records: Document = {}
+        self._unstored_secret_fields = secret_fields
         self._records_unsupported = False
         self._lock = threading.Lock()
         self.move_lock = threading.Lock()
@@ -107,6 +116,14 @@ class RemoteEnvironment:
         root = DocumentAddress(self._environment_id, (), RECORDS_DATA_SOURCE, self._records_id, innermost=False)
         changes.update_document(self._client, root, lambda records: addresses.with_recorded_levels(records, levels))
         self._recorded_levels = levels
+
+    def store_secret_fields(self) -> None:
+        """Store the secret fields that Nailgun reported, before any of their values. Raises ``ConfigDBError``."""
+        fields = self._unstored_secret_fields - read_secret_fields(self._root_records)
+        if fields and self._records_id is not None:
+            root = DocumentAddress(self._environment_id, (), RECORDS_DATA_SOURCE, self._records_id, innermost=False)
+            changes.update_document(self._client, root, partial(add_secret_fields, fields=fields))
+            self._unstored_secret_fields = frozenset()
 
     def _load_definitions(self, environment: StoredEnvironment, components: Sequence[Component] | None = None) -> None:
         """Cache the environment's data sources, the ID of its records data source, and the names of components."""
@@ -258,6 +275,7 @@ class RemoteEnvironment:
             if missing_sources and any(name not in self._definitions for name in missing_sources):
                 self._add_data_sources(self._get_environment(), missing_sources)
             self._store_level_templates()
+            self.store_secret_fields()
             self.register_with_owners()
 
     def are_owners_active(self, data_sources: Iterable[str]) -> bool:

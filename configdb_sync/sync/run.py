@@ -52,6 +52,7 @@ class Run:
     """One run over the nodes of an environment. ``plan`` and ``sync`` are identical until the first change.
 
     Attributes:
+        masker: Its ``secret_fields`` are those that Nailgun reported for this run. A sync stores them.
         journal: Records each finished node and determines the order of the nodes.
         deadline: None for no time limit.
         roster: Nailgun's list of nodes, or None if Nailgun is not configured.
@@ -125,6 +126,7 @@ class Run:
         progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
         progress.warnings = self._find_legacy_warnings(context)
         context.remote.register_with_owners()
+        context.remote.store_secret_fields()
         self.owners.mark_run_started(options.environment, self.run_id)
         failpoints.hit("run-started")
 
@@ -185,7 +187,7 @@ class Run:
         options = self.options
         selected_ids = {node.id for node in select_nodes([*map(Node, node_ids)], options.nodes)}
         node_ids = [node_id for node_id in node_ids if node_id in selected_ids]
-        remote = RemoteEnvironment(self.client, options, self.owners)
+        remote = RemoteEnvironment(self.client, options, self.owners, self.masker.secret_fields)
         remote.load()
         self.listener.on_start(len(node_ids))
         context = RunContext(
@@ -195,7 +197,7 @@ class Run:
             records=RecordStore(self.database, self.nodes.location, options.environment, self.run_id),
             options=options,
             deadline=Deadline(self.clock) if self.deadline is None else self.deadline,
-            rules=RunRules(remote.overrides, self.masker, self.clock.now()),
+            rules=RunRules(remote.overrides, self.masker, remote.root_records, self.clock.now()),
             source=self.source,
             approved_changes=approved_changes,
             roster=self.roster,

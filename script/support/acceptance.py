@@ -101,7 +101,9 @@ class Master:
             "--data-source",
             data_source,
         )
-        return dict(json.loads(self.run(PLUGIN, "config", "get", *document_options, "--format", "json")))
+        return dict(
+            json.loads(self.run(PLUGIN, "config", "get", *document_options, "--show-secrets", "--format", "json"))
+        )
 
 
 class PinnedAdapter(HTTPAdapter):

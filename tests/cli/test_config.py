@@ -13,7 +13,7 @@ from tests.cli.support import ENV, ConfigDBCommands
 
 
 def test_get_prints_effective_data(run_command: ConfigDBCommands) -> None:
-    assert json.loads(run_command("config get").stdout) == {
+    assert json.loads(run_command("config get", "--show-secrets").stdout) == {
         "debug": False,
         "region": "é",
         "block": {"x": 1, "y": [1, 2]},
@@ -149,14 +149,14 @@ def test_secret_from_a_file_or_stdin_is_not_printed(run_command: ConfigDBCommand
         "config override", "--key", "admin.password", "--type", "str", "--value-file", "-", stdin="CANARY pw\n"
     )
     assert "CANARY" not in result.output
-    assert run_command("config get", "--key", "admin.password").stdout == "CANARY pw\n"
+    assert run_command("config get", "--key", "admin.password", "--show-secrets").stdout == "CANARY pw\n"
     file = tmp_path / "secret"
     file.write_text("CANARY two")
     assert (
         "CANARY"
         not in run_command("config override", "-k", "admin.password", "-t", "str", "--value-file", str(file)).output
     )
-    assert run_command("config get", "--key", "admin.password").stdout == "CANARY two\n"
+    assert run_command("config get", "--key", "admin.password", "--show-secrets").stdout == "CANARY two\n"
 
 
 def test_invalid_value_options_are_rejected(run_command: ConfigDBCommands, tmp_path: Path) -> None:

@@ -76,7 +76,7 @@ def run_override_lifecycle(cli: CommandLine, nodes_dir: Path) -> None:
     assert cli("watch", "--env", 5, "--from", nodes_dir).code == ExitCode.DRIFT
     run_ok(cli, *sync_command)
     assert CANARY.encode() in b"".join(path.read_bytes() for path in nodes_dir.rglob("*.yaml"))
-    assert run_ok(cli, "config", "get", *SECRET_KEY).strip() == CANARY
+    assert run_ok(cli, "config", "get", *SECRET_KEY, "--show-secrets").strip() == CANARY
     run_ok(cli, "config", "rm-override", *SECRET_KEY)
     run_ok(cli, *sync_command)
     assert snapshot_contents(nodes_dir) == original_contents

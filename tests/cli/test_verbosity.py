@@ -63,7 +63,7 @@ def test_debug_shows_requests_and_times_and_no_secret(
     assert not caplog.records
     result = cli("config", "override", "--debug", *key_options, "-t", "str", "--value-file", "-", stdin="CANARY-mine")
     assert result.code == ExitCode.OK, result.err
-    assert cli("--debug", "config", "get", *key_options).out == "CANARY-mine\n"
+    assert cli("--debug", "config", "get", *key_options, "--show-secrets").out == "CANARY-mine\n"
     lines = [record.getMessage() for record in caplog.records]
     assert any(
         re.fullmatch(r"PUT embedded:/environments/5/.*/overrides: 204, 0 bytes, \d+\.\d{3} s", line) for line in lines

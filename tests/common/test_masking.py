@@ -8,24 +8,31 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.common.masking import Masker, is_secret_name
+from configdb_sync.common.masking import Masker, is_secret_path
+from configdb_sync.common.secret_patterns import is_secret_name
+from configdb_sync.configdb.typed import iter_leaves
+from configdb_sync.hiera.documents import HieraReader
+from tests.support.canaries import SECRET_TEXTS, build_secret_settings
+from tests.support.fixtures import require_data
 
 MASKER = Masker(b"k" * 32)
 
 SECRET_NAMES = [
-    "password", "db_password", "user_password", "passwd", "root_password", "metering_secret", "auth_key", "admin_key",
+    "password", "db_password", "user_password", "passwd", "root_password", "metering_secret", "auth_key", "admin.key",
+    "community", "read_community", "rocommunity", "communities", "community_ro", "Authorization",
     "mon_key", "bootstrap_osd_key", "metadata_proxy_shared_secret", "DEFAULT/rabbit_password", "admin_token",
     "erlang_cookie", "wsrep_sst_password", "cert_data", "private_key", "authkeys", "psk", "PASSWORD", "swift_hash_salt",
     "configdb_pass", "ssh_key", "api_key", "apikey", "apiKey", "auth_key_2", "fernet_keys", "secret_key", "fixed_key",
     "radosgw_key", "swift_tempurl_key", "ssl/key_private", "tls-private", "mco_pskey", "db_pwd", "bindpw", "rootPw",
     "passwords", "DEFAULT/host_key", "snmp_community", "private_key_data", "secret_source_password", "admin.key",
+    "community", "read_community", "rocommunity", "communities", "community_ro", "Authorization",
 ]  # fmt: skip
 ORDINARY_NAMES = [
     "debug", "fqdn", "uid", "keystone", "keystone_roles", "user", "management_vip", "network_metadata", "passthrough",
     "monkey", "keyboard", "roles", "tenant", "certain",
     "key", "keys", "Key", "key1", "/key", "_key", "key_name", "public_key", "sshPublicKey", "primary_key",
     "default_private_net", "neutron/private", "private", "private_vip", "token_provider", "cert_source",
-    "token_expiration", "bypass", "pass_through", "compass", "password_length",
+    "token_expiration", "bypass", "pass_through", "compass", "password_length", "bgp_community", "community_repo",
 ]  # fmt: skip
 
 
@@ -76,3 +83,54 @@ def test_null_booleans_and_empty_strings_are_not_masked() -> None:
 
 def test_repr_hides_the_key() -> None:
     assert "kkk" not in repr(MASKER)
+
+
+@pytest.mark.parametrize("form", SECRET_TEXTS)
+def test_secret_is_found_in_a_text(form: str) -> None:
+    assert not is_secret_name(form)
+    assert str(MASKER.mask((form,), SECRET_TEXTS[form].format("x7Kq2mPz"))).startswith("<masked ")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "http://10.0.0.2:8080/users/ann@example.com",
+        "https://[fd00::1]:5000/a@b",
+        "ssh://git@git.example.com/repo",
+        "rsync://10.20.0.2:/plugins/a-1.0/ by ann@example.com",
+        "ALL=(ALL) NOPASSWD: ALL",
+        "nova::keystone::authtoken::region",
+        '{"use_token": true, "password": ""}',
+        "tool --password --verbose",
+        "console=tty0 rootdelay=90 nomodeset",
+        "Enter the password for the user",
+    ],
+)
+def test_ordinary_texts_are_not_masked(text: str) -> None:
+    assert MASKER.mask(("text",), text) == text
+
+
+def test_common_words_are_not_followed_to_other_keys() -> None:
+    """Masking the user would give the password away."""
+    document = {"user": "admin", "password": "admin", "ssl_cert": "/etc/ssl/a.pem", "file": "/etc/ssl/a.pem"}
+    masked_document = MASKER.with_secrets_in([document]).mask((), document)
+    assert {key for key in document if masked_document[key] == document[key]} == {"user", "file"}
+
+
+def test_masking_twice_changes_nothing() -> None:
+    document = build_secret_settings(1)
+    masker = MASKER.with_secrets_in([document])
+    assert masker.mask((), masker.mask((), document)) == masker.mask((), document)
+
+
+def test_real_settings_have_no_false_positive() -> None:
+    """In these, a secret either has a secret name or is in a URL. None is masked as a copy or by its neighbors."""
+    for directory in sorted((require_data() / "recorded").glob("*/node-*")):
+        paths = [
+            path for path in directory.rglob("*.yaml") if b": " in path.read_bytes()
+        ]  # Links are recorded as text.
+        documents = [HieraReader().read(path.read_bytes()).values for path in paths]
+        masker = MASKER.with_secrets_in(documents)
+        for path, leaf in (leaf for document in documents for leaf in iter_leaves(document)):
+            assert masker.mask_path(path) == path
+            assert is_secret_path(path) or masker.mask(path, leaf) == leaf or "://" in leaf, path

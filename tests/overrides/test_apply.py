@@ -113,9 +113,9 @@ def test_a_date_means_the_same_in_every_time_zone(cloud: Cloud) -> None:
 
 
 @sqlite_only
-@pytest.mark.parametrize("with_secrets", [False, True])
+@pytest.mark.parametrize("show_secrets", [False, True])
 def test_an_export_recreates_every_kind_of_rule(
-    cloud: Cloud, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, with_secrets: bool
+    cloud: Cloud, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, show_secrets: bool
 ) -> None:
     overrides = cloud.env.overrides
     overrides.set("nova.db_password", "hunter2-expired", node=1, duration="1m")
@@ -134,8 +134,8 @@ def test_an_export_recreates_every_kind_of_rule(
     ]
     overrides.set_many(new_values, all_nodes=True, new_key=True)
 
-    export, path = overrides.export(with_secrets=with_secrets), tmp_path / "export.yaml"
-    assert ("hunter2" in export.text) is with_secrets
+    export, path = overrides.export(show_secrets=show_secrets), tmp_path / "export.yaml"
+    assert ("hunter2" in export.text) is show_secrets
     assert yaml.safe_load(export.text)["name"] != yaml.safe_load(overrides.export().text)["name"]
     assert {"key": "workers", "value": 4, "all": True, "reason": "why"} in yaml.safe_load(export.text)["overrides"]
     path.write_text(export.text)

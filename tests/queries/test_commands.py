@@ -275,7 +275,15 @@ def test_real_environment_gives_the_same_lookups_from_configdb_and_files(cli: Co
     assert cli("sync", "--env", 16, "--from", root).code == ExitCode.OK
     for node in iter_real_nodes(16, root):
         for key in node.keys[::50]:
-            command = ("lookup", json.dumps(key) if "." in key else key, "--node", node.uid, "--merge", "deep")
+            command = (
+                "lookup",
+                json.dumps(key) if "." in key else key,
+                "--node",
+                node.uid,
+                "--merge",
+                "deep",
+                "--show-secrets",
+            )
             assert cli(*command).out == cli(*command, "--from", root).out
 
 
@@ -308,7 +316,7 @@ def test_equal_documents_are_fetched_once(synced_cli: CommandLine) -> None:
     synced_cli.requests.clear()
     assert synced_cli("find", "ldap", "--parallel", 1).code == ExitCode.OK
     endpoints = [request.path.rpartition("/")[2] for request in synced_cli.requests if "/nodes/" in request.path]
-    assert endpoints.count("etags") == 3
+    assert endpoints.count("etags") == 3 + 1  # The masker reads the values of one node, which overrides may hide.
     # Three different astute documents, two different globals, and one ldap.
     assert endpoints.count("values?effective") == 3 + 2 + 1
-    assert endpoints.count("values") == 1  # The records.
+    assert endpoints.count("values") == 1 + 3  # The records, and that node's three documents.

@@ -20,7 +20,7 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.common.masking import is_secret_name
+from configdb_sync.common.secret_patterns import is_secret_name
 from configdb_sync.errors import SettingsError
 from configdb_sync.keystone import clouds
 from configdb_sync.plugin.fuel_settings import build_layer

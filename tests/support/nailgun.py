@@ -44,6 +44,7 @@ _ROUTES = {
     r"/nodes/?": ("GET", "PUT", "POST", "DELETE"),
     r"/nodes/agent/?": ("PUT",),
     r"/nodes/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
+    r"/nodes/(?P<id>\d+)/attributes/?": ("GET", "PUT"),
     r"/notifications/?": ("GET", "POST", "PUT"),
     r"/notifications/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
 }
@@ -77,6 +78,8 @@ class Nailgun:
     notifications: list[dict[str, Any]] = field(default_factory=list)
     custom_data: list[dict[str, Any]] = field(default_factory=list)
     """Deployment data uploaded by an operator. Each ``uid`` is a node ID or, since 9.2, ``common``."""
+    node_attributes: dict[str, Any] = field(default_factory=dict)
+    """The attributes of every node, by section. Unlike an environment's, they are not wrapped in ``editable``."""
     url: str = ""
     is_9_0: bool = False
     """Whether this is 9.0.1, which does not support split deployment data."""
@@ -173,7 +176,7 @@ class Nailgun:
             return _build_error(404, "Cluster not found")
         handlers: dict[str, Callable[[Request, dict[str, str]], Response]] = {
             "version": lambda *_: _build_response({**self.version, "auth_required": self.authentication}),
-            "attributes": lambda *_: _build_response(self.attributes),
+            "attributes": self._get_attributes,
             "deployment": lambda *_: _build_response(self._apply_split_option(request, self.custom_data)),
             "defaults": lambda *_: self._get_default_deployment_data(request),
             "plugin_links": self._handle_links,
@@ -188,6 +191,14 @@ class Nailgun:
         if resource not in handlers or (request.method != "GET" and resource not in {"plugin_links", "notifications"}):
             return _build_error(400, "the fake Nailgun does not implement this request")
         return handlers[resource](request, match.groupdict())
+
+    def _get_attributes(self, _request: Request, path_args: dict[str, str]) -> Response:
+        """Return the attributes of the environment or of a node."""
+        if "env" in path_args:
+            return _build_response(self.attributes) if self.attributes else _build_error(500, "No attributes found!")
+        if all(str(node["id"]) != path_args["id"] for node in self.nodes):
+            return _build_error(404, "Node not found")
+        return _build_response(self.node_attributes)
 
     def _list_nodes(self, request: Request) -> Response:
         cluster_id = request.args.get("cluster_id")

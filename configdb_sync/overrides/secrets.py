@@ -1,0 +1,71 @@
+"""What is secret in one environment (U20, Y20). No I/O.
+
+Besides what looks like a secret, that is the fields that Fuel declares as passwords, the values of sensitive rules, and
+copies of all these. A sync stores the fields in the environment's records, so that they are known without Nailgun.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+import msgspec
+
+from configdb_sync.common.jsonvalues import Document, Json
+from configdb_sync.common.masking import Masker, Path
+from configdb_sync.configdb import typed
+from configdb_sync.overrides.rules import RuleSet
+
+_FIELDS_KEY = "masked_fields"
+
+
+def build_masker(base: Masker, records: Document, rule_set: RuleSet, documents: Iterable[Document] = ()) -> Masker:
+    """Return the masker for an environment, given its records, its rules and some of its documents."""
+    rules = [*rule_set.rules, *(rule for change in rule_set.history for rule in change.removed)]
+    leaves = [leaf for rule in rules if rule.sensitive for _, leaf in typed.iter_leaves(rule.value)]
+    masker = base.with_secrets(
+        keys=rule_set.sensitive_keys,
+        fields=read_secret_fields(records),
+        values=(leaf for leaf in leaves if isinstance(leaf, str)),
+    )
+    return masker.with_secrets_in(documents)
+
+
+def read_secret_fields(records: Document) -> frozenset[Path]:
+    """Return the secret fields in an environment's records. If they are unreadable, the next sync replaces them."""
+    try:
+        return msgspec.convert(records.get(_FIELDS_KEY, ()), frozenset[Path]) - {()}
+    except msgspec.ValidationError:
+        return frozenset()
+
+
+def add_secret_fields(records: Document, fields: Collection[Path]) -> dict[str, Json]:
+    """Return the records with these fields added. None is ever removed: old versions outlive a plugin."""
+    return {**records, _FIELDS_KEY: [list(path) for path in sorted(read_secret_fields(records).union(fields))]}
+
+
+def mask_records(data: Json, masker: Masker) -> Json:
+    """Return a document of the ``records`` data source without secrets. The document may be damaged.
+
+    Values there are not stored under their usual keys, so each is masked entirely if its top-level key has a secret.
+    """
+    secret_top_level_keys = {key[0] for key in masker.secret_keys}
+
+    def mask_recursively(item: Json) -> Json:
+        if isinstance(item, list):
+            return [mask_recursively(child) for child in item]
+        if not isinstance(item, dict):
+            return item
+        masked_item = {
+            name: masker.format_placeholder(child) if name in secret_top_level_keys else mask_recursively(child)
+            for name, child in item.items()
+        }
+        if "value" in item:
+            key = [str(segment) for segment in item["key"]] if isinstance(item.get("key"), list) else []
+            is_secret_rule = item.get("sensitive") or not secret_top_level_keys.isdisjoint(key[:1])
+            value = masked_item["value"]
+            masked_item["value"] = (
+                masker.format_placeholder(item["value"]) if is_secret_rule else masker.mask(key, value)
+            )
+        return masked_item
+
+    return masker.mask((), mask_recursively(data))

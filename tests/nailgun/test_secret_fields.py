@@ -1,0 +1,32 @@
+"""Y20: the fields that the Fuel UI treats as secret."""
+
+from __future__ import annotations
+
+import pytest
+
+from configdb_sync.nailgun import model
+from tests.support.nailgun import load_nailgun
+
+
+@pytest.mark.parametrize("release", ["9.0.1", "newton"])
+def test_fields_of_recorded_attributes_are_keys_of_the_deployment_data(release: str) -> None:
+    nailgun = load_nailgun(release)
+    fields = model.parse_cluster_secret_fields(nailgun.attributes)
+    assert fields == {("access", "password"), ("configdb-sync", "password")}
+    assert all(name in nailgun.deployment[0][section] for section, name in fields)
+
+
+def test_fields_are_found_despite_malformed_neighbors() -> None:
+    versions = [{"old_pin": {"type": "password"}}, {"license": {"type": "file"}, "mode": {"type": "hidden"}}]
+    sections = {
+        "common": {"pin": {"type": "password"}, "odd": {"type": []}},
+        "plugin": {"metadata": {"versions": versions}},
+        "broken": {"metadata": {"versions": 1}, "pin": {"type": "password"}},
+        "empty": None,
+    }
+    assert model.parse_cluster_secret_fields({"editable": sections}) == {
+        ("pin",),
+        ("plugin", "old_pin"),
+        ("plugin", "license"),
+        ("broken", "pin"),
+    }
