@@ -176,6 +176,13 @@ class UnexpectedResponseError(ConfigDBError):
     """A response has the wrong type, is truncated, or contradicts the request."""
 
 
+@dataclass(eq=False)
+class StaleResponseError(UnexpectedResponseError):
+    """Two responses that describe the same data disagree, so nothing was removed on the strength of either (R8)."""
+
+    hint: str = "try again; if this persists, check for a cache or an outdated replica between here and the server"
+
+
 class NotFoundError(ConfigDBError):
     """The environment, level or data source does not exist in ConfigDB (404)."""
 

@@ -152,7 +152,7 @@ class EnvironmentNodes:
                 "only Nailgun or a directory of node trees can show that a node is gone",
                 hint="set `nailgun` or give a directory as `source`; a node that does not reply may still exist",
             )
-        nailgun_nodes = list_nailgun_nodes(self.session, self.environment_id)
+        nailgun_nodes = list_nailgun_nodes(self.session, self.environment_id, confirm=True)
         nodes_by_id |= {node.id: node for node in nailgun_nodes or ()}
         return ExistingNodes([*nodes_by_id.values()], is_environment_gone=nailgun_nodes is None)
 

@@ -221,13 +221,22 @@ def open_source(
         yield node_source
 
 
-def list_nailgun_nodes(session: Session, environment_id: int) -> list[Node] | None:
-    """Return Nailgun's nodes of an environment; None if Nailgun is not configured or has no such environment."""
-    nailgun = session.connect_nailgun()
-    if nailgun is not None:
-        with nailgun, suppress(EnvironmentMismatchError):
-            return [Node(node.uid, (), node.fqdn, node.name, node.roles) for node in nailgun.list_nodes(environment_id)]
-    return None
+def list_nailgun_nodes(session: Session, environment_id: int, *, confirm: bool = False) -> list[Node] | None:
+    """Return Nailgun's nodes of an environment; None if Nailgun is not configured or has no such environment.
+
+    Pass ``confirm`` if the data of other nodes will be deleted; see ``NailgunClient.confirm_node_list``.
+    """
+    nailgun, nodes = session.connect_nailgun(), None
+    if nailgun is None:
+        return None
+    with nailgun:
+        with suppress(EnvironmentMismatchError):
+            nodes = [
+                Node(node.uid, (), node.fqdn, node.name, node.roles) for node in nailgun.list_nodes(environment_id)
+            ]
+        if confirm:
+            nailgun.confirm_node_list(environment_id, [node.id for node in nodes or ()])
+    return nodes
 
 
 def _fetch_roster(nailgun: NailgunClient | None, environment_id: int) -> Roster | None:

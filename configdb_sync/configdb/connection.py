@@ -8,7 +8,7 @@ from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager, nullcontext
 from typing import TypeVar
 
-from configdb_sync.common.jsonvalues import Json, Loads
+from configdb_sync.common.jsonvalues import Json, Loads, hash_document
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb import api_paths
 from configdb_sync.configdb.capabilities import EMBEDDED, TUNING_BOX_0_1, TUNING_BOX_MASTER, Capabilities
@@ -103,7 +103,12 @@ class ServerConnection:
         """GET a document, parse it with ``loads`` and return it with its ETag, if it has one."""
         call = ApiCall("GET", path, idempotent=True, retry_on_conflict=True)
         response = self.call(call)
-        return self._session.parse_response(call, response, parse_document, loads), response.headers.get("etag")
+        document = self._session.parse_response(call, response, parse_document, loads)
+        etag = response.headers.get("etag")
+        if etag is None and self._capabilities is not None and self._capabilities.supports_etags:
+            # This is not the server's own response. A write that is based on it must still be conditional.
+            etag = f'"{hash_document(document)}"'
+        return document, etag
 
     def create(
         self, path: str, body: dict[str, Json], parse: Callable[[Json], T], find_existing: Callable[[], T | None]

@@ -98,6 +98,8 @@ class ConfigDBApplication:
                 raise
             response = render_error(_log_and_convert_error(error))
         response.headers[PRODUCT_HEADER] = PRODUCT
+        # Documents contain passwords, and a stale one would undo overrides (R8).
+        response.headers["Cache-Control"] = "no-store"
         return response(environ, start_response)
 
     def close(self) -> None:

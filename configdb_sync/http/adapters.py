@@ -121,7 +121,7 @@ class DeadlineAdapter(HTTPAdapter):
         }
 
 
-_HARMLESS_HEADERS = frozenset({"accept", "accept-encoding", "connection", "user-agent"})
+_HARMLESS_HEADERS = frozenset({"accept", "accept-encoding", "cache-control", "connection", "user-agent"})
 
 
 class UnsafeRedirectError(requests.exceptions.RequestException):

@@ -20,6 +20,9 @@ from configdb_sync.http.transport import HttpRequest, HttpResponse, TransferLimi
 _CHUNK_BYTES = 256 * 1024
 
 
+_DEFAULT_HEADERS = {"Accept-Encoding": "identity", "Cache-Control": "no-cache, no-store", "User-Agent": "configdb-sync"}
+
+
 class HttpTransport:
     """Sends requests to one server over a pool of connections.
 
@@ -72,10 +75,11 @@ class HttpTransport:
 
     def send(self, request: HttpRequest) -> HttpResponse:
         """See ``Transport.send``."""
+        url = self._base_url + request.path
         outgoing_request = requests.Request(
             request.method,
-            self._base_url + request.path,
-            headers={"Accept-Encoding": "identity", "User-Agent": "configdb-sync", **request.headers},
+            urls.add_cache_buster(url) if request.method == "GET" else url,
+            headers={**_DEFAULT_HEADERS, **request.headers},
             data=request.body,
         )
         timeout = (self._limits.connect, self._limits.read)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
+import secrets
 from dataclasses import dataclass
 from urllib.parse import urlsplit, urlunsplit
 
 from configdb_sync.errors import SettingsError
 
 REDIRECT_STATUSES = frozenset({301, 302, 303, 307, 308})
+_CACHE_BUSTER = re.compile(r"[?&]_=[0-9a-f]{16}\Z")
 _LOOPBACK = re.compile(r"localhost|127(\.\d{1,3}){3}|::1", re.IGNORECASE)
 
 
@@ -68,14 +70,27 @@ def redact_url(url: str) -> str:
     return urlunsplit((parts.scheme, host, parts.path, query, ""))
 
 
+def add_cache_buster(url: str) -> str:
+    """Return a URL with a unique parameter, so that no cache can respond to it (R8).
+
+    Headers are not enough: tuning-box and Nailgun do not forbid caching, and nginx ignores those of the request.
+    """
+    return f"{url}{'&' if '?' in url else '?'}_={secrets.token_hex(8)}"
+
+
+def strip_cache_buster(url: str) -> str:
+    """Reverse ``add_cache_buster``. Any other URL is returned unchanged."""
+    return _CACHE_BUSTER.sub("", url)
+
+
 def get_https_origin(url: str, location: str) -> str | None:
     """Return the origin (``https://host:port``) of a redirect from HTTP to HTTPS, or None if it is unsafe (U12).
 
     The next request carries secrets, so the redirect must keep the host, path and query.
     """
-    source = urlsplit(url)
+    source = urlsplit(strip_cache_buster(url))
     try:
-        target = urlsplit(location)
+        target = urlsplit(strip_cache_buster(location))
         _ = target.port  # reading the port validates it
     except ValueError:
         return None

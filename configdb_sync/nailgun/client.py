@@ -9,11 +9,12 @@ from __future__ import annotations
 import dataclasses
 import logging
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TypeVar
 from urllib.parse import urlsplit
 
 from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.names import format_names
 from configdb_sync.errors import (
     AccessError,
     ConfigDBError,
@@ -21,6 +22,7 @@ from configdb_sync.errors import (
     EnvironmentMismatchError,
     NailgunResponseError,
     NailgunUnavailableError,
+    StaleResponseError,
     TLSError,
     UnavailableError,
 )
@@ -141,6 +143,21 @@ class NailgunClient:
             # Nailgun also returns an empty list for an unknown environment.
             self.get_cluster(env)
         return nodes or ()
+
+    def confirm_node_list(self, env: int, node_ids: Collection[str]) -> None:
+        """Raise ``NailgunResponseError`` unless a second, independent list shows no other nodes in an environment.
+
+        Call this before deleting the data of the others: an empty or outdated list, or a proxy's 404, looks just like
+        nodes that are gone (R8).
+        """
+        listed_ids = self._get("/api/nodes", lambda body: model.parse_node_ids(body, env))
+        if listed_ids is None:
+            raise NailgunResponseError(f"GET {self._url}/api/nodes returned 404", hint=_ADDRESS_HINT)
+        if other_ids := sorted(listed_ids.difference(node_ids)):
+            raise NailgunResponseError(
+                f"Nailgun's responses disagree about whether environment {env} has node {format_names(other_ids)}",
+                hint=StaleResponseError.hint,
+            )
 
     def get_plugin_settings(self, env: int, plugin: str) -> PluginSettings | None:
         """Return a plugin's settings in an environment, or None if the plugin is not available there (U3)."""

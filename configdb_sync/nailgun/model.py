@@ -147,6 +147,11 @@ class _NodeBody(msgspec.Struct):
         _check_printable(status=self.status, fqdn=self.fqdn or "")
 
 
+class _NodeAssignment(msgspec.Struct):
+    id: _Id
+    cluster: int | float | None
+
+
 class _LinkBody(msgspec.Struct):
     id: _Id
     title: Json = None
@@ -209,6 +214,11 @@ def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:
             name=node.name if isinstance(node.name, str) else None,
         )
     return tuple(nodes_by_id[node_id] for node_id in sorted(nodes_by_id))
+
+
+def parse_node_ids(body: Json, env: int) -> set[str]:
+    """Return the IDs of an environment's nodes from the list of all nodes."""
+    return {str(node.id) for node in _convert_body(body, list[_NodeAssignment], "the node list") if node.cluster == env}
 
 
 def parse_plugin_settings(body: Json, plugin: str) -> PluginSettings | None:

@@ -27,6 +27,7 @@ from configdb_sync.errors import (
     NodeError,
     PreconditionError,
     SettingsError,
+    StaleResponseError,
     UnknownNameError,
 )
 from configdb_sync.hiera import hierarchy
@@ -178,6 +179,8 @@ class OverrideStorage:
         added_blocks = new_blocks - ledger.rendered
         obsolete_blocks = {block for block in ledger.rendered - new_blocks if block.data_source in sources}
         finished_blocks = added_blocks | {block for block in ledger.pending if block.data_source in sources}
+        if revision < ledger.revision and (added_blocks or obsolete_blocks):
+            self._confirm_revision(revision)
         if added_blocks:
             self.update_ledger(
                 levels, lambda stored: replace(stored, revision=revision, pending=stored.pending | added_blocks)
@@ -197,6 +200,18 @@ class OverrideStorage:
         if obsolete_blocks or finished_blocks:
             self.update_ledger(levels, record_written_blocks, reread=True)
         return bool(changed_sources or obsolete_blocks or finished_blocks)
+
+    def _confirm_revision(self, revision: int) -> None:
+        """Raise ``ConcurrentChangeError`` unless a second, independent read shows this revision of the rules (R8).
+
+        Rules that are older than a node's ledger are either stale, or were restored or replaced on purpose.
+        """
+        effective = self.client.get_effective(self.environment_id, (), self.definitions[RECORDS_DATA_SOURCE])
+        if effective.get("revision", 0) != revision:
+            raise ConcurrentChangeError(
+                f"ConfigDB returned revision {revision} of the override rules, which is not the current one",
+                hint=StaleResponseError.hint,
+            )
 
     def check_unchanged(self, data: NodeData) -> None:
         """Raise ``ConflictError`` if someone else has rendered a node since its data was read."""

@@ -96,6 +96,8 @@ class _NodeApplier:
             try:
                 self.context.remote.create_missing(self.work.data_sources)
                 failpoints.hit("environment-created")
+                if self.work.remote is not None:
+                    self.work.remote.confirm()
             except ConfigDBSyncError as error:
                 self._fail_documents(error)
                 return
@@ -216,7 +218,10 @@ class _NodeApplier:
         for document in changed_documents:
             with self._catch_document_error(document, "verify"):
                 address = self._get_address(document)
-                document_etags = None if etags is None else etags.get(address.definition)
+                # The plan rests on the same ETags, so they cannot confirm that an override is gone (R8).
+                document_etags = (
+                    None if etags is None or _may_undo_override(document) else etags.get(address.definition)
+                )
                 try:
                     check_effective_data(
                         self.context.client, address, document.decision, document_etags, document.directory_keys
@@ -325,6 +330,12 @@ class _NodeApplier:
             required_sources=self.work.data_sources,
             warnings=plan.warnings,
         )
+
+
+def _may_undo_override(document: DocumentWork) -> bool:
+    """Return whether the run changes a file that earlier runs wrote overrides to."""
+    is_overridden = document.record is not None and not document.record.is_plain
+    return is_overridden and document.decision.file_action is not FileAction.NONE
 
 
 def check_effective_data(

@@ -16,7 +16,7 @@ from configdb_sync.common.names import HIERARCHY_KEY, LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.level_merge import merge_levels
 from configdb_sync.configdb.model import Etags
-from configdb_sync.errors import AmbiguousError
+from configdb_sync.errors import AmbiguousError, StaleResponseError
 from configdb_sync.hiera.documents import HieraDocument
 from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.sync.decision import LevelDocuments
@@ -49,7 +49,9 @@ class RemoteNode:
         self._etags = client.get_etags(environment_id, levels) if self._may_have_documents else None
         self._cache: dict[tuple[str, str], dict[str, Json]] = {}
         self._records: dict[str, Json] | None = None
+        self._stored_records: dict[str, Json] | None = None
         self._inferred_etags: dict[str, Etags] = {}
+        self._is_confirmed = False
 
     @property
     def move_targets(self) -> tuple[str, ...]:
@@ -167,10 +169,14 @@ class RemoteNode:
             if definition_id is None or not self._may_have_documents or (etags and etags.values == EMPTY_DIGEST):
                 self._records = {}
             else:
-                self._records = formats.NODE_RECORDS.read(
-                    self._client.get_values(self._environment_id, self.levels, definition_id)
-                )
+                self._records = formats.NODE_RECORDS.read(self._fetch_records(definition_id))
         return self._records
+
+    def _fetch_records(self, records_id: int) -> dict[str, Json]:
+        """Return the records document as it was stored before this run. It is fetched only once."""
+        if self._stored_records is None:
+            self._stored_records = self._client.get_values(self._environment_id, self.levels, records_id)
+        return self._stored_records
 
     def has_same_or_no_records(self, records: dict[str, Json], hierarchy: Json = None) -> bool:
         """Return whether ConfigDB has exactly these digest records, or none at all.
@@ -217,10 +223,41 @@ class RemoteNode:
         hierarchy = self._get_records_document().get(HIERARCHY_KEY) if hierarchy is None else hierarchy
         document = records if hierarchy is None else {**records, HIERARCHY_KEY: hierarchy}
         if not is_json_equal(document, self._get_records_document()):
+            self.confirm()
             self._client.put_values(
                 self._environment_id, self.levels, definition_id, formats.NODE_RECORDS.stamp(document)
             )
             self._records = document
+
+    def confirm(self) -> None:
+        """Check the node's records and values against a second, independent response. Call this before any change.
+
+        They decide what counts as the node's own values, so a stale copy would upload an override or drop a value
+        (R8, U18). Raises ``StaleResponseError``.
+        """
+        records_id = self._remote.records_id
+        if self._is_confirmed or not self._remote.may_have_documents(self.levels):
+            return
+        for (data_source, kind), document in self._cache.items():
+            etags = self._get_etags(data_source) if kind == "values" else None
+            if etags is not None and etags.values != hash_document(document):
+                raise StaleResponseError(f"ConfigDB's values of {data_source} do not match their digest")
+        if records_id is not None and not self._are_records_current(records_id):
+            raise StaleResponseError("ConfigDB's responses disagree about the node's records")
+        self._is_confirmed = True
+
+    def _are_records_current(self, records_id: int) -> bool:
+        """Compare the records with their ETag or, without one, with their effective data."""
+        if self._etags is not None and records_id in self._etags:
+            return hash_document(self._fetch_records(records_id)) == self._etags[records_id].values
+        effective = self._client.get_effective(self._environment_id, self.levels, records_id)
+        expected = {**self._remote.root_records, **self._get_records_document()}
+        # The rules and the ledger are merged in too, but none of their fields is a mapping.
+        return all(
+            is_json_equal(effective[name], expected.get(name))
+            for name in {*self._remote.data_sources, *self.get_records()}
+            if isinstance(effective.get(name), dict)
+        )
 
     def get_outer_levels(self, data_source: str) -> tuple[LevelDocuments, ...]:
         """Return the documents at the levels above the node's, root first."""

@@ -91,6 +91,8 @@ class TenantsApplication:
                 environ["REMOTE_ADDR"] = get_client_address(environ, behind_proxy=True)
             response, match = self._respond_to_request(environ, logged_request)
             _set_request_id_and_reason_phrase(response, logged_request.request_id)
+            # Otherwise a cache may keep a redirect, a 404 or a 410 for as long as it likes.
+            response.headers.setdefault("Cache-Control", "no-store")
             elapsed_seconds = self.context.clock.monotonic() - started_at
             self._record_usage(environ, match, response, logged_request.request_id, elapsed_seconds)
             return response(environ, start_response)

@@ -13,6 +13,7 @@ from requests import Response, request
 from werkzeug.serving import make_server
 
 from configdb_sync.configdb_server.app import create_app
+from configdb_sync.http.urls import strip_cache_buster
 from configdb_sync.web.access import OpenAccess
 
 ASTUTE = {"debug": False, "nova": {"workers": 4, "password": "CANARY"}, "uid": "1"}
@@ -75,7 +76,7 @@ def serve_configdb(database: Path, **options: Any) -> Iterator[Server]:
         query = f"?{environ['QUERY_STRING']}" if environ["QUERY_STRING"] else ""
 
         def record_and_start(status: str, headers: Any, *exc_info: Any) -> Any:
-            server.requests.append((environ["PATH_INFO"] + query, int(status[:3])))
+            server.requests.append((strip_cache_buster(environ["PATH_INFO"] + query), int(status[:3])))
             return start_response(status, headers, *exc_info)
 
         if server.is_unavailable:

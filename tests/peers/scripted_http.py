@@ -10,6 +10,8 @@ import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
+from configdb_sync.http.urls import strip_cache_buster
+
 Script = Callable[[socket.socket], None] | bytes
 
 
@@ -31,7 +33,7 @@ class ScriptedServer:
     def request_lines(self) -> list[str]:
         """The request lines so far, without the protocol."""
         first_lines = [request.partition(b"\r\n")[0].decode() for request in self.requests]
-        return [line.rsplit(" ", maxsplit=1)[0] for line in first_lines]
+        return [strip_cache_buster(line.rsplit(" ", maxsplit=1)[0]) for line in first_lines]
 
     def record_request_and_get_script(self, request: bytes) -> Script:
         """Record a request, and return the script that responds to it."""

@@ -26,6 +26,7 @@ import yaml
 from werkzeug.serving import make_server
 from werkzeug.wrappers import Request, Response
 
+from configdb_sync.http.urls import strip_cache_buster
 from tests.support.fixtures import require_data
 from tests.support.keystone import PASSWORD, PROJECT, USER, StubKeystone
 
@@ -120,7 +121,7 @@ class Nailgun:
     def _handle_request(self, request: Request) -> Response:
         if request.path.startswith("/keystone/"):
             return self.keystone.respond(request, request.path.removeprefix("/keystone"))
-        self.requests.append((request.full_path.rstrip("?"), request.headers.get("X-Auth-Token")))
+        self.requests.append((strip_cache_buster(request.full_path.rstrip("?")), request.headers.get("X-Auth-Token")))
         match = _API_PATH.fullmatch(request.path)
         if match is None:
             return Response("<html>404 Not Found</html>", 404, content_type="text/html")
@@ -358,7 +359,7 @@ def serve_nailgun(nailgun: Any, tls: tuple[Path, Path] | None = None) -> Iterato
     if tls is not None:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(*tls)
-    with _run_server(nailgun, context) as port:
+    with run_wsgi_server(nailgun, context) as port:
         nailgun.url = f"{'http' if tls is None else 'https'}://127.0.0.1:{port}"
         yield nailgun.url
 
@@ -382,17 +383,17 @@ def serve_redirects(target_url: str, requests: list[tuple[str, str | None]], sta
     def application(environ: Any, start_response: Any) -> Any:
         request = Request(environ)
         path = request.full_path.rstrip("?")
-        request_line = path if request.method == "GET" else f"{request.method} {path}"
+        request_line = strip_cache_buster(path) if request.method == "GET" else f"{request.method} {path}"
         requests.append((request_line, request.headers.get("X-Auth-Token")))
         response = Response("<html>moved</html>", status, {"Location": f"{target_url}{path}"}, content_type="text/html")
         return response(environ, start_response)
 
-    with _run_server(application, None) as port:
+    with run_wsgi_server(application, None) as port:
         yield f"http://127.0.0.1:{port}"
 
 
 @contextlib.contextmanager
-def _run_server(application: Any, context: ssl.SSLContext | None) -> Iterator[int]:
+def run_wsgi_server(application: Any, context: ssl.SSLContext | None) -> Iterator[int]:
     server = make_server("127.0.0.1", 0, application, threaded=True, ssl_context=context, request_handler=None)
     server.log = lambda *_: None  # type: ignore[method-assign]
     server.handle_error = lambda *_: None  # type: ignore[method-assign]

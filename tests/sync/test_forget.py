@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 from pathlib import Path
 from typing import Any
 
 import pytest
+from werkzeug.wrappers import Request, Response
 
 from configdb_sync.api import Workspace
 from configdb_sync.common.exit_codes import ExitCode
@@ -147,11 +149,31 @@ def test_all_nodes_are_forgotten_if_nailgun_lacks_the_environment(
     sync(cli, nodes_dir)
     set_override(cli, "globals", None, "x", 1)
     nailgun.cluster["id"] = 6
+    for node in nailgun.nodes:
+        node["cluster"] = None
     result = cli("node", "forget", "--env", 5, "--nailgun", nailgun.url, "--remove", "--remove-overrides")
     assert result.code == ExitCode.OK
     assert "Nailgun has no environment 5" in result.out
     assert [get_stored_json(cli, node, "astute") for node in "123"] == ["{}"] * 3
     assert cli("config", "get", "--env", 5, "-r", "globals", "--overrides", "-f", "json").json == {"x": 1}
+
+
+@pytest.mark.parametrize(
+    ("status", "body", "is_only_one_url"), [(200, "[]", True), (404, "{}", True), (404, "<html>", False)]
+)
+def test_wrong_node_list_from_nailgun_removes_nothing(
+    cli: CommandLine, nodes_dir: Path, nailgun: Nailgun, status: int, body: str, is_only_one_url: bool
+) -> None:
+    def respond(request: Request) -> Response:
+        is_wrong = "cluster_id" in request.args or not is_only_one_url
+        content = (body, status) if is_wrong else (json.dumps(nailgun.nodes), 200)
+        return Response(*content, content_type="application/json")
+
+    sync(cli, nodes_dir)
+    cli.pop_writes()
+    nailgun.handlers["/nodes"] = respond
+    assert cli("node", "forget", "--env", 5, "--nailgun", nailgun.url, "--remove").code == ExitCode.NODES
+    assert cli.pop_writes() == []
 
 
 def test_another_environment_is_not_touched(cli: CommandLine, nodes_dir: Path, tmp_path: Path) -> None:

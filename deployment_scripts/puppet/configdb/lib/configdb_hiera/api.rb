@@ -1,5 +1,6 @@
 # encoding: utf-8
 require 'digest'
+require 'securerandom'
 
 module ConfigdbHiera
   # The ConfigDB API calls that lookups need. They use IDs, because servers may redirect URLs with names.
@@ -78,7 +79,9 @@ module ConfigdbHiera
 
     def send_request(path, headers)
       headers = headers.merge('X-Auth-Token' => token) unless @settings.auth == 'none'
-      @http.request(:Get, base_url + path, headers, SERVICE)
+      # The unique URL keeps a proxy from serving stale data even if it ignores the header, as nginx does.
+      url = "#{base_url}#{path}#{path.include?('?') ? '&' : '?'}_=#{SecureRandom.hex(8)}"
+      @http.request(:Get, url, headers.merge('Cache-Control' => 'no-cache, no-store'), SERVICE)
     end
 
     def token

@@ -7,7 +7,9 @@ module ConfigdbHiera
     DEFAULT_PATH = '/etc/configdb-sync/hiera.yaml'
     SYSTEM_CACHE_DIR = '/var/cache/configdb-sync-hiera'
     DEFAULT_DOMAIN = 'Default'
+    FORMAT_VERSION = 1
     DEFAULTS = {
+      'version' => FORMAT_VERSION,
       'environment' => nil,
       'levels' => 'nodes=%{uid}',
       'url' => nil,
@@ -51,6 +53,7 @@ module ConfigdbHiera
     # `path` is used only in messages. Raises SettingsError.
     def initialize(values, path)
       @path = path
+      check_version(values['version'] || FORMAT_VERSION)
       unknown_names = values.keys.map(&:to_s) - DEFAULTS.keys
       unless unknown_names.empty?
         name = quote_misspelling(unknown_names.first, DEFAULTS.keys + LOGIN_KEYS)
@@ -88,6 +91,12 @@ module ConfigdbHiera
     end
 
     private
+
+    def check_version(version)
+      reject('version must be a positive integer') unless version.is_a?(Integer) && version >= 1
+      return if version <= FORMAT_VERSION
+      reject("the file has format #{version}, which needs a newer version of configdb-sync; upgrade the backend")
+    end
 
     # Strips whitespace. A blank value falls back to the default.
     def normalize_strings
