@@ -92,18 +92,18 @@ def read_document(client: ConfigDBClient, address: DocumentAddress, kind: str) -
     Raises ``NewerFormatError`` for records that a newer version wrote.
     """
     document, _ = client.get_with_etag(address.env, address.levels, address.definition, kind)
-    if stored_format := get_stored_format(address, kind):
+    if stored_format := get_stored_format(address.data_source, address.levels, kind):
         stored_format.check(document)
     return document
 
 
-def get_stored_format(address: DocumentAddress, kind: str) -> formats.StoredFormat | None:
+def get_stored_format(data_source: str, levels: LevelPath, kind: str) -> formats.StoredFormat | None:
     """Return the format of a document of the records data source, or None for any other document."""
-    if address.data_source != RECORDS_DATA_SOURCE:
+    if data_source != RECORDS_DATA_SOURCE:
         return None
     if kind == VALUES:
-        return formats.NODE_RECORDS if address.levels else formats.ENVIRONMENT_RECORDS
-    return formats.LEDGER if address.levels else formats.RULES
+        return formats.NODE_RECORDS if levels else formats.ENVIRONMENT_RECORDS
+    return formats.LEDGER if levels else formats.RULES
 
 
 def read_inherited(client: ConfigDBClient, address: DocumentAddress) -> dict[str, Json]:
@@ -135,7 +135,7 @@ def update_document(
     Raises ``NewerFormatError`` for records that a newer version wrote.
     """
     put_document = client.put_values if kind == VALUES else client.put_overrides
-    stored_format = get_stored_format(address, kind)
+    stored_format = get_stored_format(address.data_source, address.levels, kind)
     rejected_change: DocumentEdit | None = None
     for _ in range(_MAX_WRITE_ATTEMPTS):
         current_document, etag = client.get_with_etag(address.env, address.levels, address.definition, kind, parse)

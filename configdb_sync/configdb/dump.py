@@ -21,7 +21,7 @@ from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json, is_json_equal
 from configdb_sync.common.names import LevelPath, format_level_path, format_names
 from configdb_sync.common.redaction import describe_validation_error
 from configdb_sync.common.staging import create_staging_directory
-from configdb_sync.configdb.changes import read_document, require_environment
+from configdb_sync.configdb.changes import get_stored_format, read_document, require_environment
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, Component, DocumentAddress, DocumentEdit, StoredEnvironment
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, SettingsError
@@ -209,9 +209,16 @@ class EnvironmentImport:
     def _ensure_environment(self, environment: StoredEnvironment | None) -> StoredEnvironment:
         """Create the environment and its components, or add the components that it lacks, and return it."""
         components_by_name = {component.name: component for component in self._client.list_components()}
-        component_ids = [
-            self._ensure_component(component, components_by_name) for component in self._manifest.components
-        ]
+        components = self._manifest.components
+        if environment is not None:
+            # A data source may have moved to another tenant's component, and a second definition would break it.
+            existing_names = self._client.get_definitions(environment, [*components_by_name.values()]).keys()
+            components = tuple(
+                DumpComponent(component.name, missing_names)
+                for component in components
+                if (missing_names := tuple(name for name in component.data_sources if name not in existing_names))
+            )
+        component_ids = [self._ensure_component(component, components_by_name) for component in components]
         if environment is None:
             return self._client.create_environment(self._manifest.env, component_ids, self._manifest.levels)
         for component_id in component_ids:
@@ -325,6 +332,9 @@ def open_dump(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest
     entries = DumpFiles([directory / name for name in sorted(manifest.files)], cipher)
     data_sources = {name for component in manifest.components for name in component.data_sources}
     for entry in entries:
+        for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
+            if stored_format := get_stored_format(entry.data_source, entry.levels, kind):
+                stored_format.check(document, f"the dump {directory}")
         if entry.data_source not in data_sources:
             raise InvalidDumpError(
                 f"{directory} has a document for {entry.data_source!r}, which {MANIFEST_FILE} does not list",

@@ -21,7 +21,7 @@ from configdb_sync.common.names import HIERARCHY_KEY, RECORDS_DATA_SOURCE, Level
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.document_cache import DocumentCache
-from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
+from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.errors import (
     ConcurrentChangeError,
     NodeError,
@@ -142,6 +142,12 @@ class OverrideStorage:
             definition = self.definitions[RECORDS_DATA_SOURCE]
             self.client.put_overrides(self.environment_id, (), definition, document, if_match=etag, comment=comment)
         return change in self.read_rules().history
+
+    def check_formats(self, level_paths: Iterable[LevelPath]) -> None:
+        """Raise ``NewerFormatError`` if a newer version wrote the records, rules or ledger at one of these levels."""
+        for levels in level_paths if RECORDS_DATA_SOURCE in self.definitions else ():
+            for kind in (VALUES, OVERRIDES):
+                changes.read_document(self.client, self._build_address(levels, RECORDS_DATA_SOURCE), kind)
 
     def read_ledger(self, levels: LevelPath) -> Ledger:
         """Return the ledger of the node at ``levels``."""

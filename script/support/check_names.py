@@ -38,7 +38,9 @@ RETIRED_WORDS = {
 }
 """Patterns that are retired in identifiers and in prose, with their replacements."""
 
-EXEMPT_PATHS = re.compile(r"LICENSE|.*/licen[cs]es/.*|.*/old_state/.*|.*check_names\.py|requirements.*\.txt")
+EXEMPT_PATHS = re.compile(
+    r"LICENSE|.*/licen[cs]es/.*|tests/formats/generations/.*|.*check_names\.py|requirements.*\.txt"
+)
 EXEMPTION_COMMENT = "retired-name: ok"
 
 _RETIRED_WORD = re.compile(rf"\b(?:{'|'.join(f'({pattern})' for pattern in RETIRED_WORDS)})\b")

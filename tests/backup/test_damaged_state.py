@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import sqlite3
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
@@ -18,6 +17,7 @@ from configdb_sync.store.sqlite_files import JOURNAL_SUFFIXES
 from tests.backup import damages
 from tests.backup.damages import DAMAGES, DATABASES, KEY_FILE
 from tests.backup.installation import Installation
+from tests.formats.frozen import GENERATIONS_DIRECTORY, thaw
 from tests.peers import postgresql
 from tests.support.command_line import CommandLine, Result, snapshot_contents
 from tests.support.service import run_configdb_server
@@ -231,10 +231,7 @@ def test_state_can_be_rebuilt_without_a_backup(installation: Installation, file:
 
 
 def test_older_state_is_backed_up_unchanged_and_can_be_restored(cli: CommandLine, tmp_path: Path) -> None:
-    cli.state.mkdir(0o700)
-    for dump in (Path(__file__).parents[1] / "overrides/old_state").glob("*.sql"):
-        with closing(sqlite3.connect(cli.state / f"{dump.stem}.sqlite")) as connection:
-            connection.executescript(dump.read_text())
+    thaw(GENERATIONS_DIRECTORY / "1/state", cli.state)
     version_query = "SELECT version_num FROM configdb_sync_schema"
     old_version = damages.execute(cli.state / STATE_DATABASE_NAME, version_query)
     installation = Installation(tmp_path, cli)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import socket
 from pathlib import Path
 from typing import Any
@@ -178,6 +179,38 @@ def test_cached_data_is_used_until_the_outage_ends(node_in_outage: LookupNode, s
     server.is_unavailable = False
     server.put("astute", {"debug": True}, "overrides")
     assert node_in_outage.look_up(elapsed=400_100)["ok"][-1] != EXPECTED_DATA[-1]
+
+
+def test_cache_of_an_older_version_is_used_and_that_of_a_newer_one_is_left_alone(
+    node_in_outage: LookupNode, server: Server
+) -> None:
+    entries = {path: json.loads(path.read_text()) for path in node_in_outage.directory.rglob("*.json")}
+    assert {entry.pop("version") for entry in entries.values()} == {1}
+    # A change of these fields needs a new Cache::FORMAT_VERSION.
+    assert {" ".join(sorted(entry)) for entry in entries.values()} == {
+        "checked_at components_etag digests digests_etag ids",
+        "checked_at data etag name",
+    }
+    for path, entry in entries.items():
+        path.write_text(json.dumps(entry))
+    node_in_outage.start_new_run()
+    assert node_in_outage.get_data() == EXPECTED_DATA
+
+    for path in entries:
+        path.write_text('{"version":2}')
+    server.is_unavailable = False
+    node_in_outage.start_new_run()
+    response = node_in_outage.look_up()
+    assert response["ok"] == EXPECTED_DATA
+    assert "newer version" in response["warnings"][0]
+    assert {path.read_text() for path in entries} == {'{"version":2}'}
+
+
+def test_each_request_has_a_url_that_no_cache_knows(ruby: Driver, tmp_path: Path) -> None:
+    with scripted_http.run_server(*VALID_RESPONSES) as server:
+        LookupNode(ruby, tmp_path / "node", url=server.url).get_data(levels=["astute"])
+    assert len({re.findall(rb"[?&]_=(\w+) HTTP", request)[0] for request in server.requests}) == len(VALID_RESPONSES)
+    assert all(b"Cache-Control: no-cache" in request for request in server.requests)
 
 
 def test_outage_is_an_error_if_configured(server: Server, ruby: Driver, tmp_path: Path) -> None:

@@ -124,6 +124,7 @@ def test_file_of_another_user_is_rejected(ruby: Driver, tmp_path: Path) -> None:
         ({"timeout": 0}, "timeout must be a number of at least 1"),
         ({"insecure": "CANARY"}, "insecure must be true or false"),
         ({"ca_file": "/nowhere/ca.pem"}, "cannot read ca_file /nowhere/ca.pem"),
+        ({"version": 2, "unknown": "CANARY"}, "newer version"),
         ({"cache": "CANARY"}, "cache must be an absolute path"),
         ({"levels": "CANARY"}, "must look like nodes=%{uid}"),
         ({"levels": 5}, "levels must be a string"),

@@ -1,6 +1,6 @@
 """A state written by the version before rules keeps all its overrides (U32).
 
-``old_state`` holds dumps of both databases, and the nodes, after the user olga ran these commands of that version::
+The first frozen state has both databases and the nodes after the user olga ran these commands of that version::
 
     sync
     override --node 1 --set nova.port=2 --reason "ticket 4711"
@@ -13,8 +13,6 @@
 
 from __future__ import annotations
 
-import shutil
-import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime
@@ -30,11 +28,12 @@ from configdb_sync.common.jsonvalues import (
 from configdb_sync.common.names import RECORDS_DATA_SOURCE
 from configdb_sync.configdb import changes
 from configdb_sync.store.schema import OVERRIDE_NOTES
+from tests.formats.frozen import GENERATIONS_DIRECTORY, attach_nodes, thaw
 from tests.overrides.test_adoption import crash_at, list_raw_override_keys, list_rules
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine, snapshot_contents
 
-OLD_STATE = Path(__file__).with_name("old_state")
+OLD_STATE = GENERATIONS_DIRECTORY / "1"
 RULES = {
     ("all nodes", "rabbit.heartbeat"): 30,
     ("node 1", "nova.port"): 2,
@@ -45,13 +44,7 @@ RULES = {
 
 @pytest.fixture
 def old_cloud(cli: CommandLine, tmp_path: Path) -> Iterator[Cloud]:
-    nodes = shutil.copytree(OLD_STATE / "nodes", tmp_path / "nodes")
-    cli.state.mkdir(0o700, exist_ok=True)
-    for dump in OLD_STATE.glob("*.sql"):
-        database = cli.state / f"{dump.stem}.sqlite"
-        database.touch(0o600)
-        with closing(sqlite3.connect(database)) as connection:
-            connection.executescript(dump.read_text().replace("@NODES@", str(nodes)))
+    nodes = attach_nodes(OLD_STATE, thaw(OLD_STATE / "state", cli.state), tmp_path / "nodes")
     with closing(Cloud(nodes, cli, dict(DEFAULT_SETTINGS))) as cloud:
         yield cloud
 

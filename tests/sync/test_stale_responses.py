@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import closing, suppress
-from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -36,65 +35,52 @@ def cloud(cli: CommandLine, tmp_path: Path) -> Iterator[Cloud]:
         yield cloud
 
 
-@dataclass
-class History:
-    """A cloud with every kind of override, and copies of its ConfigDB from before each was added."""
+def copy_directory(cloud: Cloud, source: Path, target: Path) -> Path:
+    cloud.close()
+    shutil.rmtree(target, ignore_errors=True)
+    return Path(shutil.copytree(source, target))
 
-    cloud: Cloud
-    directory: Path
-    old_databases: list[Path] = field(default_factory=list)
 
-    def build(self) -> None:
-        cloud = self.cloud
-        steps: list[Callable[[], object]] = [
-            lambda: cloud.env.overrides.set("workers", 4, node=1),
-            lambda: (cloud.write(1, "plugins/ldap", {"port": 1}), cloud.rewrite(1, added_by_fuel=True)),
-            lambda: (
-                cloud.env.overrides.set("nova.port", 2, role="compute"),
-                cloud.put_overrides(1, "plugins/ldap", {"port": 2}),
-                cloud.put_overrides(None, "globals", {"in_a_new_file": True}),
-            ),
-        ]
+def add_overrides(cloud: Cloud, directory: Path) -> list[Path]:
+    """Add every kind of override in several syncs. Return a copy of the state after each of them."""
+    states: list[Path] = []
+
+    def sync_and_copy() -> None:
         cloud.sync()
-        for step in steps:
-            self.old_databases.append(self._copy_state(f"old-{len(self.old_databases)}") / "configdb.sqlite")
-            step()
-            cloud.sync()
+        states.append(copy_directory(cloud, cloud.command_line.state, directory / f"sync-{len(states) + 1}"))
 
-    def _copy_state(self, name: str) -> Path:
-        self.cloud.close()
-        return Path(shutil.copytree(self.cloud.command_line.state, self.directory / name))
-
-    def save(self) -> Callable[[], None]:
-        """Return a function that resets the state and the node to what they are now."""
-        self.cloud.close()
-        paths = (self.cloud.command_line.state, self.cloud.root)
-        copies = {path: shutil.copytree(path, self.directory / f"saved-{path.name}") for path in paths}
-
-        def reset() -> None:
-            self.cloud.close()
-            for path, copy in copies.items():
-                shutil.rmtree(path)
-                shutil.copytree(copy, path)
-
-        return reset
-
-    def list_wrong_responses(self, path: str) -> dict[str, HttpResponse]:
-        """Return the responses to a GET that differ from the right one, by a name for messages."""
-        current_database = self.cloud.command_line.state / "configdb.sqlite"
-        responses = {}
-        seen_bodies = {fetch(current_database, path).body}
-        old_responses = {f"stale since step {step}": fetch(old, path) for step, old in enumerate(self.old_databases)}
-        for name, response in (old_responses | WRONG_RESPONSES).items():
-            if response.body not in seen_bodies:
-                seen_bodies.add(response.body)
-                responses[name] = response
-        return responses
+    sync_and_copy()
+    cloud.env.overrides.set("workers", 4, node=1)
+    sync_and_copy()
+    cloud.write(1, "plugins/ldap", {"port": 1})
+    cloud.rewrite(1, added_by_fuel=True)
+    sync_and_copy()
+    cloud.env.overrides.set("nova.port", 2, role="compute")
+    cloud.put_overrides(1, "plugins/ldap", {"port": 2})
+    cloud.put_overrides(None, "globals", {"in_a_new_file": True})
+    sync_and_copy()
+    return states
 
 
-def fetch(database: Path, path: str) -> HttpResponse:
-    with closing(create_app(f"sqlite:///{database}")) as application:
-        return InProcessTransport(application).send(HttpRequest("GET", path))
+def fetch_responses(state: Path, paths: Iterable[str]) -> dict[str, HttpResponse]:
+    with closing(create_app(f"sqlite:///{state}/configdb.sqlite")) as application:
+        return {path: InProcessTransport(application).send(HttpRequest("GET", path)) for path in paths}
+
+
+def iter_wrong_responses(
+    states: list[Path], paths: list[str], *, is_exhaustive: bool
+) -> Iterator[tuple[str, str, HttpResponse]]:
+    """Yield the path, a description and the response for each distinct way to get a GET wrong."""
+    *old_states, current_state = states
+    responses = {f"as after {state.name}": fetch_responses(state, paths) for state in reversed(old_states)}
+    if is_exhaustive:
+        responses |= {name: dict.fromkeys(paths, response) for name, response in WRONG_RESPONSES.items()}
+    for path, right_response in fetch_responses(current_state, paths).items():
+        seen_bodies = {right_response.body}
+        for name, responses_by_path in responses.items():
+            if responses_by_path[path].body not in seen_bodies:
+                seen_bodies.add(responses_by_path[path].body)
+                yield path, name, responses_by_path[path]
 
 
 def replace_response(path: str, response: HttpResponse) -> Interceptor:
@@ -116,45 +102,41 @@ def read_everything(cloud: Cloud) -> dict[str, Any]:
     return {"files": snapshot_contents(cloud.root), "documents": documents}
 
 
+@pytest.mark.parametrize("is_new_master", [False, True])
 @pytest.mark.parametrize(
-    ("has_etags", "is_new_master"),
-    [
-        (True, True),
-        pytest.param(True, False, marks=pytest.mark.long),
-        pytest.param(False, False, marks=pytest.mark.long),
-        pytest.param(False, True, marks=pytest.mark.long),
-    ],
+    ("has_etags", "is_exhaustive"),
+    [(True, False), *(pytest.param(has_etags, True, marks=pytest.mark.long) for has_etags in (True, False))],
 )
 def test_no_wrong_response_changes_a_node_or_its_documents(
-    cloud: Cloud, tmp_path: Path, has_etags: bool, is_new_master: bool
+    cloud: Cloud, tmp_path: Path, has_etags: bool, is_exhaustive: bool, is_new_master: bool
 ) -> None:
-    cli, history = cloud.command_line, History(cloud, tmp_path)
+    """Each URL that a sync reads goes wrong in turn, for the whole run."""
+    cli = cloud.command_line
     cli.mimics_tuning_box = not has_etags
-    history.build()
+    states = add_overrides(cloud, tmp_path)
     expected = read_everything(cloud)
-    if is_new_master:
-        cloud.close()
-        delete_local_records(cli)
-    reset = history.save()
+
+    def reset() -> None:
+        copy_directory(cloud, states[-1], cli.state)
+        if is_new_master:
+            delete_local_records(cli)
+
+    reset()
     cli.requests.clear()
     cloud.sync()
     paths = list(dict.fromkeys(request.path for request in cli.requests if request.method == "GET"))
-    assert len(paths) > 8
-
-    harmful_responses = []
-    for path in paths:
+    wrong_responses = list(iter_wrong_responses(states, paths, is_exhaustive=is_exhaustive))
+    assert any(path.endswith("/etags") for path, _, _ in wrong_responses) == has_etags
+    for path, name, response in wrong_responses:
         reset()
-        for name, response in history.list_wrong_responses(path).items():
-            reset()
-            cli.interceptor = replace_response(path, response)
-            with suppress(ConfigDBSyncError):
-                cloud.env.sync()
-            cli.interceptor = None
-            if read_everything(cloud) != expected:
-                harmful_responses.append(f"{path}: {name}")
-            elif cloud.env.sync().exit_code or read_everything(cloud) != expected:
-                harmful_responses.append(f"{path}: {name}, in the next run")
-    assert not harmful_responses, "\n".join(harmful_responses)
+        cli.interceptor = replace_response(path, response)
+        with suppress(ConfigDBSyncError):
+            cloud.env.sync()
+        cli.interceptor = None
+        assert read_everything(cloud) == expected, f"{path}, {name}"
+        if is_exhaustive:
+            cloud.sync()
+            assert read_everything(cloud) == expected, f"the run after {path}, {name}"
 
 
 def build_caching_proxy(upstream: Any) -> Any:

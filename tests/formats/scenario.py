@@ -1,0 +1,134 @@
+"""Use every feature that stores something on two nodes of the example cloud, and freeze the result."""
+
+from __future__ import annotations
+
+import base64
+import getpass
+import json
+import shlex
+import shutil
+import socket
+from dataclasses import dataclass
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from configdb_sync.api import session
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.http.transport import HttpResponse
+from configdb_sync.tenants.usage import UsageRecord
+from tests.formats.frozen import NODES_PLACEHOLDER, dump_database, hash_files, thaw
+from tests.support.clocks import ManualClock
+from tests.support.command_line import CommandLine, Result, create_command_line
+
+EXAMPLE_CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
+SECRET = "not-a-real-override"
+DAY_SECONDS = 86400
+
+
+@dataclass
+class Master:
+    """The command line of a master whose host name, user and time are fixed."""
+
+    cli: CommandLine
+    clock: ManualClock
+    patch: pytest.MonkeyPatch
+
+    @classmethod
+    def create(cls, state: Path, patch: pytest.MonkeyPatch) -> Master:
+        master = cls(create_command_line(state, patch), ManualClock(), patch)
+        patch.setattr(session, "SystemClock", lambda: master.clock)
+        patch.setattr(socket, "gethostname", lambda: "fuel.example.com")
+        patch.setattr(getpass, "getuser", lambda: "olga")
+        return master
+
+    def __call__(self, command: str, *arguments: object, stdin: str = "", code: int = ExitCode.OK) -> Result:
+        """Run a command, which must exit with ``code``."""
+        result = self.cli(*shlex.split(command), *arguments, stdin=stdin)
+        assert result.code == code, f"{command}: {result.out}{result.err}"
+        return result
+
+
+def build_generation(target: Path, scratch: Path) -> None:
+    """Write everything but ``formats.json`` to the new directory ``target``, using the empty directory ``scratch``."""
+    nodes = scratch / "nodes"
+    for name in ("node-1", "node-2"):
+        shutil.copytree(EXAMPLE_CLOUD / name / "etc/hiera", nodes / name / "etc/hiera")
+        shutil.copy(EXAMPLE_CLOUD / name / "etc/hiera.yaml", nodes / name / "etc")
+    target.mkdir(0o700)
+    (target / "originals.json").write_text(json.dumps(hash_files(nodes), indent=1) + "\n")
+    with pytest.MonkeyPatch.context() as patch:
+        run = Master.create(scratch / "state", patch)
+        run("sync --env 1 --parallel 1 --from", nodes)
+        _withhold_a_change(run, nodes / "node-1/etc/hiera/plugins/backup.yaml")
+        _add_overrides(run)
+        run("override export --name tuning --output", target / "overrides.yaml")
+        run("admin dump", target / "dump")
+        _add_tenants(run)
+        _freeze_state(run.cli.state, target / "state", nodes)
+        shutil.copytree(nodes, target / "nodes")
+
+        # Continue with the frozen state, which no longer has the paths of this machine.
+        run.cli.state = thaw(target / "state", scratch / "thawed")
+        run("admin backup", scratch / "backup")
+        (target / "backup.tgz.base64").write_bytes(base64.encodebytes((scratch / "backup").read_bytes()))
+        key_file = scratch / "test.key"
+        assert run.cli("admin", "encryption", "create-key", key_file, with_state=False).code == ExitCode.OK
+        run("admin encryption convert --key-file", key_file)
+        _freeze_state(run.cli.state, target / "encrypted", nodes)
+        shutil.copyfile(key_file, target / "encrypted/test.key")
+    record = UsageRecord(
+        time="2026-01-01T12:00:00.000000Z", tenant="acme", method="GET", status=200, bytes=9, seconds=0.5
+    )
+    (target / "usage.log").write_bytes(msgspec.json.encode(record) + b"\n")
+
+
+def _withhold_a_change(run: Master, path: Path) -> None:
+    content = path.read_bytes()
+    path.write_text("{}\n")
+    run("approve", run("sync --parallel 1 --format json", code=ExitCode.UNSAFE).json["unsafe_digest"])
+    path.write_bytes(content)
+
+
+def _add_overrides(run: Master) -> None:
+    run("override set debug=true --node 2 --reason 'ticket 4711'")
+    run("override set public_ssl.horizon=true --all --until 2099-01-01")
+    run("override set libvirt_type=qemu --role compute --for 1h")
+    run("override set --from-file mysql.root_password=- --node 1", stdin=SECRET)
+    run("override set in_a_new_file=1 --node 1 --new-key")
+    run("override set puppet_debug=false --node 1")
+    run("history undo last")
+    # Only a server without history makes the state database keep versions.
+    run.cli.mimics_tuning_box = True
+    run("config override --node 1 -r plugins/backup --key backup.hour --type int --value 4")
+    run.cli.mimics_tuning_box = False
+    run("sync --parallel 1")
+    run.clock.advance(DAY_SECONDS)
+    run("watch", code=ExitCode.DRIFT)
+    run("sync --parallel 1")
+    run("sync --parallel 1")
+
+
+def _add_tenants(run: Master) -> None:
+    for tenant_id in ("acme", "deleted", "purged"):
+        run(f"tenant create {tenant_id} --metadata contact=ops@example.com")
+    run("tenant move admin deleted --env 1 -r plugins/backup")
+    run("tenant move deleted acme")
+    run("tenant delete deleted --retention 36500")
+    run("tenant move admin purged --env 1 -r override/common")
+    run("tenant delete purged --retention 0")
+    run.clock.advance(DAY_SECONDS)
+    # The failure leaves the purge in the outbox.
+    run.cli.interceptor = lambda request: HttpResponse(501) if request.method == "DELETE" else None
+    run.cli("tenant", "purge", "--clock-is-right")
+    run.cli.interceptor = None
+
+
+def _freeze_state(state: Path, target: Path, nodes: Path) -> None:
+    target.mkdir()
+    for path in sorted(state.iterdir()):
+        if path.suffix == ".sqlite":
+            (target / f"{path.stem}.sql").write_text(dump_database(path).replace(str(nodes), NODES_PLACEHOLDER))
+        elif not path.name.endswith((".lock", "-wal", "-shm")):
+            shutil.copyfile(path, target / path.name)

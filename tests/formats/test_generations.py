@@ -1,0 +1,141 @@
+"""R8: the states of all earlier versions still work, and no format changes without a new version."""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+import shutil
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from configdb_sync.store.bootstrap import open_store
+from configdb_sync.store.findings import FindingStore
+from tests.formats.frozen import attach_nodes, hash_files, list_generations, thaw
+from tests.formats.scenario import DAY_SECONDS, SECRET, Master, build_generation
+from tests.formats.shapes import ALL_FORMATS, describe_formats, find_unversioned_changes, read_frozen_formats
+from tests.support.clocks import ManualClock
+
+GENERATIONS = list_generations()[1:]  # tests/overrides/test_upgrade.py has the first, which predates rules
+RULES = (
+    "debug --node 2",
+    "public_ssl.horizon --all",
+    "libvirt_type --role compute",
+    "mysql.root_password in_a_new_file --node 1",
+)
+
+
+def open_state(run: Master, generation: Path) -> None:
+    thaw(generation / "state", run.cli.state)
+
+
+def open_encrypted_state(run: Master, generation: Path) -> None:
+    thaw(generation / "encrypted", run.cli.state)
+    key_file = (run.cli.state / "test.key").rename(run.cli.state.with_name("test.key"))
+    run.patch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
+
+
+def restore_backup(run: Master, generation: Path) -> None:
+    backup = run.cli.state.with_name("backup.tgz")
+    backup.touch(0o600)
+    backup.write_bytes(base64.decodebytes((generation / "backup.tgz.base64").read_bytes()))
+    run("admin restore", backup)
+
+
+OPENERS = {"state": open_state, "encrypted": open_encrypted_state, "backup": restore_backup}
+
+
+@pytest.fixture
+def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Master:
+    master = Master.create(tmp_path / "state", monkeypatch)
+    master.clock.advance(3 * DAY_SECONDS)
+    return master
+
+
+@pytest.fixture(params=GENERATIONS, ids=lambda path: path.name)
+def generation(request: pytest.FixtureRequest) -> Path:
+    return Path(request.param)
+
+
+def sync_without_changes(run: Master, nodes: Path) -> None:
+    files = hash_files(nodes)
+    report = run("sync --env 1 --parallel 1 --format json --from", nodes).json
+    assert (report["uploads"], report["writes"]) == (0, 0)
+    assert hash_files(nodes) == files
+
+
+@pytest.mark.parametrize("kind", ["encrypted", "backup"])
+def test_sync_changes_nothing(run: Master, generation: Path, tmp_path: Path, kind: str) -> None:
+    OPENERS[kind](run, generation)
+    sync_without_changes(run, attach_nodes(generation, run.cli.state, tmp_path / "nodes"))
+
+
+@pytest.mark.parametrize(
+    "kind", ["state", *(pytest.param(kind, marks=pytest.mark.long) for kind in ("encrypted", "backup"))]
+)
+def test_sync_changes_nothing_and_removing_the_overrides_restores_the_files(
+    run: Master, generation: Path, tmp_path: Path, kind: str
+) -> None:
+    OPENERS[kind](run, generation)
+    nodes = attach_nodes(generation, run.cli.state, tmp_path / "nodes")
+    sync_without_changes(run, nodes)
+    for keys_and_scope in RULES:
+        run(f"override unset {keys_and_scope}")
+    run("config rm-override --node 1 -r plugins/backup --key backup")
+    run("sync --parallel 1")
+    assert hash_files(nodes) == json.loads((generation / "originals.json").read_text())
+
+
+def test_history_tenants_and_files_are_readable(run: Master, generation: Path, tmp_path: Path) -> None:
+    open_state(run, generation)
+    attach_nodes(generation, run.cli.state, tmp_path / "nodes")
+    overrides = run("override list --format json").out
+    assert all(text in overrides for text in ("ticket 4711", "2099-", "expired", "plugins/backup"))
+    assert SECRET not in overrides
+    history = run("history list --format json").out
+    assert "undo" in history
+    assert "node-1" in run("history show --format json", re.findall(r"req-[0-9a-f-]{36}", history)[-1]).out
+    run.cli.mimics_tuning_box = True
+    assert "olga" in run("history list --level nodes=1 -r plugins/backup").out
+    run.cli.mimics_tuning_box = False
+    with closing(open_store(f"sqlite:///{run.cli.state}/configdb-sync.sqlite")) as database:
+        assert "libvirt_type" in str(FindingStore(database, run.clock).read_changes(1))
+        assert FindingStore(database, run.clock).list_resolved_since(ManualClock().now())
+    assert "1 in sync" in run("tenant show acme").out
+    assert "deleted" in run("tenant list --recoverable").out
+    assert "move" in run("tenant audit").out
+    assert "override/common" in run("tenant repair").out
+    assert "acme" in run.cli("tenant", "usage", generation / "usage.log", with_state=False).out
+    run.patch.setenv("OVERRIDE_NODE_1_MYSQL_ROOT_PASSWORD", SECRET)
+    run("override apply --dry-run", generation / "overrides.yaml")
+
+
+def test_dump_loads_into_a_new_master(run: Master, generation: Path, tmp_path: Path) -> None:
+    run("admin load", thaw(generation / "dump", tmp_path / "dump"))
+    nodes = Path(shutil.copytree(generation / "nodes", tmp_path / "nodes"))
+    sync_without_changes(run, nodes)
+    assert "ticket 4711" in run("override list --format json").out
+
+
+def test_dump_loads_over_data_sources_that_have_moved_since(run: Master, tmp_path: Path) -> None:
+    open_state(run, GENERATIONS[-1])
+    nodes = attach_nodes(GENERATIONS[-1], run.cli.state, tmp_path / "nodes")
+    run("admin load --replace", thaw(GENERATIONS[-1] / "dump", tmp_path / "dump"))
+    sync_without_changes(run, nodes)
+
+
+def test_no_format_changes_without_a_new_version_and_generation(tmp_path: Path) -> None:
+    build_generation(tmp_path / "generation", tmp_path)
+    current, frozen = describe_formats(tmp_path / "generation", tmp_path), read_frozen_formats(GENERATIONS[-1])
+    assert find_unversioned_changes(frozen, current) == []
+    assert current == frozen, "run script/freeze-state to add a generation with the new formats"
+
+
+def test_documentation_has_the_version_of_every_format() -> None:
+    page = (Path(__file__).resolve().parents[2] / "docs/design/storage.md").read_text()
+    rows = re.findall(r"^\| .* \| `([A-Z_]+)` \| (\d+) \|", page, re.MULTILINE)
+    assert {name: int(version) for name, version in rows} == {
+        name: value.version for name, value in ALL_FORMATS.items()
+    }
