@@ -194,8 +194,8 @@ def create_app(
         metrics_source: The source of ``/metrics``, or None to disable it.
         in_process: Whether to raise a ``StateError`` to the caller, who owns the database, instead of responding.
     """
-    # With open access everyone is an operator, so commands can do without oslo.policy, which is slow to load.
     if policy is None and not isinstance(access, OpenAccess):
+        # Deferred: oslo.policy is slow to load. Commands do without it, because with open access all are operators.
         from configdb_sync.policy import enforcer
 
         policy = enforcer.Policy(SystemClock(), build_default_rules())

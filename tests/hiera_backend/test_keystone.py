@@ -20,6 +20,7 @@ from tests.hiera_backend.fake_keystone import PASSWORD, FakeKeystone
 from tests.hiera_backend.lookup_node import EXPECTED_DATA, FIRST_RUN_REQUESTS, LookupNode
 from tests.hiera_backend.servers import Server
 from tests.peers import keystone as peer
+from tests.support.command_line import CommandLine
 from tests.support.service import create_sample_environment, run_configdb_server
 
 
@@ -241,19 +242,30 @@ def test_lookup_works_with_a_real_keystone(ruby: Driver, real_keystone: peer.Key
     """A user who is confined to one environment (T16) finds ConfigDB in the catalog, and renews its tokens."""
     # Keystone is shared with the run on the other Ruby, so the user and the region need names of their own.
     username, region = f"hiera-reader-{uuid.uuid4().hex}", f"hiera-{uuid.uuid4().hex}"
-    real_keystone.add_user(username, "CANARY-reader", "configdb-node-5")
     arguments = ["--auth", "keystone", "--state", str(tmp_path / "state")]
-    arguments += ["--settings", str(real_keystone.write_settings(tmp_path / "settings.yaml"))]
+    settings_options = ["--settings", str(real_keystone.write_settings(tmp_path / "settings.yaml"))]
     environ = {name: value for name, value in os.environ.items() if not name.startswith("OS_")}
     with (
-        run_configdb_server(*arguments, environ=environ) as (url, _),
+        run_configdb_server(*arguments, *settings_options, environ=environ) as (url, _),
         real_keystone.serve_with_expiration(2) as short_lived_keystone,
     ):
         headers = {"X-Auth-Token": real_keystone.issue_token()}
         create_sample_environment(url, headers)
         path = f"{url}/environments/5/cluster/a/nodes/1/resources/globals/values"
         requests.put(path, json={"debug": True}, headers=headers, timeout=60).raise_for_status()
-        real_keystone.add_endpoint(url, region)
+        real_keystone.request("POST", "/regions", {"region": {"id": region}})
+        user_options = [
+            "--user",
+            username,
+            "--user-role",
+            "configdb-node-5",
+            "--project",
+            "admin",
+            "--password-file",
+            "-",
+        ]
+        command = ["admin", "keystone", "register", "--url", url, "--region", region, *user_options, *settings_options]
+        assert CommandLine(tmp_path / "state")(*command, stdin="CANARY-reader\n").code == 0
         credentials = {
             "auth_url": short_lived_keystone.url,
             "username": username,

@@ -271,7 +271,7 @@ def check_endpoint(services: Services, endpoint: str, credentials: Mapping[str, 
     else:
         probes = list(_iter_tenant_probes(services, credentials["operator"]))
     for name, credential in credentials.items():
-        refusals_by_shape: dict[object, tuple[int, bytes]] = {}
+        errors_by_shape: dict[object, tuple[int, bytes]] = {}
         for probe in probes:
             is_stray_cookie = "HTTP_COOKIE" in credential.environ and not probe.url.startswith("/status")
             kind = "anonymous" if is_stray_cookie else credential.kind
@@ -295,8 +295,8 @@ def check_endpoint(services: Services, endpoint: str, credentials: Mapping[str, 
             assert (is_changed, b"CANARY" in reply.body, "etag" in reply.headers) == (False, False, False), case
             # A node's user may know that its own environment exists.
             if kind != "node" or not probe.url.startswith("/environments/1/"):
-                refusal = (reply.status, _VARYING_TEXT.sub(b"", reply.body))
-                assert refusals_by_shape.setdefault(probe.shape, refusal) == refusal, case
+                error = (reply.status, _VARYING_TEXT.sub(b"", reply.body))
+                assert errors_by_shape.setdefault(probe.shape, error) == error, case
 
 
 def _is_refused(reply: Reply) -> bool:
