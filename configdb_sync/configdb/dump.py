@@ -331,10 +331,18 @@ def open_dump(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest
     _check_file_names(directory, manifest)
     entries = DumpFiles([directory / name for name in sorted(manifest.files)], cipher)
     data_sources = {name for component in manifest.components for name in component.data_sources}
+    digests_by_document: dict[tuple[LevelPath, str], str] = {}
     for entry in entries:
         for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
             if stored_format := get_stored_format(entry.data_source, entry.levels, kind):
                 stored_format.check(document, f"the dump {directory}")
+        # A document belongs to its innermost level, whatever path leads to it.
+        digest = jsonvalues.hash_value([entry.values, entry.overrides])
+        if digests_by_document.setdefault((entry.levels[-1:], entry.data_source), digest) != digest:
+            raise InvalidDumpError(
+                f"{directory} has two different files for {entry.data_source!r} at {format_level_path(entry.levels)}",
+                hint=f"remove one of them, also from {MANIFEST_FILE}",
+            )
         if entry.data_source not in data_sources:
             raise InvalidDumpError(
                 f"{directory} has a document for {entry.data_source!r}, which {MANIFEST_FILE} does not list",
@@ -383,6 +391,8 @@ def _read_file(path: Path, cipher: ColumnCipher, content_type: type[T]) -> T:
         return msgspec.convert(jsonvalues.loads(cipher.decrypt(path.read_bytes())), content_type)
     except OSError as error:
         raise SettingsError(f"cannot read {path}: {error.strerror}", hint=_DUMP_HINT) from error
+    except jsonvalues.DuplicateJsonKeyError:
+        raise InvalidDumpError(f"{path} has a duplicate key", hint="remove one of the two") from None
     except msgspec.ValidationError as error:
         raise InvalidDumpError(
             f"{path} is not a valid dump file: {describe_validation_error(error)}", hint=_DUMP_HINT

@@ -193,6 +193,19 @@ def test_invalid_document_is_detected_before_any_write(
         assert client.list_components() == []
 
 
+def test_ambiguous_dump_is_rejected(destination: ConfigDBCommands, dump_directory: Path) -> None:
+    """R7: neither of two files for one document wins, and neither of two equal keys."""
+    first_file, second_file, *_ = sorted(dump_directory.glob("nodes-*"))
+    entry_text = json.dumps({**json.loads(first_file.read_text()), "values": {"other": 1}})
+    for text, reason in (
+        (entry_text, "two different files"),
+        (entry_text.replace("1}", '1, "other": 2}'), "duplicate key"),
+    ):
+        second_file.write_text(text)
+        with pytest.raises(InvalidDumpError, match=reason):
+            destination.without_document("admin load", str(dump_directory))
+
+
 @pytest.mark.parametrize("text", ["{", "[]", "{}", '{"format": 1}', '{"format": 2, "environment": 1, "levels": [1]}'])
 def test_invalid_manifest_is_rejected(destination: ConfigDBCommands, dump_directory: Path, text: str) -> None:
     (dump_directory / "environment.json").write_text(text)

@@ -56,6 +56,13 @@ def test_caller_has_the_users_name_and_roles(monkeypatch: pytest.MonkeyPatch) ->
     assert authenticate(monkeypatch, {**build_identity_headers("admin", ""), "HTTP_X_USER_ID": "abc"}).name == "abc"
 
 
+def test_second_token_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
+    keystone_access = create_stubbed_access(monkeypatch, build_identity_headers("admin"), SystemClock())
+    with pytest.raises(HTTPError) as caught:
+        keystone_access.authenticate({"HTTP_X_AUTH_TOKEN": "t", "HTTP_AUTHORIZATION": "Bearer other"})
+    assert caught.value.status == 400
+
+
 @pytest.mark.parametrize(("token_lifetime", "cache_seconds"), [(3600, access.TOKEN_CACHE_SECONDS), (3, 3)])
 def test_token_is_cached_briefly_and_never_past_its_expiry(
     monkeypatch: pytest.MonkeyPatch, token_lifetime: int, cache_seconds: float

@@ -95,6 +95,7 @@ def test_file_of_another_user_is_rejected(ruby: Driver, tmp_path: Path) -> None:
     ("changes", "reason"),
     [
         ("CANARY: [", "not valid YAML (line 1, column"),
+        ("\n# a\u2028CANARY: @\n", "not valid YAML (line 2, column 13"),
         ("# a\u2028# b\x85# c\r# d\r\nCANARY: @\n", "not valid YAML (line 2, column 9"),
         ("ttl: 1\n'ttl': 2\n", "duplicate key"),
         ("login:\n  password: CANARY\n  password: CANARY\n", "duplicate key"),

@@ -104,6 +104,12 @@ def test_psk_may_contain_any_bytes(tmp_path: Path) -> None:
     assert write_and_read_config(tmp_path, text).signer.psk == "é".encode() + b"\xff" + "\u2028x".encode()
 
 
+@pytest.mark.parametrize("space", ["\u2028", "\u2029", "\x85", "\xa0", "\x1c"])
+def test_unicode_spaces_and_line_breaks_belong_to_the_psk(tmp_path: Path, space: str) -> None:
+    text = FUEL_CONFIG.replace("CANARY-psk=with=signs", f"{space}x{space} \r")
+    assert write_and_read_config(tmp_path, text).signer.psk == f"{space}x{space}".encode()
+
+
 def test_later_lines_and_plugin_files_take_precedence(tmp_path: Path) -> None:
     text = FUEL_CONFIG + "plugin.rabbitmq.vhost = one\nplugin.rabbitmq.vhost = two\n"
     assert write_and_read_config(tmp_path, text).vhost == "two"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 from hypothesis import given
@@ -15,10 +16,11 @@ from configdb_sync.errors import AccessError, UnavailableError
 from configdb_sync.keystone.clouds import Cloud
 from configdb_sync.tenant_service.policy import TenantTokenAccess
 from configdb_sync.tenant_service.status_page.sessions import SESSION_SECONDS, KeystoneSessions, TokenSessions
-from configdb_sync.tenant_service.status_page.sign_in import SignInFailures
+from configdb_sync.tenant_service.status_page.sign_in import SignIn, SignInFailures
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.web.access import OpenAccess, TokenAccess
+from configdb_sync.web.access import Caller, OpenAccess, TokenAccess
 from configdb_sync.web.errors import HTTPError
+from configdb_sync.web.requests import Environ
 from tests.support.clocks import ManualClock
 from tests.tenants.support import VALID_TENANT_IDS, create_change_info, open_state_registry
 
@@ -142,6 +144,32 @@ def create_keystone_sessions(
         return token_or_error
 
     return KeystoneSessions(CLOUD, OpenAccess(), log_in)
+
+
+class NamedAccess:
+    """Takes a token for the user's name, or for the status to fail with if it is a number."""
+
+    def authenticate(self, environ: Environ, resource: object = None) -> Caller:
+        token = environ["HTTP_X_AUTH_TOKEN"]
+        if token.isdigit():
+            raise HTTPError("rejected", status=int(token))
+        return Caller(token)
+
+
+def test_several_cookies_must_identify_one_user(tmp_path: Path) -> None:
+    sessions = replace(create_keystone_sessions("unused"), access=NamedAccess())
+    with closing(open_state_registry(tmp_path)) as registry:
+        sign_in = SignIn(sessions, registry, ManualClock(), public=False, secure=False, workers=1)
+
+        def authenticate(*cookies: str) -> Caller:
+            header = "; ".join(f"configdb-sync-admin={cookie}" for cookie in cookies)
+            return sign_in.authenticate({"HTTP_COOKIE": header}, None)
+
+        assert authenticate("401", "429", "ann").name == "ann"
+        for cookies, status in {("ann", "bob"): 400, ("401", "503"): 503}.items():
+            with pytest.raises(HTTPError) as caught:
+                authenticate(*cookies)
+            assert caught.value.status == status
 
 
 def test_keystone_login_uses_only_the_submitted_credentials() -> None:

@@ -67,10 +67,10 @@ module ConfigdbHiera
       raise UnreadableError, "#{format_position(text, node.start_line + 1, node.start_column + 1)}: #{reason}"
     end
 
-    # Converts a line number of the YAML parser to that of `grep -n`, for which only a line feed ends a line.
-    def self.format_position(text, yaml_line, column)
-      line_breaks = text.scan(LINE_BREAK).first([yaml_line - 1, 0].max)
-      "line #{1 + line_breaks.count { |line_break| line_break.end_with?("\n") }}, column #{column}"
+    # Converts a position of the YAML parser to that of `grep -n`, for which only a line feed ends a line.
+    def self.format_position(text, yaml_line, yaml_column)
+      earlier_text = text.split(/(#{LINE_BREAK})/).first(2 * [yaml_line - 1, 0].max).join
+      "line #{earlier_text.count("\n") + 1}, column #{earlier_text.rpartition("\n").last.size + yaml_column}"
     end
     private_class_method :build_value, :check_tags, :check_unique_keys, :reject_node, :format_position
 
