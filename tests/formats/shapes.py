@@ -176,6 +176,6 @@ def _describe_type(info: Any, path: str) -> Iterator[str]:
     elif isinstance(info, msgspec.inspect.EnumType):
         yield f"{path}: {sorted(member.value for member in info.cls)}"
     elif isinstance(info, msgspec.inspect.LiteralType):
-        yield f"{path}: {sorted(info.values)}"
+        yield f"{path}: {sorted(info.values, key=str)}"
     else:
         yield f"{path}: {type(info).__name__.removesuffix('Type').lower()}"
