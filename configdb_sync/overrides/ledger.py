@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Collection
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -76,16 +77,19 @@ class Ledger:
     def from_document(cls, document: Document) -> Ledger:
         """Parse the stored document. Raises ``NewerFormatError``.
 
-        An unreadable ledger counts as empty. That loses nothing: the node's blocks then count as raw overrides, which
-        are never changed, and the rules on them are reported as blocked.
+        A damaged field counts as lost, and the others are kept. That deletes nothing: a block that the ledger does not
+        list counts as a raw override, which is never changed, and the rules on it are reported as blocked.
         """
         formats.LEDGER.check(document)
         try:
-            return (
-                msgspec.convert(document, cls) if document.get(formats.LEDGER.key) == formats.LEDGER.version else cls()
-            )
+            return msgspec.convert(document, cls)
         except msgspec.ValidationError:
-            return cls()
+            readable_fields = {}
+            for name, value in document.items():
+                with suppress(msgspec.ValidationError):
+                    msgspec.convert({name: value}, cls)
+                    readable_fields[name] = value
+            return msgspec.convert(readable_fields, cls)
 
     def to_document(self) -> dict[str, Json]:
         """Return the document to store."""

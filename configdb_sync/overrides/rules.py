@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from datetime import datetime
 from functools import cached_property
 from typing import Annotated, Literal, TypeAlias, get_args
@@ -221,11 +221,14 @@ class RuleSet:
         if document.get(formats.RULES.key) != formats.RULES.version:
             raise DamagedRulesError("the rules document in ConfigDB is damaged: it has no valid version")
         try:
-            return msgspec.convert(document, cls)
+            rule_set = msgspec.convert(document, cls)
         except msgspec.ValidationError as error:
             raise DamagedRulesError(
                 f"the rules document in ConfigDB is damaged: {describe_validation_error(error)}"
             ) from None
+        if not _has_complete_rules(document):
+            raise DamagedRulesError("the rules document in ConfigDB is damaged: a rule lacks one of its fields")
+        return rule_set
 
     def to_document(self) -> dict[str, Json]:
         """Return the document to store."""
@@ -243,3 +246,15 @@ class RuleSet:
 
 
 NO_RULES = RuleSet(0, (), (), ())
+
+
+def _has_complete_rules(document: Document) -> bool:
+    """Return whether every stored rule has all of its fields. A default would, for example, drop an expiry (R8)."""
+    rule_fields, scope_fields = ({member.name for member in fields(cls)} for cls in (Rule, Scope))
+    past_rules = (
+        rule for change in document["history"] for name in ("removed", "added") for rule in change.get(name, ())
+    )
+    return all(
+        rule.keys() >= rule_fields and rule["scope"].keys() >= scope_fields
+        for rule in (*document["rules"], *past_rules)
+    )

@@ -14,6 +14,7 @@ import msgspec
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
+from configdb_sync.common.checksums import CHECKSUM_KEY, add_checksum, verify_checksum
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, compress_json, decompress_json
 from configdb_sync.hiera.writer import OriginalText
 from configdb_sync.store.database import Database
@@ -61,6 +62,10 @@ class Record:
         return not (self.overridden or self.ambiguous_keys or self.created or self.restored)
 
 
+LOST_RECORD = Record(values_digest="", file_digests=(), restored=True)
+"""Stands for a record that is stored but unreadable, so that the file may contain any override (R8)."""
+
+
 class _StoredKey(msgspec.Struct, omit_defaults=True):
     """The stored form of an ``OverriddenKey``. Each value is wrapped in a list, which is empty for ``ABSENT``."""
 
@@ -69,7 +74,7 @@ class _StoredKey(msgspec.Struct, omit_defaults=True):
     copied_value: list[Json] = msgspec.field(name="copied", default_factory=list)
 
 
-class _StoredRecord(msgspec.Struct, omit_defaults=True):
+class _StoredRecord(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
     """The stored form of a ``Record``. Each original text is followed by its replacement digests."""
 
     values_digest: str = msgspec.field(name="values")
@@ -103,12 +108,21 @@ def encode_record(record: Record) -> bytes:
         ambiguous_keys=record.ambiguous_keys,
         restored=record.restored,
     )
-    return compress_json(msgspec.to_builtins(stored_record))
+    return compress_json(add_checksum(msgspec.to_builtins(stored_record)))
 
 
 def decode_record(body: bytes) -> Record:
-    """Reverse ``encode_record``."""
-    stored_record = msgspec.convert(decompress_json(body), _StoredRecord)
+    """Reverse ``encode_record``. Return ``LOST_RECORD`` if the record is damaged."""
+    try:
+        document = decompress_json(body)
+        # The first format had no checksum.
+        fields = verify_checksum(document) if CHECKSUM_KEY in document else document
+        return _build_record(msgspec.convert(fields, _StoredRecord))
+    except (TypeError, ValueError):
+        return LOST_RECORD
+
+
+def _build_record(stored_record: _StoredRecord) -> Record:
     return Record(
         values_digest=stored_record.values_digest,
         file_digests=stored_record.file_digests,

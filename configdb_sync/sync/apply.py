@@ -66,13 +66,12 @@ class _NodeApplier:
 
     def __post_init__(self) -> None:
         work = self.work
-        data_sources = {document.data_source for document in work.documents}
         self._record_writer = RecordWriter(
             self.context.records,
             self.node_id,
             work.records,
             work.remote,
-            data_sources,
+            is_published=work.is_published,
             outdated_sources=work.outdated_sources,
             hierarchy=work.hierarchy,
         )

@@ -13,7 +13,7 @@ from typing import Protocol, TypeVar
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, combine_digests, hash_value, is_json_equal
 from configdb_sync.configdb.level_merge import merge_levels
 from configdb_sync.store.records import OverriddenKey, Record
-from configdb_sync.sync.three_way_merge import recover_node_values, resolve_by_leaves
+from configdb_sync.sync.three_way_merge import BlockLister, recover_node_values, resolve_by_leaves
 
 T = TypeVar("T")
 
@@ -82,12 +82,14 @@ def derive_node_values(
     stored_values: Document | None,
     effective_data: Document,
     accept: Accept = Accept.NEITHER,
+    *,
+    list_blocks: BlockLister = lambda _: (),
 ) -> NodeValues:
     """Return the node's own values, based on the record or, where that is not enough, on ConfigDB's documents (U18).
 
     A missing file has no values (U23). ``stored_values`` and ``effective_data`` are ConfigDB's documents before this
     run, and are used only if ``needs_stored_values`` is true. Pass None for ``stored_values`` if the file cannot
-    contain overrides.
+    contain overrides. See ``resolve_by_leaves`` for ``list_blocks``.
     """
     if file is None:
         return NodeValues({}, combine_digests(()))
@@ -99,8 +101,13 @@ def derive_node_values(
     overridden = {} if record is None else record.overridden
     uncertain_keys = {*file.values, *stored_values} if record is None else set(record.ambiguous_keys)
     values = recover_node_values(_omit_keys(file.values, uncertain_keys), _omit_keys(overridden, uncertain_keys))
-    documents = (file.values, stored_values, effective_data, overridden)
-    resolution = resolve_by_leaves(*(_select_keys(document, uncertain_keys) for document in documents))
+    resolution = resolve_by_leaves(
+        _select_keys(file.values, uncertain_keys),
+        _select_keys(stored_values, uncertain_keys),
+        _select_keys(effective_data, uncertain_keys),
+        _select_keys(overridden, uncertain_keys),
+        list_blocks,
+    )
     if accept is Accept.NEITHER:
         values |= {
             key: value

@@ -9,14 +9,18 @@ holds:
 - ``unsettled``: the ambiguous keys.
 - ``created``: the SHA-256 of the file, if it was created for an override.
 
-The same document stores the node's hierarchy under ``HIERARCHY_KEY``, for lookups.
+Each record also has a ``checksum``, without which it counts as lost (R8). The same document stores the
+node's hierarchy under ``HIERARCHY_KEY``, for lookups.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 
+import msgspec
+
+from configdb_sync.common.checksums import add_checksum, verify_checksum
 from configdb_sync.common.jsonvalues import (
     ABSENT,
     EMPTY_DIGEST,
@@ -49,7 +53,7 @@ class RecordWriter:
     Args:
         records: The node's local records, by data source.
         remote: The node's documents in ConfigDB, or None if they were not read.
-        data_sources: The data sources that this run handles. The published records of others are preserved.
+        is_published: Whether ConfigDB has the digests of exactly these records, or none.
         outdated_sources: Data sources whose records are saved even if unchanged, so that they become the newest.
         hierarchy: The node's hierarchy. If None, the one in ConfigDB is preserved.
     """
@@ -60,8 +64,8 @@ class RecordWriter:
         node_id: str,
         records: Mapping[str, Record],
         remote: RemoteNode | None,
-        data_sources: Collection[str],
         *,
+        is_published: bool,
         outdated_sources: Collection[str] = (),
         hierarchy: Json = None,
     ) -> None:
@@ -69,10 +73,10 @@ class RecordWriter:
         self._node_id = node_id
         self._records = dict(records)
         self._remote = remote
-        self._data_sources = data_sources
+        self._saved_sources: set[str] = set()
         self._outdated_sources = set(outdated_sources)
         self._hierarchy = hierarchy
-        self._is_published = remote is None or remote.may_have_records or not self._records
+        self._is_published = remote is None or not self._records or (is_published and remote.may_have_records)
 
     def save(self, records: Mapping[str, Record]) -> None:
         """Store records durably. Call this before making the changes that they describe. Raises ``StateError``."""
@@ -90,6 +94,7 @@ class RecordWriter:
         self._outdated_sources -= changed_records.keys()
         self._store.save(self._node_id, changed_records)
         self._store.delete(self._node_id, removed_sources)
+        self._saved_sources |= records.keys()
         self._records |= changed_records
         for data_source in removed_sources:
             del self._records[data_source]
@@ -102,17 +107,20 @@ class RecordWriter:
         digest_records = {data_source: serialize_record(record) for data_source, record in self._records.items()}
         if self._is_published and not self._remote.is_hierarchy_outdated(self._hierarchy, digest_records):
             return
-        other_records = {
-            data_source: record
-            for data_source, record in self._remote.get_records().items()
-            if data_source not in self._data_sources
+        published_records = self._remote.get_records()
+        # Only the records that this run saved were checked against the files. The others may be older than the
+        # published ones, so they only fill gaps.
+        new_records = {
+            name: digest_records[name]
+            for name, record in self._records.items()
+            if name in self._saved_sources or (name not in published_records and not record.restored)
         }
-        self._remote.put_records({**other_records, **digest_records}, self._hierarchy)
+        other_records = {name: record for name, record in published_records.items() if name not in self._saved_sources}
+        self._remote.put_records({**other_records, **new_records}, self._hierarchy)
         self._is_published = True
 
 
-@dataclass(frozen=True)
-class KeyDigests:
+class KeyDigests(msgspec.Struct, frozen=True, rename={"node_value": "values", "written_values": "written"}):
     """The digests of an ``OverriddenKey``, with None for an absent value.
 
     ``leaves`` has the digests of the leaves that runs wrote, by the canonical JSON of each leaf's path.
@@ -120,25 +128,34 @@ class KeyDigests:
 
     node_value: str | None
     written_values: tuple[str | None, ...]
-    leaves: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    leaves: Mapping[str, tuple[str, ...]]
 
     def has_written_leaf(self, path: LeafPath, leaf: Json) -> bool:
         """Return whether a run wrote this leaf at this path."""
         return hash_value(leaf) in self.leaves.get(dumps_canonical(list(path)), ())
 
 
-@dataclass(frozen=True)
-class DigestRecord:
+class DigestRecord(msgspec.Struct, frozen=True, rename={"overridden": "hidden", "ambiguous_keys": "unsettled"}):
     """A record with digests instead of values. ``created`` has the SHA-256 of a file created for an override."""
 
-    overridden: Mapping[str, KeyDigests]
-    types: Mapping[str, Json] = field(default_factory=dict)
+    overridden: Mapping[str, KeyDigests] = {}
+    types: Mapping[str, Json] = {}
     ambiguous_keys: tuple[str, ...] = ()
     created: tuple[str, ...] = ()
 
 
 def serialize_record(record: Record) -> dict[str, Json]:
-    """Return the form of a record that is published in ConfigDB. Empty fields are omitted."""
+    """Return the form of a record that is published in ConfigDB."""
+    return add_checksum(_serialize_fields(record))
+
+
+def is_published_form(value: Json, record: Record) -> bool:
+    """Return whether ``value`` is the published form of ``record``, in this format or the one without a checksum."""
+    return is_json_equal(value, serialize_record(record)) or is_json_equal(value, _serialize_fields(record))
+
+
+def _serialize_fields(record: Record) -> dict[str, Json]:
+    """Return the fields of a published record that are not empty."""
     key_digests = {
         key: {
             "values": _hash_if_present(overridden_key.node_value),
@@ -160,23 +177,12 @@ def serialize_record(record: Record) -> dict[str, Json]:
 
 
 def parse_digest_record(value: Json) -> DigestRecord | None:
-    """Parse the output of ``serialize_record``. Return None for anything else, such as another client's data."""
-    if not isinstance(value, dict):
-        return None
+    """Parse the output of ``serialize_record``. Return None for anything else, which counts as a lost record (R8)."""
+    if value == NAILGUN_RECORD:
+        return DigestRecord()
     try:
-        overridden = {
-            key: KeyDigests(
-                _parse_digest(fields["values"]),
-                tuple(map(_parse_digest, fields["written"])),
-                {path: tuple(digests) for path, digests in fields["leaves"].items()},
-            )
-            for key, fields in value.get("hidden", {}).items()
-        }
-        types, ambiguous_keys, file_digests = (value.get(name, []) for name in ("types", "unsettled", "created"))
-        if not all(isinstance(text, str) for text in (*ambiguous_keys, *file_digests)):
-            return None
-        return DigestRecord(overridden, dict(types), tuple(ambiguous_keys), tuple(file_digests))
-    except (AttributeError, KeyError, TypeError, ValueError):
+        return msgspec.convert(verify_checksum(value), DigestRecord)
+    except ValueError:
         return None
 
 
@@ -254,9 +260,3 @@ def reconcile_records(
 
 def _hash_if_present(value: JsonOrAbsent) -> str | None:
     return None if value is ABSENT else hash_value(value)
-
-
-def _parse_digest(digest: Json) -> str | None:
-    if digest is not None and not isinstance(digest, str):
-        raise TypeError(digest)
-    return digest

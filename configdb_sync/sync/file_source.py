@@ -40,21 +40,25 @@ class FileSource:
         may_contain_overrides = record is not None or source.has_lost_record
         if may_contain_overrides and needs_stored_values(document, record):
             stored, effective = remote.get_values(data_source), remote.get_effective(data_source)
-            return derive_node_values(document, record, stored, effective, context.options.accept), ()
+            node_values = derive_node_values(
+                document, record, stored, effective, context.options.accept, list_blocks=remote.list_stored_blocks
+            )
+            return node_values, ()
         return derive_node_values(document, record, None, {}), ()
 
     def store_baseline_records(self, work: NodeWork, record_writer: RecordWriter) -> None:
-        """Record a new node's files before its first upload.
+        """Record new files before their first upload.
 
         If the run is killed after the upload, values without records would make the next run assume that the records
         were lost (U18).
         """
-        if not work.is_new or not any(document.change for document in work.documents):
+        documents = [document for document in work.documents if document.data_source in work.new_sources]
+        if not any(document.change for document in documents):
             return
         records = {
             document.data_source: document.record
             or Record(values_digest=EMPTY_DIGEST, file_digests=(document.file.sha256,))
-            for document in work.documents
+            for document in documents
             if document.file is not None
         }
         record_writer.save(records)

@@ -32,7 +32,7 @@ from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.rules import Rule, Scope
 from configdb_sync.store.database import Database
-from configdb_sync.store.records import Record, delete_node_records, load_environment_records, load_fqdns
+from configdb_sync.store.records import LOST_RECORD, Record, delete_node_records, load_environment_records, load_fqdns
 from configdb_sync.sync.digest_records import DigestRecord, parse_digest_record
 
 _REASON = "the node is gone"
@@ -286,12 +286,13 @@ class RemovedNodeCleaner:
         for data_source in sorted(data_sources):
             values, overrides = read_documents(data_source)
             records: list[Record | DigestRecord | None] = [
-                source_records.get(data_source) for source_records in local_records.values()
+                source_records[data_source]
+                for source_records in local_records.values()
+                if data_source in source_records
             ]
-            records.append(parse_digest_record(stored_records.get(data_source)))
-            retained_keys = {
-                key for record in records if record for key in (*record.overridden, *record.ambiguous_keys)
-            }
+            if data_source in stored_records:
+                records.append(parse_digest_record(stored_records[data_source]))
+            retained_keys = _find_overridable_keys(records, values, overrides)
             # Always remove the uid, so that the retained keys are no longer recognized as a node.
             retained_keys.discard("uid")
             removable_keys = values.keys() - retained_keys
@@ -369,6 +370,16 @@ class RemovedNodeCleaner:
     def _build_address(self, levels: LevelPath, data_source: str) -> DocumentAddress:
         definition_id = self._storage.definitions[data_source]
         return DocumentAddress(self._environment_id, levels, data_source, definition_id, innermost=bool(levels))
+
+
+def _find_overridable_keys(
+    records: Collection[Record | DigestRecord | None], values: Document, overrides: Document
+) -> set[str]:
+    """Return the keys that may be overridden in a file. If all of its records are unreadable, any key may be (R8)."""
+    readable_records = [record for record in records if record is not None and record != LOST_RECORD]
+    if records and not readable_records:
+        return {*values, *overrides}
+    return {key for record in readable_records for key in (*record.overridden, *record.ambiguous_keys)}
 
 
 def _select_keys(document: Document, keys: Collection[str]) -> dict[str, Json]:

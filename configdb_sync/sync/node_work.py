@@ -71,7 +71,8 @@ class NodeWork:
         data_sources: The data sources that must exist in ConfigDB.
         records: The node's local records before the run.
         outdated_sources: The data sources for which another environment has newer records.
-        is_new: Nothing has been uploaded for this node yet.
+        is_published: ConfigDB has the digests of exactly these records, or none.
+        new_sources: The data sources that have never had a record.
         files_digest: The digest of the node's files, if the run may store a fingerprint.
         moves: Overrides to move out of directory documents before anything else is done.
         hierarchy: The node's hierarchy as JSON, or None if it is unknown.
@@ -84,7 +85,8 @@ class NodeWork:
     data_sources: tuple[str, ...] = ()
     records: Mapping[str, Record] = field(default_factory=dict, repr=False)
     outdated_sources: frozenset[str] = frozenset()
-    is_new: bool = False
+    is_published: bool = True
+    new_sources: frozenset[str] = frozenset()
     files_digest: str | None = None
     moves: tuple[OverrideMove, ...] = ()
     hierarchy: Json = None

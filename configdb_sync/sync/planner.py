@@ -63,11 +63,23 @@ class _NodeInputs:
     records: RecordResolver = field(repr=False)
     remote: RemoteNode
     plan: PlanBuilder
+    new_sources: set[str] = field(default_factory=set)
 
     @property
     def has_lost_records(self) -> bool:
         """Whether the node has values in ConfigDB but no records."""
         return self.records.is_unknown_node and self.remote.has_values
+
+    def is_new_document(self, source: SourceDocument) -> bool:
+        """Return whether a document has never had a record in this environment."""
+        if self.records.is_unknown_node:
+            return not self.has_lost_records
+        return (
+            source.file is not None
+            and source.data_source not in self.records.local
+            and source.data_source not in self.remote.get_records()
+            and not source.has_lost_record
+        )
 
 
 class _LoadedDocument(NamedTuple):
@@ -190,7 +202,8 @@ class NodePlanner:
             data_sources=required_sources,
             records=local_records,
             outdated_sources=frozenset(foreign_records),
-            is_new=records.is_unknown_node and not node.has_lost_records,
+            is_published=records.matches_published_records,
+            new_sources=frozenset(node.new_sources),
             files_digest=files_digest,
             moves=plan.moves,
             hierarchy=node_hierarchy,
@@ -274,6 +287,8 @@ class NodePlanner:
             )
         source = SourceDocument(data_source, path, snapshot.files.get(path), document, None, has_lost_record)
         source = node.records.attach_record(source)
+        if node.is_new_document(source):
+            node.new_sources.add(data_source)
         node_values, notes = context.source.derive_values(source, remote, context)
         node.plan.notes += notes
         # Fetch these now, so that a failure counts against this document alone.

@@ -18,10 +18,11 @@ from configdb_sync.configdb.addresses import Addresses, read_recorded_levels
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Definition, StoredEnvironment
 from configdb_sync.errors import NodeError
-from configdb_sync.store.records import OverriddenKey, Record
+from configdb_sync.store.records import LOST_RECORD, OverriddenKey, Record
 from configdb_sync.sync.digest_records import (
     NAILGUN_RECORD,
     DigestRecord,
+    is_published_form,
     parse_digest_record,
     reconcile_records,
     recover_record,
@@ -40,14 +41,15 @@ class RecordResolver:
         local: The local records in this environment.
         foreign: Newer local records from other environments.
         hierarchy: The node's hierarchy, which ConfigDB stores in the same document as the digests.
-        find_foreign_digests: Returns the digest record and the values of a data source in each other environment.
+        find_foreign_digests: Returns the digest record and the values of a data source in each other environment. The
+            record is None if it was lost.
     """
 
     local: Mapping[str, Record]
     foreign: Mapping[str, Record]
     remote: RemoteNode
     hierarchy: Json = None
-    find_foreign_digests: Callable[[str], Iterable[tuple[DigestRecord, Document]]] = lambda _: ()
+    find_foreign_digests: Callable[[str], Iterable[tuple[DigestRecord | None, Document]]] = lambda _: ()
 
     @functools.cached_property
     def is_unknown_node(self) -> bool:
@@ -55,22 +57,25 @@ class RecordResolver:
         return not self.local and not self.remote.get_records()
 
     @functools.cached_property
-    def _matches_published_records(self) -> bool:
+    def matches_published_records(self) -> bool:
         """Whether the local records match the digests in ConfigDB, or ConfigDB has no digests."""
-        return self.remote.has_same_or_no_records(
+        return LOST_RECORD not in self.local.values() and self.remote.has_same_or_no_records(
             {name: serialize_record(record) for name, record in self.local.items()}, self.hierarchy
         )
 
     @functools.cached_property
     def _has_restored_records(self) -> bool:
         """Whether any local record was restored from a backup."""
-        return any(record.restored for record in self.local.values())
+        return any(record.restored and record != LOST_RECORD for record in self.local.values())
 
     def attach_record(self, source: SourceDocument) -> SourceDocument:
         """Return a copy of the document with the record that applies to it."""
         local_record, foreign_record = self.local.get(source.data_source), self.foreign.get(source.data_source)
-        record = local_record if self._matches_published_records else _choose_record(local_record, source, self.remote)
-        source = replace(source, record=record)
+        if local_record == LOST_RECORD:
+            local_record = None
+        source = replace(source, record=local_record)
+        if not self.matches_published_records:
+            source = self._compare_with_published_record(source)
         if self._has_restored_records:
             source = _mark_ambiguous_after_restore(source, self.remote)
         file, document = source.file, source.document
@@ -84,37 +89,47 @@ class RecordResolver:
                 source = _merge_foreign_record(source, recovered_record, file.sha256)
         return _clear_created_flag_if_rewritten(source)
 
-
-def _choose_record(local_record: Record | None, source: SourceDocument, remote: RemoteNode) -> Record | None:
-    """Return a document's record when the node's local records differ from those published in ConfigDB."""
-    published_record = remote.get_records().get(source.data_source)
-    digests = parse_digest_record(published_record)
-    if digests is None:
-        return local_record
-    if local_record is not None and (
-        published_record == NAILGUN_RECORD or is_json_equal(serialize_record(local_record), published_record)
-    ):
-        return local_record
-    file_values = None if source.document is None else source.document.values
-    stored_values = remote.get_values(source.data_source) if digests.overridden else {}
-    record = recover_record(digests, file_values, stored_values, None if source.file is None else source.file.sha256)
-    return record if local_record is None else reconcile_records(local_record, digests, record, file_values)
+    def _compare_with_published_record(self, source: SourceDocument) -> SourceDocument:
+        """Return the document with the record that follows from its local record and the one in ConfigDB."""
+        data_source, local_record, remote = source.data_source, source.record, self.remote
+        published_records = remote.get_records()
+        published_record = published_records.get(data_source)
+        if local_record is not None and (
+            published_record == NAILGUN_RECORD or is_published_form(published_record, local_record)
+        ):
+            return source
+        digests = parse_digest_record(published_record)
+        if digests is not None:
+            file_values = None if source.document is None else source.document.values
+            stored_values = remote.get_values(data_source) if digests.overridden else {}
+            record = recover_record(digests, file_values, stored_values, source.file.sha256 if source.file else None)
+            if local_record is not None:
+                record = reconcile_records(local_record, digests, record, file_values)
+            return replace(source, record=record)
+        if local_record is None:
+            was_recorded = data_source in published_records or data_source in self.local
+            return replace(source, has_lost_record=source.has_lost_record or was_recorded)
+        if data_source in published_records or (published_records and remote.get_values(data_source)):
+            # The lost record may have been newer: another master may have written to the file.
+            return _mark_ambiguous_if_changed(source, local_record, remote)
+        return source
 
 
 def _mark_ambiguous_after_restore(source: SourceDocument, remote: RemoteNode) -> SourceDocument:
-    """Mark a document's keys as ambiguous if its record, which was restored from a backup, may be outdated.
+    """Distrust a record that was restored from a backup. A file without a record may be newer than the backup."""
+    if source.record is None:
+        return replace(source, has_lost_record=source.has_lost_record or source.file is not None)
+    return _mark_ambiguous_if_changed(source, source.record, remote) if source.record.restored else source
 
-    If the file has changed since the backup or has no record, a new value may be either the node's own or a later
-    override. All of its keys are then resolved leaf by leaf.
+
+def _mark_ambiguous_if_changed(source: SourceDocument, record: Record, remote: RemoteNode) -> SourceDocument:
+    """Mark all keys as ambiguous if the file has changed since ``record``, which may be outdated, was stored.
+
+    A new value may be either the node's own or a later override, so the keys are resolved leaf by leaf.
     """
-    record, document = source.record, source.document
-    if document is None or source.file is None:
+    if source.document is None or source.file is None or source.file.sha256 in record.file_digests:
         return source
-    if record is None:
-        return replace(source, has_lost_record=True)
-    if not record.restored or source.file.sha256 in record.file_digests:
-        return source
-    keys = dict.fromkeys([*document.values, *remote.get_values(source.data_source)])
+    keys = dict.fromkeys([*source.document.values, *remote.get_values(source.data_source)])
     return replace(source, record=replace(record, ambiguous_keys=tuple(keys)))
 
 
@@ -156,12 +171,15 @@ def _merge_foreign_record(source: SourceDocument, foreign_record: Record, file_s
 
 
 def _recover_foreign_record(
-    digests: DigestRecord, file_values: Document, stored_values: Document, file_sha256: str
+    digests: DigestRecord | None, file_values: Document, stored_values: Document, file_sha256: str
 ) -> Record:
     """Rebuild another environment's record of a file from its digests and stored values.
 
-    The digests cannot prove that the file is unchanged, unless the file was created for an override.
+    The digests cannot prove that the file is unchanged, unless the file was created for an override. If they were
+    lost, any key may be overridden.
     """
+    if digests is None:
+        digests = DigestRecord(ambiguous_keys=tuple(file_values))
     record = recover_record(digests, file_values, stored_values, file_sha256)
     unverifiable_states = {
         key: OverriddenKey(stored_values.get(key, ABSENT), ())
@@ -344,9 +362,15 @@ class ForeignRecords:
             for environment, levels in self._environments.locate_node(self._levels, self._facts)
         ]
 
-    def find(self, data_source: str) -> Iterator[tuple[DigestRecord, Document]]:
-        """Yield the digest record and the stored values from each environment that wrote to the data source's file."""
+    def find(self, data_source: str) -> Iterator[tuple[DigestRecord | None, Document]]:
+        """Yield the digest record and the stored values from each environment that may have written to a file.
+
+        The record is None if it is unreadable, or missing although the file was uploaded.
+        """
         for environment, levels, records in self._records:
             digests = parse_digest_record(records.get(data_source))
-            if digests is not None and (digests.overridden or digests.ambiguous_keys or digests.created):
-                yield digests, environment.get_values(levels, data_source)
+            if digests is not None:
+                if digests.overridden or digests.ambiguous_keys or digests.created:
+                    yield digests, environment.get_values(levels, data_source)
+            elif records and ((values := environment.get_values(levels, data_source)) or data_source in records):
+                yield None, values

@@ -69,12 +69,18 @@ class RemoteNode:
         """Return whether a data source holds only a directory. Only a ``TakeoverNode`` has such data sources."""
         return False
 
-    def has_lost_record(self, _data_source: str, _document: HieraDocument, *, is_unknown_node: bool) -> bool:
-        """Return whether a file without a record may contain overrides.
+    def has_lost_record(self, data_source: str, document: HieraDocument, *, is_unknown_node: bool) -> bool:
+        """Return whether a file without a local record may contain overrides.
 
         ``is_unknown_node`` means that none of the node's files has a record.
         """
-        return is_unknown_node and self.has_values
+        if is_unknown_node:
+            return self.has_values
+        # A record precedes every upload and write. A file that was created for overrides has no values of its own.
+        return data_source not in self.get_records() and (
+            self.get_values_digest(data_source) != EMPTY_DIGEST
+            or self.get_effective_digest(data_source) == document.digest != EMPTY_DIGEST
+        )
 
     def compute_fingerprint_state(self, files_digest: str, etags: Mapping[int, Etags] | None = None) -> str | None:
         """Return the state digest for the node's fingerprint, or None if the server provides no ETags.
@@ -270,6 +276,10 @@ class RemoteNode:
     def has_values(self) -> bool:
         """Whether any values were uploaded for this node before this run."""
         return any(self.get_values_digest(name) != EMPTY_DIGEST for name in self._remote.data_sources)
+
+    def list_stored_blocks(self, key: str) -> list[Json]:
+        """Return the stored value of a top-level key in each data source that has it."""
+        return [values[key] for values in map(self.get_values, self._remote.data_sources) if key in values]
 
     def get_values_digest(self, data_source: str) -> str:
         """Return the digest of the stored values."""

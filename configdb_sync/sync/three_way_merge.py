@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from types import MappingProxyType
 from typing import TypeAlias
 
@@ -18,6 +19,9 @@ from configdb_sync.store.records import OverriddenKey
 
 LeafPath: TypeAlias = tuple[str, ...]
 """The keys that lead to a leaf."""
+
+BlockLister: TypeAlias = Callable[[str], Sequence[Json]]
+"""Returns the node's own values of a top-level key in all of its files."""
 
 
 def recover_node_values(file_values: Document, overridden: Mapping[str, OverriddenKey]) -> dict[str, Json]:
@@ -184,12 +188,14 @@ def resolve_by_leaves(
     stored_values: Document,
     effective_data: Document,
     overridden: Mapping[str, OverriddenKey] = MappingProxyType({}),
+    list_blocks: BlockLister = lambda _: (),
 ) -> LeafResolution:
     """Compare a file with ConfigDB's documents leaf by leaf. ``overridden`` is the recorded state of its keys.
 
     A leaf that equals the stored value, the effective value or a value that a run wrote resolves to the stored value,
     or to the recorded one if nothing is stored. Any other leaf makes its key ambiguous. If the user then accepts the
-    node's side, only such leaves are taken from the file.
+    node's side, only such leaves are taken from the file. A block that the file had no value for must also prove that
+    it is ours; see ``_select_proven_writes``.
     """
     values: dict[str, Json] = {}
     node_values: dict[str, JsonOrAbsent] = {}
@@ -205,6 +211,8 @@ def resolve_by_leaves(
             effective_value,
             *(value for value in overridden_key.written_values if not is_json_equal(value, effective_value)),
         ]
+        if stored_value is ABSENT and isinstance(file_value, dict) and not is_json_equal(file_value, effective_value):
+            written_values = _select_proven_writes(written_values, file_value, partial(list_blocks, key))
         node_value = _apply_node_edits(stored_value, [stored_value, *written_values], file_value)
         if stored_value is not ABSENT:
             values[key] = stored_value
@@ -213,3 +221,21 @@ def resolve_by_leaves(
             override_values = tuple(value for value in written_values if not is_json_equal(value, stored_value))
             unresolved[key] = OverriddenKey(stored_value, override_values)
     return LeafResolution(values, node_values, unresolved)
+
+
+def _select_proven_writes(
+    written_values: Sequence[JsonOrAbsent], file_value: Json, list_blocks: Callable[[], Sequence[Json]]
+) -> list[JsonOrAbsent]:
+    """Return the written values that share a leaf with ``file_value`` that no other file of the node has.
+
+    A rule may have copied the block from another file, and Fuel writes the same leaves when it adds the key to this
+    one. Without the record of that copy, every block of the key may be its origin.
+    """
+    file_leaves = dict(_iter_leaves(file_value))
+
+    def is_proof(path: LeafPath, leaf: Json) -> bool:
+        return is_json_equal(file_leaves.get(path, ABSENT), leaf) and not any(
+            is_json_equal(dict(_iter_leaves(block)).get(path, ABSENT), leaf) for block in list_blocks()
+        )
+
+    return [value for value in written_values if any(is_proof(path, leaf) for path, leaf in _iter_leaves(value))]

@@ -39,6 +39,8 @@ from tests.sync.editing import EMPTY_FILE, add_comments, create_restyler, revers
 DATA_SOURCE = "globals"
 ENVIRONMENTS = (5, 6)
 READER = HieraReader()
+BASE_RECORD = Record(values_digest=EMPTY_DIGEST, file_digests=("x",))
+BASE_DIGESTS = serialize_record(BASE_RECORD)
 
 
 @dataclass
@@ -208,7 +210,7 @@ class DocumentMachine(RuleBasedStateMachine):
         """Return the local records of the current environment, and the newer ones of the other."""
         local_records = {}
         if self.env in self.known_environments:
-            local_records["astute"] = Record(values_digest=EMPTY_DIGEST, file_digests=("x",))
+            local_records["astute"] = BASE_RECORD
         if self.env in self.records:
             local_records[DATA_SOURCE] = decode_record(self.records[self.env].body)
         newest_env = max(self.records, key=lambda env: self.records[env].order, default=self.env)
@@ -255,7 +257,7 @@ class DocumentMachine(RuleBasedStateMachine):
         """Store a record locally and its digests in ConfigDB, as a run does. An empty record is deleted."""
         self.records[self.env] = SavedRecord(next(self.order), encode_record(record))
         self.known_environments.add(self.env)
-        self.current_environment.digest_records = {"astute": {}, DATA_SOURCE: serialize_record(record)}
+        self.current_environment.digest_records = {"astute": BASE_DIGESTS, DATA_SOURCE: serialize_record(record)}
         if record == EMPTY_RECORD:
             del self.records[self.env], self.current_environment.digest_records[DATA_SOURCE]
 
@@ -266,7 +268,10 @@ class DocumentMachine(RuleBasedStateMachine):
         is_new, decision, prepared, baseline_record = self.plan_document(accept)
         if is_new:
             self.known_environments.add(self.env)
-            self.current_environment.digest_records = {**self.current_environment.digest_records, "astute": {}}
+            self.current_environment.digest_records = {
+                **self.current_environment.digest_records,
+                "astute": BASE_DIGESTS,
+            }
         if baseline_record is not None:
             self.save_record(baseline_record)
         if kill_point == "before the upload":
