@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import sqlalchemy as sa
 from sqlalchemy.exc import DBAPIError
 
+from configdb_sync.api.embedded import EMBEDDED
 from configdb_sync.api.session import Session
 from configdb_sync.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
 from configdb_sync.common.staging import remove_abandoned_directories
@@ -40,6 +42,18 @@ class _EncryptableDatabase:
     url: str = field(repr=False)
     tables: bootstrap.TableSet
     open: Callable[[str], Database]
+    is_required: bool = True
+
+    @property
+    def url_without_keys(self) -> sa.URL:
+        """The URL without the key file."""
+        url, _ = split_key_file(parse_database_url(self.url, self.description))
+        return url
+
+    @property
+    def exists(self) -> bool:
+        """Whether the database has been created. Raises ``StateError`` if its file was deleted or emptied."""
+        return has_database(self.url_without_keys, self.description)
 
 
 def create_key_file(path: Path) -> str:
@@ -55,15 +69,7 @@ def add_key(session: Session) -> str:
 def get_key_usage(session: Session) -> KeyUsage:
     """Return the keys and the number of values that each one encrypts. This works even if a key is missing."""
     keys = () if session.settings.key_file is None else keyring.read_key_file(_require_key_file(session))
-    value_counts = {}
-    for database_info in _iter_existing_databases(session):
-        url_without_keys, _ = split_key_file(parse_database_url(database_info.url, database_info.description))
-        database = Database(
-            url_without_keys.render_as_string(hide_password=False), description=database_info.description
-        )
-        with closing(database):
-            bootstrap.migrate(database, database_info.tables)
-            value_counts[database_info.description] = conversion.count_values_by_key(database, database_info.tables)
+    value_counts = {info.description: _count_values(info) for info in _iter_existing_databases(session)}
     return KeyUsage(tuple(key.id for key in keys), value_counts)
 
 
@@ -87,43 +93,85 @@ def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tu
         yield database_info.description, result
 
 
-def drop_key(session: Session, key_id: str) -> None:
-    """Remove a key from the key file. Raises ``StateError`` if a database still needs it, and ``SettingsError``."""
+def drop_key(session: Session, key_id: str, *, force: bool = False) -> Path:
+    """Move a key that the databases no longer need to a file of its own, and return that file's path (R8).
+
+    A database that is missing, empty or was never encrypted with this key file may be the wrong one, so it is accepted
+    only with ``force``. Raises ``StateError`` for such a database or one that needs the key, and ``SettingsError``.
+    """
     key_file = _require_key_file(session)
     with ExitStack() as stack:
 
         def require_key_unused() -> None:
-            key = next(key for key in keyring.read_key_file(key_file) if key.id == key_id)
-            for database_info in _iter_existing_databases(session):
-                database = stack.enter_context(closing(database_info.open(database_info.url)))
-                try:
+            keys = {key.id: key for key in keyring.read_key_file(key_file)}
+            for database_info in _list_databases(session):
+                value_counts = _count_values(database_info) if database_info.exists else {}
+                if database_info.is_required and not force:
+                    _check_uses_key_file(database_info, value_counts, keys)
+                if value_counts:
                     # The transaction stays open until the key is gone, so that nobody can write with it meanwhile.
-                    connection = stack.enter_context(database.transaction())
-                    is_unused = conversion.is_key_unused(connection, database_info.tables, key)
-                except DBAPIError as error:
-                    raise database.error_factory() from error
-                if not is_unused:
+                    stack.enter_context(_lock_without_key(database_info, keys[key_id]))
+
+        return keyring.drop_key(key_file, key_id, require_key_unused)
+
+
+def _check_uses_key_file(
+    database_info: _EncryptableDatabase, value_counts: Mapping[str | None, int], key_ids: Collection[str]
+) -> None:
+    """Raise ``StateError`` unless a database has values that are encrypted with one of the keys."""
+    if not any(value_counts.get(key_id) for key_id in key_ids):
+        problem = "has no data that is encrypted with this key file" if database_info.exists else "does not exist"
+        raise StateError(
+            f"{database_info.description} {database_info.url_without_keys.render_as_string()} {problem},"
+            " so it cannot show that the key is unused",
+            hint="check `state`, `database` and `configdb_database`; if they are right, pass `force`",
+        )
+
+
+@contextmanager
+def _lock_without_key(database_info: _EncryptableDatabase, key: keyring.EncryptionKey) -> Iterator[None]:
+    """Block a database's writers. Raises ``StateError`` if it needs the key."""
+    with closing(database_info.open(database_info.url)) as database:
+        try:
+            with database.transaction() as connection:
+                if not conversion.is_key_unused(connection, database_info.tables, key):
                     raise StateError(
-                        f"{database_info.description} still has data encrypted with key {key_id}",
+                        f"{database_info.description} still has data encrypted with key {key.id}",
                         hint="run `configdb-sync admin encryption convert` first",
                     )
+                yield
+        except DBAPIError as error:
+            raise database.error_factory() from error
 
-        keyring.drop_key(key_file, key_id, require_key_unused)
+
+def _count_values(database_info: _EncryptableDatabase) -> Mapping[str | None, int]:
+    """Return a database's number of values per key ID. This needs no key, and leaves an unrelated database alone."""
+    url = database_info.url_without_keys.render_as_string(hide_password=False)
+    with closing(Database(url, description=database_info.description)) as database:
+        table_names = database.read(lambda connection: sa.inspect(connection).get_table_names())
+        if not any(table.name in table_names for table in database_info.tables.encrypted_tables):
+            return {}
+        bootstrap.migrate(database, database_info.tables)
+        return conversion.count_values_by_key(database, database_info.tables)
 
 
-def _iter_existing_databases(session: Session) -> Iterator[_EncryptableDatabase]:
-    """Yield the databases that exist. An installation that uses an external ConfigDB has only one."""
-    for database_info in (
+def _list_databases(session: Session) -> list[_EncryptableDatabase]:
+    settings = session.settings
+    return [
         _EncryptableDatabase("the state database", session.database_url, bootstrap.STORE_TABLES, bootstrap.open_store),
         _EncryptableDatabase(
             "the ConfigDB database",
             session.configdb_database_url,
             configdb_schema.SCHEMA,
             configdb_schema.open_configdb,
+            is_required=settings.configdb == EMBEDDED or settings.configdb_database is not None,
         ),
-    ):
-        if has_database(parse_database_url(database_info.url, database_info.description), database_info.description):
-            yield database_info
+    ]
+
+
+def _iter_existing_databases(session: Session) -> Iterator[_EncryptableDatabase]:
+    """Yield the databases that exist. An installation that uses an external ConfigDB has only one."""
+    return (database_info for database_info in _list_databases(session) if database_info.exists)
 
 
 def _require_key_file(session: Session) -> Path:

@@ -13,6 +13,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.api.sources import find_last_source, get_provider, list_nailgun_nodes
 from configdb_sync.common.names import format_names
 from configdb_sync.errors import SettingsError
+from configdb_sync.inventory.discovery import has_environment_node
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.overrides import edits
 from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
@@ -146,6 +147,11 @@ class EnvironmentNodes:
         if source_nodes is not None:
             nodes_by_id = {node_id: Node(node_id) for node_id in source_nodes.list_ids()}
             if not has_nailgun:
+                if not has_environment_node(source_nodes, self.environment_id):
+                    raise SettingsError(
+                        f"{source} has no node of environment {self.environment_id}, so it cannot show which are gone",
+                        hint="check `source`, or set `nailgun`",
+                    )
                 return ExistingNodes([*nodes_by_id.values()], source_nodes.location, is_partial=self.source is None)
         if not has_nailgun:
             raise SettingsError(

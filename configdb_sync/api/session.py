@@ -35,7 +35,7 @@ from configdb_sync.plugin.fuel_settings import (
     load_plugin_layers,
 )
 from configdb_sync.settings.loader import Settings, SettingsLayer, read_settings
-from configdb_sync.settings.state_directory import StateDirectory, locate_state, open_state
+from configdb_sync.settings.state_directory import StateDirectory, check_state_exists, locate_state, open_state
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
 from configdb_sync.store.engine import with_key_file
@@ -94,7 +94,20 @@ class Session:
     @functools.cached_property
     def state(self) -> StateDirectory:
         """The state directory, created if it does not exist."""
-        return open_state(locate_state(self.settings.state, os.environ, is_root=os.geteuid() == 0))
+        return open_state(self._locate_state())
+
+    def require_state(self, *, uses_configdb: bool) -> None:
+        """Raise ``StateError`` if the state directory is missing although the data that is needed would be in it (R8).
+
+        That is the embedded ConfigDB with ``uses_configdb``, and otherwise the state database.
+        """
+        settings = self.settings
+        has_local_configdb = settings.configdb == EMBEDDED and settings.configdb_database is None
+        if has_local_configdb if uses_configdb else settings.database is None:
+            check_state_exists(self._locate_state())
+
+    def _locate_state(self) -> Path:
+        return locate_state(self.settings.state, os.environ, is_root=os.geteuid() == 0)
 
     @functools.cached_property
     def masker(self) -> Masker:

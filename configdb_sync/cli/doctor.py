@@ -27,7 +27,7 @@ class DoctorReport(msgspec.Struct):
 
 
 @command("doctor", example="configdb-sync doctor --env 1 --role compute")
-@with_session(*SETTING_OPTIONS)
+@with_session(*SETTING_OPTIONS, needs_state=False)
 @env_option("Also check this environment and its nodes.  [default: the setting env]", required=False)
 @selection_options
 @output_option(DoctorReport)

@@ -128,10 +128,11 @@ PLAN_SETTINGS = (
 SYNC_SETTINGS = (*PLAN_SETTINGS, "wait", "time_limit", "failure_policy", "keep_runs", "page_url")
 
 
-def with_session(*setting_names: str) -> Callable[[F], F]:
+def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F], F]:
     """Add ``--settings`` and the options of the named settings, and pass a ``Session`` as the first argument.
 
-    A command that opens a database also gets ``--key-file``.
+    A command that opens a database also gets ``--key-file``. One that ``needs_state`` refuses a ``--state`` that
+    does not exist, because a new and empty state would answer every question with "nothing" (R8).
     """
     if not {"database", "configdb_database"}.isdisjoint(setting_names):
         setting_names = (*dict.fromkeys((*setting_names, "key_file")),)
@@ -152,6 +153,8 @@ def with_session(*setting_names: str) -> Callable[[F], F]:
                 ask_nailgun="nailgun" in setting_names,
             )
             set_log_run_id(session.run_id)
+            if needs_state and explicit_settings.get("state"):
+                session.require_state(uses_configdb="configdb" in setting_names)
             return function(session, *args, **kwargs)
 
         help_text = "Settings file (mode 0600).  [default: /etc/configdb-sync/settings.yaml]"
@@ -167,7 +170,9 @@ def with_session(*setting_names: str) -> Callable[[F], F]:
     return decorate
 
 
-def with_environment(*setting_names: str, min_id: int = 1, source: bool = False) -> Callable[[F], F]:
+def with_environment(
+    *setting_names: str, min_id: int = 1, source: bool = False, needs_state: bool = True
+) -> Callable[[F], F]:
     """Like ``with_session``, but add an optional ``--env`` and pass an ``api.Environment`` as the first argument.
 
     ``min_id=0`` allows environment 0, which exists only in ConfigDB. ``source=True`` adds an optional ``--from``.
@@ -183,7 +188,7 @@ def with_environment(*setting_names: str, min_id: int = 1, source: bool = False)
         help_text = "The environment's ID.  [default: the setting env, else the only environment]"
         decorated: Any = _source_option(wrapper) if source else wrapper
         decorated = env_option(help_text, min_id=min_id, required=False)(decorated)
-        return with_session(*setting_names)(decorated)  # type: ignore[no-any-return]
+        return with_session(*setting_names, needs_state=needs_state)(decorated)  # type: ignore[no-any-return]
 
     return decorate
 

@@ -69,7 +69,7 @@ def _stage_option(function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 @command("plan", example="configdb-sync plan --env 1 --from mcollective")
-@with_environment(*PLAN_SETTINGS, source=True)
+@with_environment(*PLAN_SETTINGS, source=True, needs_state=False)
 @selection_options
 @_accept_options
 @output_option(PlanOutput, formats=_FORMATS)
@@ -104,7 +104,7 @@ def plan(
 
 @command("sync", example="configdb-sync sync --env 1 --from mcollective --node 3,7")
 @_stage_option
-@with_environment(*SYNC_SETTINGS, source=True)
+@with_environment(*SYNC_SETTINGS, source=True, needs_state=False)
 @selection_options
 @_accept_options
 @output_option(ReportOutput, formats=_FORMATS)

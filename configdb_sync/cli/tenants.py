@@ -106,10 +106,10 @@ def tenant_group() -> None:
     """
 
 
-def _with_tenants(function: F) -> F:
+def _with_tenants(function: F, *, needs_state: bool = True) -> F:
     """Add the connection options, and pass ``Workspace.tenants`` as the first argument."""
 
-    @with_session(*CONNECTION_SETTINGS)
+    @with_session(*CONNECTION_SETTINGS, needs_state=needs_state)
     @functools.wraps(function)
     def wrapper(session: Session, **options: Any) -> Any:
         with Workspace.from_session(session) as workspace:
@@ -213,7 +213,7 @@ def show_tenant(
 
 
 @tenant_group.command("create", example="configdb-sync tenant create acme --metadata contact=ops@example.com")
-@_with_tenants
+@functools.partial(_with_tenants, needs_state=False)
 @click.argument("tenant")
 @_metadata_option
 @click.option("--fixed", is_flag=True, help="Make the metadata read-only.")

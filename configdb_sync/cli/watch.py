@@ -84,7 +84,7 @@ _FINDINGS = Table(
 
 
 @command("watch", example="configdb-sync watch --env 1 --from mcollective")
-@with_session(*PLAN_SETTINGS, "wait", "time_limit", "keep_runs", "page_url")
+@with_session(*PLAN_SETTINGS, "wait", "time_limit", "keep_runs", "page_url", needs_state=False)
 @with_service_options("watch", only_with="service", exclude="interval")
 @env_option(
     "An environment to check; may be repeated.  [default: the setting env, else all]", required=False, multiple=True

@@ -50,6 +50,17 @@ def select_in_source(
     return tuple(node.id for node in select_nodes(candidates, names, roles))
 
 
+def has_environment_node(source: Nodes, environment_id: int) -> bool:
+    """Return whether the files of any node say that it belongs to the environment."""
+    reader = HieraReader()
+    all_facts = (
+        _read_facts(snapshot, reader)
+        for snapshot in source.read(source.list_ids())
+        if isinstance(snapshot, NodeSnapshot)
+    )
+    return any(facts is not None and facts.environment == environment_id for facts in all_facts)
+
+
 def _read_facts(snapshot: NodeSnapshot, reader: HieraReader) -> NodeFacts | None:
     """Return the node's ID, environment and roles from its base files, or None if they are missing or invalid."""
     try:

@@ -139,10 +139,13 @@ class NailgunClient:
     def list_nodes(self, env: int) -> tuple[NailgunNode, ...]:
         """Return an environment's nodes, sorted by ID. Raises ``EnvironmentMismatchError`` if it does not exist."""
         nodes = self._get(f"/api/nodes?cluster_id={env}", lambda body: model.parse_nodes(body, env))
+        if nodes is None:
+            # A 404 must not count as "no nodes", which would allow forgetting all of them (R8).
+            raise NailgunResponseError(f"GET {self._url}/api/nodes returned HTTP 404", hint=_ADDRESS_HINT)
         if not nodes:
             # Nailgun also returns an empty list for an unknown environment.
             self.get_cluster(env)
-        return nodes or ()
+        return nodes
 
     def confirm_node_list(self, env: int, node_ids: Collection[str]) -> None:
         """Raise ``NailgunResponseError`` unless a second, independent list shows no other nodes in an environment.

@@ -58,7 +58,9 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
 def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sources: AbstractSet[str]) -> RuleSet:
     """Return the rule set without the rules and history records that concern only ``sources``."""
     rules = {*rule_set.rules, *(rule for change in rule_set.history for rule in (*change.removed, *change.added))}
-    purged_rules = {rule for rule, targets in _find_sources_by_rule(storage, rules).items() if targets <= sources}
+    purged_rules = {
+        rule for rule, targets in _find_sources_by_rule(storage, rules).items() if targets and targets <= sources
+    }
 
     def drop_purged(candidates: tuple[Rule, ...]) -> tuple[Rule, ...]:
         return tuple(rule for rule in candidates if rule not in purged_rules)

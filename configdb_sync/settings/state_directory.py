@@ -113,6 +113,19 @@ def locate_state(configured_path: str | None, environ: Mapping[str, str], *, is_
     raise StateError("there is no default state directory, because HOME is not set", hint="choose one with --state DIR")
 
 
+def check_state_exists(path: Path) -> None:
+    """Raise ``StateError`` if there is nothing at ``path``. ``open_state`` reports all other problems."""
+    try:
+        path.lstat()
+    except FileNotFoundError:
+        raise StateError(
+            f"the state directory {path} does not exist",
+            hint="check --state DIR; the first `configdb-sync sync` creates the directory",
+        ) from None
+    except OSError:
+        return
+
+
 def open_state(path: Path) -> StateDirectory:
     """Return the state directory, creating it if necessary.
 

@@ -166,10 +166,10 @@ def build_missing_key_error(description: str, key_id: str, path: Path | None) ->
             f"{description} is encrypted with key {key_id}, and no key file is set",
             hint="set 'key_file' to the file that contains this key",
         )
-    return EncryptionKeyError(
-        f"{description} is encrypted with key {key_id}, which is not in {path}",
-        hint="restore the key file that contains this key; the data cannot be read without it",
-    )
+    hint = "restore the key file that contains this key; the data cannot be read without it"
+    if os.path.exists(dropped_key_file := _get_dropped_key_file(path, key_id)):  # noqa: PTH110  # never raises
+        hint = f"the key was dropped; to use it again, append {dropped_key_file} to the key file"
+    return EncryptionKeyError(f"{description} is encrypted with key {key_id}, which is not in {path}", hint=hint)
 
 
 def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
@@ -224,12 +224,16 @@ def add_key(path: Path) -> EncryptionKey:
     """Add a new primary key to a key file. Raises ``SettingsError``."""
     new_key = _generate_key()
     with _lock_for_update(path) as write_keys:
-        write_keys((new_key, *read_key_file(path)))
+        write_keys(path, (new_key, *read_key_file(path)))
     return new_key
 
 
-def drop_key(path: Path, key_id: str, check_unused: Callable[[], None]) -> None:
-    """Remove a key from a key file, unless ``check_unused`` raises. Raises ``SettingsError``."""
+def drop_key(path: Path, key_id: str, check_unused: Callable[[], None]) -> Path:
+    """Move a key from a key file to a file of its own, unless ``check_unused`` raises, and return that file's path.
+
+    The key is kept because no check can find all backups, or other states that share the key file (R8). Raises
+    ``SettingsError``.
+    """
     with _lock_for_update(path) as write_keys:
         keys = read_key_file(path)
         if key_id not in {key.id for key in keys}:
@@ -243,15 +247,23 @@ def drop_key(path: Path, key_id: str, check_unused: Callable[[], None]) -> None:
                 hint="first run `configdb-sync admin encryption add-key` and `configdb-sync admin encryption convert`",
             )
         check_unused()
-        write_keys([key for key in keys if key.id != key_id])
+        dropped_key_file = _get_dropped_key_file(path, key_id)
+        write_keys(dropped_key_file, [key for key in keys if key.id == key_id])
+        write_keys(path, [key for key in keys if key.id != key_id])
+    return dropped_key_file
+
+
+def _get_dropped_key_file(path: Path, key_id: str) -> Path:
+    path = path.resolve()
+    return path.with_name(f"{path.name}.dropped-{key_id}")
 
 
 @contextlib.contextmanager
-def _lock_for_update(path: Path) -> Iterator[Callable[[Sequence[EncryptionKey]], None]]:
-    """Lock a key file, and yield a function that replaces its keys. A symlink to the file is preserved."""
+def _lock_for_update(path: Path) -> Iterator[Callable[[Path, Sequence[EncryptionKey]], None]]:
+    """Lock a key file, and yield a function that writes keys to it or to a file next to it. Symlinks are preserved."""
     path = path.resolve()
 
-    def write_keys(keys: Sequence[EncryptionKey]) -> None:
+    def write_keys(target: Path, keys: Sequence[EncryptionKey]) -> None:
         temporary_path = path.with_name(f".{path.name}.{os.getpid()}")
         temporary_path.unlink(missing_ok=True)
         try:
@@ -260,7 +272,8 @@ def _lock_for_update(path: Path) -> Iterator[Callable[[Sequence[EncryptionKey]],
                 if file_stat.st_uid != os.geteuid():
                     os.fchown(file.fileno(), file_stat.st_uid, file_stat.st_gid)
                 file.writelines(key.text + b"\n" for key in keys)
-            temporary_path.replace(path)
+            temporary_path.replace(target.resolve())
+            os.fsync(directory_descriptor)
         finally:
             temporary_path.unlink(missing_ok=True)
 
@@ -269,7 +282,6 @@ def _lock_for_update(path: Path) -> Iterator[Callable[[Sequence[EncryptionKey]],
         try:
             fcntl.flock(directory_descriptor, fcntl.LOCK_EX)
             yield write_keys
-            os.fsync(directory_descriptor)
         finally:
             os.close(directory_descriptor)
     except OSError as error:

@@ -19,7 +19,7 @@ from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_component_nam
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.changes import require_environment
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import Component, DocumentAddress
+from configdb_sync.configdb.model import Component, DocumentAddress, StoredEnvironment
 from configdb_sync.errors import SettingsError, UnsupportedError
 from configdb_sync.overrides.purge import purge_rules
 from configdb_sync.overrides.storage import OverrideStorage
@@ -118,7 +118,7 @@ def purge_definitions(
     """Delete a purged tenant's rules and definitions, and then its empty component. Return the actions taken.
 
     ``outbox_body`` has the ``tenant`` ID, and ``definitions`` as pairs of ID and name. Servers may reuse IDs, so a
-    definition is only deleted if it still has that name and is in a tenant's component.
+    definition is only deleted if it still has that name and is in a tenant's component of that environment.
     """
     component_name = format_component_name(outbox_body["tenant"], environment_id)
     definitions_by_id = {
@@ -126,18 +126,21 @@ def purge_definitions(
         for component in client.list_components()
         for definition in component.definitions
     }
+    environment = client.get_environment(environment_id)
     actions, purged_names_by_id = [], {}
+    if environment is None:
+        actions.append(f"found no environment {environment_id} in {client.base_url}")
     for definition_id, data_source in outbox_body["definitions"]:
         component, definition = definitions_by_id.get(definition_id, (None, None))
         if component is None or definition is None:
             continue
-        if definition.name != data_source or not _is_tenant_component(component.name, component_name, environment_id):
+        if definition.name != data_source or not _is_tenant_component(component, component_name, environment):
             actions.append(
                 f"kept definition {definition_id}: the ID now belongs to {definition.name!r} in {component.name!r}"
             )
             continue
         purged_names_by_id[definition_id] = data_source
-    if purged_names_by_id and client.get_environment(environment_id) is not None:
+    if purged_names_by_id and environment is not None:
         rule_count = purge_rules(OverrideStorage.open(client, environment_id), set(purged_names_by_id.values()), now)
         if rule_count:
             actions.append(f"deleted override rules: {rule_count}")
@@ -162,11 +165,15 @@ def _delete_empty_component(client: ConfigDBClient, name: str) -> list[str]:
         return [f"kept the empty component {name!r}: {error}"]
 
 
-def _is_tenant_component(component_name: str, expected_name: str, environment_id: int) -> bool:
-    """Return whether a component is the purged tenant's (``expected_name``) or may be another tenant's."""
+def _is_tenant_component(component: Component, expected_name: str, environment: StoredEnvironment | None) -> bool:
+    """Return whether a component is the purged tenant's (``expected_name``) or another tenant's in the environment."""
+    if component.name == expected_name:
+        return True
     # If a recent move has not reached ConfigDB yet, the definition is still in the former owner's component.
-    is_shortened_name = "~" in component_name  # Long names are cut, and end in ~ and a digest.
-    return component_name == expected_name or component_name.endswith(f"/{environment_id}") or is_shortened_name
+    if environment is None or component.id not in environment.components:
+        return False
+    is_shortened_name = "~" in component.name  # Long names are cut, and end in ~ and a digest.
+    return component.name.endswith(f"/{environment.id}") or is_shortened_name
 
 
 @dataclass(frozen=True)

@@ -36,6 +36,7 @@ class ConfigDBCommands:
 
     def without_document(self, command: str, *arguments: str, stdin: str = "") -> Result:
         """Run a command without selecting a document."""
+        self.state.mkdir(mode=0o700, exist_ok=True)
         words = [*command.split(), *self.configdb_options, "--state", str(self.state), *arguments]
         result = CliRunner().invoke(cli, words, input=stdin)
         if isinstance(result.exception, ConfigDBSyncError):

@@ -291,10 +291,10 @@ def test_create_key_prints_the_id_and_next_steps(cli: CommandLine, tmp_path: Pat
 
 
 def test_key_is_not_dropped_while_a_database_is_locked(
-    encrypted_cli: CommandLine, key_file: Path, monkeypatch: pytest.MonkeyPatch
+    encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     old_key = keyring.read_key_file(key_file)[0]
-    run_ok(encrypted_cli, "history", "list")
+    run_ok(encrypted_cli, "sync", "--env", 5, "--from", nodes_dir)
     run_ok(encrypted_cli, "admin", "encryption", "add-key")
     run_ok(encrypted_cli, "admin", "encryption", "convert")
     monkeypatch.setattr("configdb_sync.store.engine.BUSY_SECONDS", 0.1)
@@ -305,3 +305,49 @@ def test_key_is_not_dropped_while_a_database_is_locked(
     assert "database" in result.err
     assert len(keyring.read_key_file(key_file)) == 2
     run_ok(encrypted_cli, "admin", "encryption", "drop-key", old_key.id)
+
+
+def test_key_is_dropped_only_if_both_databases_show_that_it_is_unused(
+    encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path
+) -> None:
+    """R8: a database that is missing, empty or unreadable is no evidence."""
+    cli, old_key = encrypted_cli, keyring.read_key_file(key_file)[0]
+    run_ok(cli, "sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, "admin", "encryption", "add-key")
+    run_ok(cli, "admin", "encryption", "convert")
+    drop_command = ("admin", "encryption", "drop-key", old_key.id)
+    unused_state = CommandLine(tmp_path / "unused")
+    unused_state("override", "list", "--env", 5)
+    run_ok(unused_state, "history", "list")
+    (tmp_path / "empty").touch(0o600)
+    (tmp_path / "garbage").write_bytes(b"x" * 4096)
+    with closing(sqlite3.connect(tmp_path / "foreign")) as connection:
+        connection.execute("CREATE TABLE other (id)")
+
+    wrong_options: list[tuple[object, ...]] = [("--state", path) for path in (tmp_path / "typo", unused_state.state)]
+    for option, name in (("--database", "configdb-sync.sqlite"), ("--configdb-database", "configdb.sqlite")):
+        paths = (*(tmp_path / name for name in ("missing", "empty", "garbage", "foreign")), unused_state.state / name)
+        wrong_options += [("--state", cli.state, option, f"sqlite:///{path}") for path in paths]
+    for options in wrong_options:
+        assert cli(*drop_command, *options, with_state=False).code != ExitCode.OK, options
+        assert len(keyring.read_key_file(key_file)) == 2, options
+    assert not (tmp_path / "typo").exists()
+    assert not (tmp_path / "missing").exists()
+    run_ok(cli, *drop_command)
+
+
+def test_dropped_key_is_kept_for_another_state(
+    encrypted_cli: CommandLine, key_file: Path, nodes_dir: Path, tmp_path: Path
+) -> None:
+    cli, old_key = encrypted_cli, keyring.read_key_file(key_file)[0]
+    run_ok(cli, "sync", "--env", 5, "--from", nodes_dir)
+    run_ok(cli, "admin", "encryption", "add-key")
+    drop_command = ("admin", "encryption", "drop-key", old_key.id, "--force")
+    assert cli(*drop_command).code == ExitCode.USAGE
+    run_ok(CommandLine(tmp_path / "other"), *drop_command)
+
+    dropped_key_file = tmp_path / f"keys.dropped-{old_key.id}"
+    assert str(dropped_key_file) in cli("config", "get", *DOCUMENT).err
+    assert keyring.read_key_file(dropped_key_file)[0].text == old_key.text
+    key_file.write_bytes(key_file.read_bytes() + dropped_key_file.read_bytes())
+    run_ok(cli, "config", "get", *DOCUMENT)

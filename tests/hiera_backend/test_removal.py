@@ -113,10 +113,11 @@ def test_node_with_unknown_environment_is_cleaned_only_if_selected_with_node_opt
     assert find_secret_files(node.root) == []
 
 
-def test_manually_added_backend_blocks_removal(node: FuelNode, cli: CommandLine) -> None:
+@pytest.mark.parametrize("entry", ["  - configdb", "  - [configdb"], ids=["valid", "unreadable"])
+def test_manually_added_backend_blocks_removal(node: FuelNode, cli: CommandLine, entry: str) -> None:
     """Hiera would find no data at all if the backend were still listed after its code was removed."""
     node.run("on")
-    (node.root / "etc/hiera.yaml").write_text(FUEL_HIERA_YAML.replace("  - yaml", "  - configdb"))
+    (node.root / "etc/hiera.yaml").write_text(FUEL_HIERA_YAML.replace("  - yaml", entry))
     installed_state = snapshot_contents(node.root)
     result = cli(*REMOVE, "--from", node.root.parent)
     assert (result.code, snapshot_contents(node.root)) == (ExitCode.PARTIAL, installed_state)

@@ -105,6 +105,13 @@ def test_missing_environment_is_distinguished_from_an_empty_one(
     assert create_client(small_nailgun.url).list_nodes(5) == ()
 
 
+def test_missing_node_list_is_not_an_empty_one(small_nailgun: Nailgun, create_client: ClientFactory) -> None:
+    """R8: an empty list would allow forgetting every node."""
+    small_nailgun.handlers["/nodes"] = _respond_with("<h1>no</h1>", 404, "text/html")
+    with pytest.raises(NailgunResponseError):
+        create_client(small_nailgun.url).list_nodes(5)
+
+
 def test_rejected_token_is_renewed(small_nailgun: Nailgun, create_client: ClientFactory) -> None:
     """U12: the first request has no token and detects whether one is required."""
     small_nailgun.token = "second"

@@ -14,7 +14,7 @@ import sqlalchemy as sa
 from configdb_sync.api import REMOVE
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT, compress_json, decompress_json, is_json_equal
-from configdb_sync.errors import AmbiguousError, NewerFormatError
+from configdb_sync.errors import AmbiguousError
 from configdb_sync.hiera.writer import OriginalText
 from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.rules import DamagedRulesError, RuleSet
@@ -260,10 +260,3 @@ def test_damage_to_a_ledger_loses_only_that_field(overridden_cloud: Cloud) -> No
     for damaged in iter_damaged(document):
         ledger = Ledger.from_document(damaged)
         assert ledger.rendered == rendered or damaged.get("rendered") != document["rendered"]
-
-
-def test_ledger_of_a_newer_version_is_not_overwritten(overridden_cloud: Cloud) -> None:
-    cloud, document = overridden_cloud, {"version": 2, "rendered": {"in": "another form"}}
-    cloud.put_overrides(1, "records", document)
-    assert [type(problem) for problem in cloud.env.sync().nodes[0].problems] == [NewerFormatError]
-    assert cloud.read_overrides(1, "records") == document

@@ -107,8 +107,9 @@ def test_error_names_a_dropped_key(key_file: Path) -> None:
     keyring.drop_key(key_file, old_key.id, check_unused=lambda: None)
     with pytest.raises(
         EncryptionKeyError, match=f"the database is encrypted with key {old_key.id}, which is not in {key_file}"
-    ):
+    ) as exc_info:
         Keyring(key_file).decrypt(ciphertext, DESCRIPTION)
+    assert f"{key_file}.dropped-{old_key.id}" in exc_info.value.hint
 
 
 def test_primary_key_and_used_key_cannot_be_dropped(key_file: Path) -> None:

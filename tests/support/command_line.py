@@ -71,6 +71,9 @@ class CommandLine:
         An unknown command fails the test, even one that expects a usage error, unless ``is_misspelled`` is set.
         """
         self.is_remote = "--configdb" in arguments
+        if with_state:
+            with contextlib.suppress(OSError):  # Some tests pass an unusable path on purpose.
+                self.state.mkdir(mode=0o700)
         out, err = io.StringIO(), io.StringIO()
         code: Any = None
         with contextlib.redirect_stdout(out), contextlib.redirect_stderr(err), _redirect_stdin(stdin):

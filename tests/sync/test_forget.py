@@ -56,6 +56,19 @@ def test_nothing_to_forget_while_all_nodes_exist(cli: CommandLine, nodes_dir: Pa
     assert "no node to forget" in cli("node", "forget", "--env", 5, "--from", nodes_dir).out
 
 
+@pytest.mark.parametrize("content", ["another environment", "nothing"])
+def test_wrong_directory_proves_no_node_gone(cli: CommandLine, nodes_dir: Path, tmp_path: Path, content: str) -> None:
+    """R8."""
+    sync(cli, nodes_dir)
+    if content == "nothing":
+        (tmp_path / "other/node-9").mkdir(parents=True)
+    else:
+        create_node_tree(tmp_path / "other", "9", env=6)
+    cli.pop_writes()
+    assert cli("node", "forget", "--env", 5, "--from", tmp_path / "other", "--remove").code == ExitCode.USAGE
+    assert cli.pop_writes() == []
+
+
 def test_preview_changes_nothing(cli: CommandLine, nodes_dir: Path) -> None:
     sync(cli, nodes_dir)
     override_use_syslog(cli, "3")

@@ -79,6 +79,13 @@ def test_purge_keeps_a_definition_whose_id_was_reused(state: SyncedState) -> Non
     assert state.list_tenant_component_sources("a") is None
 
 
+def test_purge_keeps_a_definition_of_the_same_name_in_another_environment(state: SyncedState) -> None:
+    (definition,) = state.client.create_component("shortened~0123", ["stale"]).definitions
+    state.registry.register(create_change_info(), "a", ENVIRONMENT_ID, {"stale": definition.id})
+    delete_and_purge(state)
+    assert state.list_component_sources("shortened~0123") == ["stale"]
+
+
 def test_purge_keeps_a_component_that_gained_a_definition_meanwhile(
     state: SyncedState, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -34,7 +34,7 @@ def backup(session: Session, *, file: Path) -> None:
 @command("restore", example="configdb-sync admin restore /var/backups/configdb-sync.tgz")
 @click.option("--replace", is_flag=True, help="Overwrite the existing state.")
 @_file_argument
-@with_session(*STATE_SETTINGS, "wait")
+@with_session(*STATE_SETTINGS, "wait", needs_state=False)
 def restore(session: Session, *, file: Path, replace: bool) -> None:
     """Restore the state from a file.
 

@@ -12,7 +12,7 @@ from configdb_sync.cli.output import show_message
 
 
 @command("dashboard-link", example="configdb-sync admin dashboard-link --env 1 --page-url https://10.20.0.2:8083")
-@with_environment(*CONNECTION_SETTINGS, "page_url", *NAILGUN_SETTINGS)
+@with_environment(*CONNECTION_SETTINGS, "page_url", *NAILGUN_SETTINGS, needs_state=False)
 @click.option("--remove", is_flag=True, help="Remove the link.")
 def dashboard_link(env: Environment, *, remove: bool) -> None:
     """Link the Fuel UI to the status page.

@@ -39,7 +39,7 @@ def create_key(file: Path) -> None:
 
 
 @encryption.command("add-key", example="configdb-sync admin encryption add-key")
-@with_session(*STATE_SETTINGS)
+@with_session(*STATE_SETTINGS, needs_state=False)
 def add_key(session: Session) -> None:
     """Add a key to the key file.
 
@@ -98,12 +98,13 @@ def convert(session: Session, *, to_clear: bool) -> None:
 
 @encryption.command("drop-key", example="configdb-sync admin encryption drop-key 3f9c2a71")
 @click.argument("key_id", metavar="ID")
+@click.option("--force", is_flag=True, help="Accept a database that is missing, empty or not encrypted.")
 @with_session(*STATE_SETTINGS)
-def drop_key(session: Session, *, key_id: str) -> None:
-    """Remove a key from the key file.
+def drop_key(session: Session, *, key_id: str, force: bool) -> None:
+    """Move a key out of the key file.
 
-    Fails if a database still contains data that is encrypted with the key ID.
+    Fails unless both databases show that they no longer need the key ID. The key is saved next to the key file.
     """
-    api.drop_key(session, key_id)
-    show_message(f"Removed key {key_id} from {session.settings.key_file}.")
-    show_message("Older backups and dumps may still need this key, so keep your copy of it.")
+    dropped_key_file = api.drop_key(session, key_id, force=force)
+    show_message(f"Moved key {key_id} from {session.settings.key_file} to {dropped_key_file}.")
+    show_message("Delete that file once no backup, dump or other state needs the key.")

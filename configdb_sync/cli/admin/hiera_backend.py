@@ -39,7 +39,7 @@ def hiera_backend() -> None:
 
 
 @hiera_backend.command("remove", example="configdb-sync admin hiera-backend remove --env 1 --dry-run")
-@with_environment(*CONNECTION_SETTINGS, *NAILGUN_SETTINGS, *BUS_SETTINGS)
+@with_environment(*CONNECTION_SETTINGS, *NAILGUN_SETTINGS, *BUS_SETTINGS, needs_state=False)
 @target_option(
     "--from",
     "source",

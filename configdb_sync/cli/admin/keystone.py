@@ -27,7 +27,7 @@ def keystone() -> None:
     "register",
     example="configdb-sync admin keystone register --url https://10.20.0.2:8082 --user configdb --password-file secret",
 )
-@with_session("state")
+@with_session("state", needs_state=False)
 @click.option("--url", required=True, metavar="URL", help="The URL of ConfigDB.")
 @click.option("--region", metavar="NAME", help="The region.  [default: that of the login, else the only region]")
 @click.option(

@@ -20,7 +20,7 @@ _option = functools.partial(field_option, ConfigDBServerOptions)
 
 
 @command("configdb", example="configdb-sync serve configdb --listen 127.0.0.1:8082 --workers 4")
-@with_session(*STATE_SETTINGS)
+@with_session(*STATE_SETTINGS, needs_state=False)
 @with_service_options("configdb")
 @_option("--listen", "HOST:PORT", "Address to listen on; port 0 picks a free port.")
 @shared_options

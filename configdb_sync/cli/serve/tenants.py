@@ -19,7 +19,7 @@ _option = functools.partial(field_option, TenantServiceOptions)
 
 
 @command("tenants", example="configdb-sync serve tenants --admin 127.0.0.1:8083 --public 10.20.0.2:8084")
-@with_session(*CONNECTION_SETTINGS, "levels")
+@with_session(*CONNECTION_SETTINGS, "levels", needs_state=False)
 @with_service_options("tenants")
 @_option("--admin", "HOST:PORT", "Address of the admin endpoint.")
 @_option("--public", "HOST:PORT", "Address of the public endpoint, where users read their own tenant.")

@@ -35,12 +35,12 @@ module ConfigdbHiera
           bytes.force_encoding(text.encoding)
         end
 
-        # Returns false for invalid YAML.
+        # Invalid YAML lists the backend if it mentions it, because the operator may still repair the file.
         def lists_backend?(text)
           config = YamlFiles.parse(text)
           config.is_a?(Hash) && [config[:backends]].flatten.map(&:to_s).include?('configdb')
         rescue YamlFiles::UnreadableError
-          false
+          text.include?('configdb')
         end
 
         private
