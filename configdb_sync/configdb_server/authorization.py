@@ -1,6 +1,6 @@
 """Apply the policy to a request of the ConfigDB API (T16).
 
-A rule is decided from the caller and the URL alone, before anything is looked up. A refusal therefore looks the same
+A rule is decided from the caller and the URL alone, before anything is looked up. A 403 therefore looks the same
 whether or not the object exists.
 """
 

@@ -28,7 +28,15 @@ OPTIONS_BY_METAVAR = {
     "DURATION": {"--for", "--expiring", "--interval", "--jitter", "--run-age", "--since"},
     "DIGEST": {"--digest"},
     "N[,M]": {"--env"},
-    "LIST": {"--node", "--role", "--data-sources", "--writable", "--failure-policy", "--drivers"},
+    "LIST": {
+        "--node",
+        "--role",
+        "--data-sources",
+        "--writable",
+        "--failure-policy",
+        "--drivers",
+        "--operator-projects",
+    },
 }
 
 
