@@ -118,9 +118,13 @@ class Queries:
                 )
                 client, environment = None, None
             try:
-                first_node, lookup = _look_up_on_nodes(nodes, key, strategy)
+                first_node, lookup, unknown_variables = _look_up_on_nodes(nodes, key, strategy)
                 masker, masking_notes = self._load_node_masker(client, first_node, explain=explain)
                 notes += masking_notes
+                notes += [
+                    f"The variable {name} is unknown and is treated as empty."
+                    for name in explanation.mask_variable_names(unknown_variables, first_node, masker)
+                ]
                 if lookup.exists:
                     lookup = replace(
                         lookup, display_value=explanation.look_up_masked(first_node, key, strategy, masker)
@@ -283,8 +287,8 @@ class Queries:
 
 def _look_up_on_nodes(
     nodes: Iterator[NodeSettings], key: KeyPath, merge: MergeStrategy
-) -> tuple[NodeSettings, LookupResult]:
-    """Return the first node, and the result that all nodes share."""
+) -> tuple[NodeSettings, LookupResult, frozenset[str]]:
+    """Return the first node, the result that all nodes share, and the variables that are unknown on the first."""
     first_node = next(nodes)
     first_lookup = explanation.look_up(first_node, key, merge)
     node_ids = [first_node.node]
@@ -297,15 +301,13 @@ def _look_up_on_nodes(
             )
         node_ids.append(node.node)
     notes = [f"The hiera.yaml of node {first_node.node}: {note}" for note in first_node.notes]
-    notes += [
-        f"The variable {name} is unknown and is treated as empty." for name in sorted(first_lookup.unknown_variables)
-    ]
     error = (
         None
         if first_lookup.exists
         else _build_missing_key_error(f"node {first_node.node} has no key", key, [first_node])
     )
-    return first_node, LookupResult(first_lookup.value, tuple(node_ids), notes=tuple(notes), error=error)
+    result = LookupResult(first_lookup.value, tuple(node_ids), notes=tuple(notes), error=error)
+    return first_node, result, first_lookup.unknown_variables
 
 
 def _build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSettings]) -> MissingKeyError:

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 from enum import StrEnum
 
 import msgspec
 from msgspec import UNSET
 
-from configdb_sync.common.jsonvalues import Document, Json
+from configdb_sync.common.jsonvalues import Document, Json, dumps
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.configdb import edits
@@ -82,6 +83,17 @@ def look_up_masked(settings: NodeSettings, path: KeyPath, merge: MergeStrategy, 
         return masker.format_placeholder(edits.get_value({path[0]: block}, path))
 
 
+def mask_variable_names(names: Collection[str], settings: NodeSettings, masker: Masker) -> tuple[str, ...]:
+    """Return the sorted names of variables. One that only a secret mentions, as in ``pa%{ss}word``, is masked."""
+    if not names:
+        return ()
+    visible_text = dumps([masker.mask((), dict(layer.document)) for layer in settings.layers])
+    expressions = " ".join(re.findall(r"%\{[^{}]*\}", visible_text))
+    return tuple(
+        sorted(name if dumps(name)[1:-1] in expressions else masker.format_placeholder(name) for name in names)
+    )
+
+
 def explain(
     client: ConfigDBClient | None,
     environment: StoredEnvironment | None,
@@ -123,7 +135,7 @@ def explain(
         exists=hiera_result.exists,
         data_source=sources.pop() if len(sources) == 1 else None,
         layers=tuple(layers),
-        unknown_variables=tuple(sorted(hiera_result.unknown_variables)),
+        unknown_variables=mask_variable_names(hiera_result.unknown_variables, settings, masker),
         value=look_up_masked(settings, path, merge, masker) if hiera_result.exists else UNSET,
     )
 

@@ -40,7 +40,7 @@ def read_documents(run_command: ConfigDBCommands, environment_id: str = "7") -> 
     """Return the effective data, values and overrides of every data source at every level."""
     return [
         run_command.without_document(
-            "config get", "--env", environment_id, "-r", source, *level_options, *kind_options
+            "config get", "--env", environment_id, "-r", source, *level_options, *kind_options, "--show-secrets"
         ).stdout
         for source in ("globals", "override/plugins")
         for level_options in ([], ["--level", "nodes=46"], ["--level", "nodes=node 47"])

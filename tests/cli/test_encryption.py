@@ -264,9 +264,8 @@ def test_a_dump_is_encrypted_on_request(
     assert "--encrypt needs a key file" in new_master("admin", "dump", "--env", 5, "--encrypt", tmp_path / "no").err
     run_ok(new_master, "admin", "load", "--key-file", key_file, tmp_path / "dump")
     monkeypatch.setenv("CONFIGDB_SYNC_KEY_FILE", str(key_file))
-    assert run_ok(new_master, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2") == run_ok(
-        encrypted_cli, "config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2"
-    )
+    get_globals = ("config", "get", "--env", 5, "-r", "globals", "--level", "nodes=2", "--show-secrets")
+    assert run_ok(new_master, *get_globals) == run_ok(encrypted_cli, *get_globals)
 
 
 def test_commands_require_a_key_file(cli: CommandLine) -> None:

@@ -191,7 +191,7 @@ def test_list_shows_rules_and_raw_overrides(cloud: Cloud) -> None:
     ]
     assert (raw_row["kind"], raw_row["level"], raw_row["data_source"]) == ("raw", "/nodes/2/", "astute")
     assert [row["kind"] for row in list_overrides(cloud, "--role", "controller")] == ["rule"]
-    assert [line.split()[0] for line in run_override(cloud, "list").splitlines()] == ["key", "nova.port", "nova"]
+    assert [line.split()[0] for line in cloud.cli("override", "list").out.splitlines()] == ["key", "nova.port", "nova"]
     text = run_override(cloud, "list") + run_override(cloud, "list --details")
     assert "blocked by" in text
     assert "(raw)" in text

@@ -76,6 +76,7 @@ def build_secret_settings(generation: int) -> dict[str, Any]:
             "alias": "%{alias('db.pw')}",
             "twice": ["%{hiera('interpolated_once')}"],
             "of_pair": "%{hiera('pairs.1.Value')}",
+            "by_chance_password": f"a%{{{CANARY}}}b",
             "of_mapping": "db is %{hiera('db')}",
             "%{hiera('db.pw')}": "as a key",
         },

@@ -31,11 +31,13 @@ def remove_override(cli: CommandLine, data_source: str, node_id: str | None, key
 
 
 def get_values(cli: CommandLine, data_source: str, node_id: str, *, env: int = 5) -> Any:
-    return json.loads(run_config(cli, "get", data_source, node_id, "--values", "--format", "json", env=env))
+    return json.loads(
+        run_config(cli, "get", data_source, node_id, "--values", "--show-secrets", "--format", "json", env=env)
+    )
 
 
 def get_effective(cli: CommandLine, data_source: str, node_id: str, *, env: int = 5) -> Any:
-    return json.loads(run_config(cli, "get", data_source, node_id, "--format", "json", env=env))
+    return json.loads(run_config(cli, "get", data_source, node_id, "--show-secrets", "--format", "json", env=env))
 
 
 def delete_local_records(cli: CommandLine) -> None:

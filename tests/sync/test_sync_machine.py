@@ -210,7 +210,9 @@ class SyncMachine(RuleBasedStateMachine):
         return self.get_document(node, source, "--values")
 
     def get_document(self, node: str, source: str, kind: str) -> dict[str, Any]:
-        result = self.command_line("config", "get", *self.get_address_options(node, source), kind, "--format", "json")
+        result = self.command_line(
+            "config", "get", *self.get_address_options(node, source), kind, "--show-secrets", "--format", "json"
+        )
         document: dict[str, Any] = result.json if has_succeeded(result) else {}
         return document
 
