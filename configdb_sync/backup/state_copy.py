@@ -151,12 +151,12 @@ def restore_backup(path: Path, state_files: StateFiles, *, replace: bool, wait: 
     process uses a database that is not intact.
     """
     directory = state_files.directory.path
-    remove_abandoned_directories(directory)
     if not replace and (existing_names := list(_iter_nonempty_file_names(state_files))):
         raise StateError(
             f"the state directory already contains {', '.join(existing_names)}; nothing was changed",
             hint="pass `replace=True` to overwrite it; unless it is damaged, back it up first",
         )
+    remove_abandoned_directories(directory)
     try:
         with create_staging_directory(directory, "restore", directory) as staging_directory:
             manifest = archive.unpack(path, staging_directory)

@@ -102,6 +102,10 @@ def verify_database(url: str, kind: DatabaseKind) -> None:
     if parsed_url.get_backend_name() == "sqlite":
         _verify_pages(parsed_url, kind.description)
     with closing(kind.open(url)) as database:
+        if not database.is_postgresql:
+            # Only a write notices a header that forbids writing.
+            delete_nothing = sa.delete(sa.table(kind.tables.version_table)).where(sa.false())
+            database.write(lambda connection: connection.execute(delete_nothing))
         if reason := database.read(lambda connection: _find_damaged_row(connection, kind), snapshot=True):
             raise build_damage_error(parsed_url, kind.description, reason)
 

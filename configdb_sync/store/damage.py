@@ -6,6 +6,7 @@ Waiting repairs an outage, but never damage. Every error about a damaged databas
 from __future__ import annotations
 
 import contextlib
+import os
 import sqlite3
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -62,16 +63,23 @@ def build_damage_error(url: sa.URL, description: str, reason: str) -> DamagedDat
     return DamagedDatabaseError(f"{description} {location} is damaged: {reason}", hint=hint, reason=reason)
 
 
-def describe_damage(error: BaseException) -> str | None:
+def describe_damage(url: sa.URL, error: BaseException) -> str | None:
     """Return the damage that a driver's error shows, or None. The driver's message may quote data and is not used."""
     if isinstance(error, UnicodeDecodeError):  # SQLite's own message quoted the corrupt bytes
         return _CORRUPT
     if not isinstance(error, sqlite3.DatabaseError):
         return _REASONS_BY_SQLSTATE.get(getattr(error, "sqlstate", None) or "")
-    primary_code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF
-    if primary_code == sqlite3.SQLITE_ERROR:
+    code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR)
+    if code == sqlite3.SQLITE_READONLY and _has_write_access(Path(url.database or "")):
+        return "its header forbids writing"
+    if code == sqlite3.SQLITE_ERROR:
         return next((reason for text, reason in _REASONS_BY_SQLITE_MESSAGE.items() if text in str(error)), None)
-    return _REASONS_BY_SQLITE_CODE.get(primary_code)
+    return _REASONS_BY_SQLITE_CODE.get(code & 0xFF)  # the low byte is the primary code
+
+
+def _has_write_access(path: Path) -> bool:
+    """Return whether this user may write an SQLite database, its directory and its other files."""
+    return all(os.access(file, os.W_OK) for file in (path, path.parent, *path.parent.glob(f"{path.name}-*")))
 
 
 @contextlib.contextmanager
@@ -80,6 +88,6 @@ def detect_damage(url: sa.URL, description: str) -> Iterator[None]:
     try:
         yield
     except Exception as error:
-        if (reason := describe_damage(error)) is None:
+        if (reason := describe_damage(url, error)) is None:
             raise
         raise build_damage_error(url, description, reason) from None

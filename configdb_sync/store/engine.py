@@ -163,7 +163,7 @@ def create_engine(url: sqlalchemy.URL, description: str, pool_size: int) -> Engi
         ) from None
 
     def raise_if_damaged(context: ExceptionContext) -> None:
-        if reason := damage.describe_damage(context.original_exception):
+        if reason := damage.describe_damage(url, context.original_exception):
             raise damage.build_damage_error(url, description, reason)
 
     event.listen(engine, "handle_error", raise_if_damaged)

@@ -96,6 +96,7 @@ _DATABASE_DAMAGES: dict[str, Callable[[Path], object]] = {
     **_FILE_DAMAGES,
     "truncated": truncate,
     "missing": Path.unlink,
+    "write version overwritten": functools.partial(overwrite, offset=18, size=1),
     "table overwritten": overwrite_table,
     "schema overwritten": overwrite_schema,
     "bits flipped": flip_bodies,

@@ -13,6 +13,7 @@ import requests
 from configdb_sync.backup import archive
 from configdb_sync.backup.archive import CONFIGDB_DATABASE_NAME, STATE_DATABASE_NAME, BackupManifest
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.jsonvalues import compress_json
 from configdb_sync.store.sqlite_files import JOURNAL_SUFFIXES
 from tests.backup import damages
 from tests.backup.damages import DAMAGES, DATABASES, KEY_FILE
@@ -43,7 +44,7 @@ QUICK_CELLS = re.compile(
     r"|configdb.sqlite bits flipped: (admin dump|admin load|node replace|sync .*-node)"
 )
 QUICK_DAMAGES = re.compile(
-    r"configdb-sync.sqlite (truncated|missing|bits flipped|newer)"
+    r"configdb-sync.sqlite (truncated|missing|write|bits flipped|newer)"
     r"|configdb.sqlite (empty|table|schema|bits flipped|stale)|configdb.token header|keys wrong"
 )
 """The other damages and cells run with ``--long``."""
@@ -155,6 +156,13 @@ def test_error_names_the_table_with_a_flipped_bit(
 ) -> None:
     damages.flip_values(installation.state / file, table, column)
     assert f"table {table} " in installation.run("admin backup ROOT/new.tgz").err
+
+
+def test_backup_with_a_record_of_an_unknown_shape_can_be_restored(installation: Installation) -> None:
+    """Its checksum is right, so it is no damage. A sync treats it as lost."""
+    damages.execute(installation.state / STATE_DATABASE_NAME, "UPDATE records SET body = ?", compress_json({"a": 1}))
+    installation.run_ok("admin backup ROOT/new.tgz")
+    installation.run_ok("admin restore ROOT/new.tgz --replace")
 
 
 def test_failed_backup_leaves_an_earlier_one_alone(installation: Installation) -> None:
