@@ -504,8 +504,8 @@ def test_configdb_database_failure_reveals_no_value(
         database.execute("DROP TABLE contents")
     assignment = ("-k", "a", "--type", "str", "--value-file", "-")
     result = cli("config", "override", *SKIP_TYPO_CHECKS, "--env", 5, "-r", "globals", *assignment, stdin="CANARY")
-    assert result.code == ExitCode.CONFIGDB
-    assert "no such table" in caplog.text
+    assert result.code == ExitCode.USAGE
+    assert "configdb.sqlite is damaged" in result.err
     assert "CANARY" not in caplog.text + result.err
     assert "Traceback" not in caplog.text + result.err
 
