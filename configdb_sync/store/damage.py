@@ -50,7 +50,7 @@ class DamagedDatabaseError(DamagedStateError):
 
 
 def build_damage_error(url: sa.URL, description: str, reason: str) -> DamagedDatabaseError:
-    """Return the error that names a damaged database and the way out."""
+    """Return the error that names a damaged database and the fix."""
     if url.get_backend_name() == "sqlite":
         location = url.database or ""
         hint = (
