@@ -54,7 +54,7 @@ def _measure_load(name: str, load: Load, certificate: tuple[Path, Path] | None) 
         server.prepare_for_writes()
         with (
             apply_load(load, server.connect, server.port, **server.load_fields) as connections,
-            _keep_sending(connections, b"x" * (2**18 if load.body_bytes > 2**18 else int(load.count == 200))),
+            _keep_sending(connections, b"x" * load.continuation_bytes),
         ):
             start = time.monotonic()
             results = [_is_served(server, "GET") for _ in range(REQUEST_COUNT)]

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import io
 import logging
 from collections import defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from tornado.iostream import IOStream
@@ -27,6 +28,7 @@ class Client:
         address: The client's IP address.
         local_address: The IP address and port that the client connected to.
         deadline: The monotonic time at which the connection is closed, unless it is waiting for the application.
+        body: What has arrived of the request body.
         buffered_bytes: The size of the request body or response that is in memory.
         has_request: Whether a request is in progress, from its complete head to the end of its response.
         is_authenticated: Whether the application authenticated the last request.
@@ -37,6 +39,7 @@ class Client:
     address: str
     local_address: tuple[str, int]
     deadline: float = 0.0
+    body: io.BytesIO = field(default_factory=io.BytesIO)
     buffered_bytes: int = 0
     has_request: bool = False
     is_authenticated: bool = False
@@ -97,6 +100,7 @@ class ClientTable:
         del self._clients[client.stream]
         self._total_bytes -= client.buffered_bytes
         client.stream.close()
+        client.body.close()  # frees its memory at once
         if client.call is not None:
             client.call.cancel()
 

@@ -14,8 +14,10 @@ import re
 import resource
 import ssl
 import sys
+import weakref
 from collections.abc import Callable
 from concurrent.futures import Executor
+from contextlib import suppress
 from http import HTTPStatus
 from typing import Any, NamedTuple, cast
 from urllib.parse import unquote
@@ -48,7 +50,8 @@ _MAX_HEADER_COUNT = 64
 _MIN_BUFFER_BYTES = 128 * 1024 * 1024
 _CONTENT_LENGTH = re.compile(r"[0-9]{1,18}")
 _ORIGIN = re.compile(r"^https?://[^/?]*", re.IGNORECASE)
-_POLL_SECONDS = 0.25
+_SWEEP_SECONDS = 0.5
+_DRAIN_SECONDS = 0.1
 _FEW_CONNECTIONS = 8
 _ACCEPT_PAUSE_SECONDS = 0.0005
 
@@ -83,7 +86,7 @@ class WSGIServer(HTTPServer):
         self.clients = ClientTable(
             self.clock,
             max_connections=min(MAX_CONNECTIONS, max_open_files // 2),
-            max_bytes=max(3 * max_body_bytes, _MIN_BUFFER_BYTES),
+            max_bytes=max(2 * max_body_bytes, _MIN_BUFFER_BYTES),
         )
 
     def handle_stream(self, stream: IOStream, address: tuple[Any, ...]) -> None:
@@ -113,18 +116,19 @@ class WSGIServer(HTTPServer):
     async def serve_until(self, stop_requested: asyncio.Event) -> None:
         """Serve until the event is set, and then until the requests in progress have finished."""
         while not stop_requested.is_set():
-            await asyncio.sleep(_POLL_SECONDS)
+            with suppress(TimeoutError):
+                await asyncio.wait_for(stop_requested.wait(), _SWEEP_SECONDS)
             self.clients.close_overdue()
         self.stop()
         self.is_stopping = True
         while self.clients:
-            await asyncio.sleep(_POLL_SECONDS)  # A request may be on its way on a connection that was just accepted.
+            await asyncio.sleep(_DRAIN_SECONDS)  # A request may be on its way on a connection that was just accepted.
             self.clients.close_overdue(including_idle=True)
 
 
 class _Response(NamedTuple):
-    status: str
-    headers: list[tuple[str, str]]
+    start_line: httputil.ResponseStartLine
+    headers: httputil.HTTPHeaders
     body: bytes
 
 
@@ -154,7 +158,7 @@ class _Request(httputil.HTTPMessageDelegate):
         self._client = client
         self._connection = connection
         self._environ: WSGIEnvironment = {}
-        self._body = io.BytesIO()
+        self._body = client.body = io.BytesIO()
         self._max_buffered_bytes = SMALL_BODY_BYTES
         self._has_responded = False
 
@@ -177,9 +181,10 @@ class _Request(httputil.HTTPMessageDelegate):
         if self._has_responded or self._client.stream.closed():
             return
         self._body.write(chunk)
+        size = self._body.tell()
         seconds_left = self._client.deadline - self._server.clock.monotonic() + len(chunk) / MIN_BYTES_PER_SECOND
-        self._server.clients.update(self._client, min(seconds_left, GRACE_SECONDS), buffered_bytes=self._body.tell())
-        if self._body.tell() > self._max_buffered_bytes:
+        self._server.clients.update(self._client, min(seconds_left, GRACE_SECONDS), buffered_bytes=size)
+        if size > self._max_buffered_bytes:
             await self._offer_partial_body()
 
     def finish(self) -> None:
@@ -187,9 +192,6 @@ class _Request(httputil.HTTPMessageDelegate):
             self._connection.finish()
         elif not self._client.stream.closed():
             self._call_application(io.BytesIO).add_done_callback(self._respond_and_finish)
-
-    def on_connection_close(self) -> None:
-        self._body.close()  # The garbage collector would free it much later.
 
     async def _offer_partial_body(self) -> None:
         """Let the application respond before the body is complete, or else allow the body to grow."""
@@ -209,8 +211,14 @@ class _Request(httputil.HTTPMessageDelegate):
             self._reject(HTTPStatus.REQUEST_ENTITY_TOO_LARGE)
 
     def _call_application(self, input_type: type[io.BytesIO]) -> asyncio.Future[_Response | None]:
-        call = asyncio.get_running_loop().run_in_executor(self._server.executor, self._run_in_thread, input_type)
-        self._client.call = call
+        # A canceled call stays in the executor's queue until a thread is free. It must not keep the request in memory.
+        reference = weakref.WeakMethod(self._run_in_thread)
+
+        def run() -> _Response | None:
+            run_in_thread = reference()
+            return None if run_in_thread is None else run_in_thread(input_type)
+
+        call = self._client.call = asyncio.get_running_loop().run_in_executor(self._server.executor, run)
         return call
 
     def _run_in_thread(self, input_type: type[io.BytesIO]) -> _Response | None:
@@ -220,16 +228,14 @@ class _Request(httputil.HTTPMessageDelegate):
             return _run_application(self._server.application, environ)
         except _BodyNeeded:
             return None
-        except Exception:
+        except BaseException:
             log.exception("unhandled error in the application")
             return _build_empty_response(HTTPStatus.INTERNAL_SERVER_ERROR)
         finally:
             self._client.is_authenticated = "REMOTE_USER" in environ
 
     def _respond_and_finish(self, call: asyncio.Future[_Response | None]) -> None:
-        if call.cancelled():
-            self._body.close()
-        elif response := call.result():
+        if not call.cancelled() and (response := call.result()):
             self._respond(response)
             self._connection.finish()
 
@@ -242,15 +248,9 @@ class _Request(httputil.HTTPMessageDelegate):
         self._has_responded = True
         self._body.close()
         self._client.call = None
-        code, _, reason = response.status.partition(" ")
-        headers = httputil.HTTPHeaders({"Date": http_date()})
-        for name, value in response.headers:
-            headers.add(name, value)
         if self._server.is_stopping:
-            headers["Connection"] = "close"
-        self._connection.write_headers(
-            httputil.ResponseStartLine("HTTP/1.1", int(code), reason), headers, response.body
-        )
+            response.headers["Connection"] = "close"
+        self._connection.write_headers(*response)
         size = len(response.body)
         self._server.clients.update(self._client, GRACE_SECONDS + size / MIN_BYTES_PER_SECOND, buffered_bytes=size)
 
@@ -313,8 +313,16 @@ def _run_application(application: WSGIApplication, environ: WSGIEnvironment) -> 
     finally:
         if hasattr(body, "close"):
             body.close()
-    return _Response(*heads[-1], b"".join(chunks))
+    return _build_response(*heads[-1], b"".join(chunks))
+
+
+def _build_response(status: str, header_lines: list[tuple[str, str]], body: bytes) -> _Response:
+    code, _, reason = status.partition(" ")
+    headers = httputil.HTTPHeaders({"Date": http_date()})
+    for name, value in header_lines:
+        headers.add(name, value)
+    return _Response(httputil.ResponseStartLine("HTTP/1.1", int(code), reason), headers, body)
 
 
 def _build_empty_response(status: HTTPStatus) -> _Response:
-    return _Response(f"{status.value} {status.phrase}", [("Content-Length", "0"), ("Connection", "close")], b"")
+    return _build_response(f"{status.value} {status.phrase}", [("Content-Length", "0"), ("Connection", "close")], b"")

@@ -21,24 +21,26 @@ class Load:
     """``count`` connections that each send ``head`` and ``body_bytes`` of a body, and then nothing.
 
     ``head`` is a template for the path, a valid token and the largest body size. None stalls the TLS handshake.
+    The benchmark goes on to send ``continuation_bytes`` at a time.
     """
 
     count: int
     head: str | None
     body_bytes: int = 0
     reads_response: bool = False
+    continuation_bytes: int = 0
 
 
 LOADS = {
     "idle connections": Load(2000, ""),
     "idle connections after a request": Load(2000, "GET {path} HTTP/1.1\r\nHost: x\r\n\r\n", reads_response=True),
     "stalled handshakes": Load(2000, None),
-    "half-sent requests": Load(200, _START),
+    "half-sent requests": Load(200, _START, continuation_bytes=1),
     "large heads": Load(2000, f"{_START}{_LARGE_HEADER}Content-Length: 16000\r\n\r\n", 15_999),
     "unread responses": Load(200, "GET /openapi.json HTTP/1.1\r\nHost: x\r\n\r\n" * 2),
-    "unfinished bodies": Load(700, _START + _DECLARED_BODY, 500_000),
-    "unfinished chunked bodies": Load(700, _START + _CHUNKED_BODY, 500_000),
-    "unfinished bodies with a token": Load(700, _START + _TOKEN + _DECLARED_BODY, 500_000),
+    "unfinished bodies": Load(700, _START + _DECLARED_BODY, 500_000, continuation_bytes=2**18),
+    "unfinished chunked bodies": Load(700, _START + _CHUNKED_BODY, 500_000, continuation_bytes=2**18),
+    "unfinished bodies with a token": Load(700, _START + _TOKEN + _DECLARED_BODY, 500_000, continuation_bytes=2**18),
 }
 
 
