@@ -32,6 +32,7 @@ from configdb_sync.overrides.warnings import (
     find_state_warnings,
 )
 from configdb_sync.sync.decision import (
+    Accept,
     Decision,
     FileAction,
     NodeValues,
@@ -45,7 +46,13 @@ from configdb_sync.sync.node_overrides import add_stale_values_to_ledger
 from configdb_sync.sync.node_work import DocumentWork, NodeWork, RunContext, SourceDocument
 from configdb_sync.sync.plan import DocumentChange, NodePlan
 from configdb_sync.sync.plan_builder import PlanBuilder, build_document_change
-from configdb_sync.sync.record_recovery import ForeignRecords, OtherEnvironments, RecordResolver, is_changed_externally
+from configdb_sync.sync.record_recovery import (
+    ForeignRecords,
+    OtherEnvironments,
+    RecordResolver,
+    check_recovered_values,
+    is_changed_externally,
+)
 from configdb_sync.sync.remote_node import RemoteNode, TakeoverNode
 from configdb_sync.sync.run_options import Stage
 from configdb_sync.sync.safety_checks import build_ambiguous_errors, build_unsafe_error, find_unsafe_change
@@ -218,6 +225,10 @@ class NodePlanner:
         plan = node.plan
         source_paths = self._map_sources_to_paths(node, node_map)
         loaded_documents = self._run_for_each_source(node, source_paths, partial(self._load_document, node))
+        if self._context.options.accept is Accept.NEITHER:
+            # This stops the whole node, because the rules are rendered on the values of all its documents.
+            for loaded in filter(None, loaded_documents.values()):
+                check_recovered_values(loaded.source, node.remote)
         own_values = {loaded.source.path: loaded.node_values.values for loaded in loaded_documents.values() if loaded}
         with suppress(NodeError):
             # Roles come from Fuel's values, so that a rule cannot change which rules apply.

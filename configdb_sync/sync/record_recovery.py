@@ -17,7 +17,7 @@ from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath, format_re
 from configdb_sync.configdb.addresses import Addresses, read_recorded_levels
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Definition, StoredEnvironment
-from configdb_sync.errors import NodeError
+from configdb_sync.errors import NodeError, StaleResponseError
 from configdb_sync.store.records import LOST_RECORD, OverriddenKey, Record
 from configdb_sync.sync.digest_records import (
     NAILGUN_RECORD,
@@ -226,6 +226,22 @@ def _clear_created_flag_if_rewritten(source: SourceDocument) -> SourceDocument:
     if record is None or not record.created or (file is not None and file.sha256 in record.file_digests):
         return source
     return replace(source, record=replace(record, created=False))
+
+
+def check_recovered_values(source: SourceDocument, remote: RemoteNode) -> None:
+    """Raise ``StaleResponseError`` if a record was recovered from empty values, although its digests list some (R8).
+
+    Overrides hide those values in the effective data, so on a server without ETags nothing else can confirm them.
+    """
+    record, data_source = source.record, source.data_source
+    if remote.has_etags or record is None or record.values_digest or not record.overridden:
+        return
+    digests = parse_digest_record(remote.get_records().get(data_source))
+    if digests and any(key.node_value for key in digests.overridden.values()) and not remote.get_values(data_source):
+        raise StaleResponseError(
+            f"ConfigDB returned no values of {data_source}, but its records say that the node has some",
+            hint="try again; if the values were deleted on purpose, run `configdb-sync sync --accept-configdb`",
+        )
 
 
 def is_changed_externally(stored_digest: str, node_digest: str, record: Record) -> bool:
