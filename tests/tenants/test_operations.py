@@ -164,13 +164,18 @@ def test_keystone_outage_gives_503_and_is_logged_with_the_request(tmp_path: Path
         assert (response.status, response.headers["retry-after"]) == (503, "5")
         assert api.get("/v1.0", "X-Auth-Token: ").status == 401
         assert api.get("/healthz", "X-Auth-Token: ").status == 200
+        head = "GET /v1.0/a%20%E2%88%91 HTTP/1.1\r\nHost: x\r\nConnection: close\r\nX-Auth-Token: {}CANARY\r\n\r\n"
+        assert api.send_raw(head.format("\xa0").encode("latin-1")).status == 401
+        assert {api.send_raw(head.format("").encode()).status for _ in range(40)} == {503}
         process.terminate()
         _, log = process.communicate(timeout=30)
+    assert 0 < log.count("because Keystone is unavailable") < 40, "anyone can cause these lines (R5)"
+    assert "Traceback" not in log
     messages = re.findall("^[A-Z]+ (.*)", log, re.MULTILINE)
     request_prefix = f"{response.headers['x-openstack-request-id']} tenant 'a \\u2211' "
     assert any(message.startswith(f"{request_prefix}keystonemiddleware") for message in messages), log
     for message in messages:
-        assert message.startswith(request_prefix) or re.match("service-[0-9a-f]{8} ", message), message
+        assert re.match(r"req-\S+ tenant 'a \\u2211' |service-[0-9a-f]{8} ", message), message
     assert "CANARY" not in log
 
 

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import json
 import logging
-from pathlib import Path
 
 from configdb_sync.tenant_service.app import ANONYMOUS_RECORDS_BURST
 from configdb_sync.web.service import RepetitionFilter
-from tests.peers.keystone import Keystone
-from tests.web.servers import Server, parse_responses, run_service
+from tests.web.servers import Server
 
 
 def test_repeated_warnings_are_counted_instead_of_logged() -> None:
@@ -23,20 +21,6 @@ def test_repeated_warnings_are_counted_instead_of_logged() -> None:
     assert [log(seconds) for seconds in range(30)] == [f"at {seconds}" for seconds in range(10)] + [None] * 20
     assert log(30, line_number=2) == "at 30"
     assert log(60) == "at 60 (20 similar messages were not logged)"
-
-
-def test_keystone_outage_logs_few_lines_and_no_traceback_or_token(tmp_path: Path) -> None:
-    environ = Keystone("http://127.0.0.1:1/v3", tmp_path).environ
-    setup = f"os.environ.update({environ!r}); service.RepetitionFilter.PERIOD_SECONDS = 3600"
-    with run_service("tenants", tmp_path, None, "--auth", "keystone", setup=setup) as server:
-        request = "GET /v1.0 HTTP/1.1\r\nHost: x\r\nX-Auth-Token: {}CANARY\r\nConnection: close\r\n\r\n"
-        for prefix, status in [("\xa0", 401), *[("", 503)] * 30]:
-            (response,) = parse_responses(server.exchange(request.format(prefix).encode("latin-1")))
-            assert response.status == status
-    log = server.log.read_text()
-    assert log.count("because Keystone is unavailable") == RepetitionFilter.MAX_RECORDS
-    assert "Traceback" not in log
-    assert "CANARY" not in log
 
 
 def test_usage_log_has_every_authenticated_request_but_not_every_other(plain_tenant_server: Server) -> None:

@@ -16,7 +16,7 @@ from tests.web.loads import LOADS, Load, apply_load
 from tests.web.servers import Server, create_certificate, parse_responses, read_until_closed, run_service
 
 DOCUMENT = json.dumps({"a": "x" * 10_000_000}).encode()
-_MAIN_LOADS = {"idle connections after a request", "unfinished bodies", "half-sent requests"}
+_MAIN_LOADS = {"idle connections after a request", "half-sent requests"}
 
 
 @pytest.mark.parametrize(
@@ -40,6 +40,13 @@ def test_configdb_accepts_a_large_document_under_load(tls_configdb_server: Serve
         assert server.get().status == 200
         assert server.request("PUT", server.write_path, DOCUMENT[:1_000_000] + b'"}').status == 204
     assert "Traceback" not in server.log.read_text()
+
+
+def test_document_larger_than_all_unfinished_bodies_is_accepted(tmp_path: Path) -> None:
+    with run_service("configdb", tmp_path, None, setup="server.GRACE_SECONDS = 3600") as server:
+        server.prepare_for_writes()
+        with apply_load(LOADS["unfinished bodies"], server.connect, server.port, **server.load_fields):
+            assert server.request("PUT", server.write_path, b"{}".ljust(20_000_000)).status == 204
 
 
 def test_anonymous_clients_do_not_displace_an_authenticated_one(plain_tenant_server: Server) -> None:
