@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterable
-from contextlib import closing
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
@@ -39,7 +39,7 @@ from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import DamagedStateError, StateError
 from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.store.damage import build_damage_error
-from configdb_sync.store.database import Database
+from configdb_sync.store.database import Database, close_all_databases
 from configdb_sync.store.keyring import EncryptionKeyError
 from configdb_sync.web.access import ANONYMOUS, METRICS_CALLER, Access, Caller, OpenAccess, has_token
 from configdb_sync.web.errors import INTERNAL_ERROR_MESSAGE, HTTPError, describe_with_causes, http_error
@@ -239,8 +239,9 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
     check_exposure(listen, options, unauthenticated=settings.unauthenticated)
     open_configdb(settings.database_url, connections=1).close()  # connections must not be inherited by the workers
 
-    def open_application(_ports: list[int]) -> closing[ConfigDBApplication]:
-        application = create_app(
+    @contextmanager
+    def open_application(_ports: list[int]) -> Iterator[ConfigDBApplication]:
+        yield create_app(
             settings.database_url,
             access=settings.access(),
             policy=None if settings.policy is None else settings.policy(),
@@ -249,7 +250,7 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
             behind_proxy=options.behind_proxy,
             metrics_source=None if settings.metrics_source is None else settings.metrics_source(),
         )
-        return closing(application)
+        close_all_databases()
 
     run_service(
         {"--listen": listen},

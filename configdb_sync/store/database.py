@@ -313,7 +313,10 @@ _DATABASES: weakref.WeakSet[Database] = weakref.WeakSet()
 
 
 @atexit.register
-def _close_all() -> None:
-    """Close all databases at exit, which makes SQLite move its last changes from the log to the main file."""
+def close_all_databases() -> None:
+    """Close all databases, which makes SQLite move its last changes from the log to the main file.
+
+    This happens at exit, but a process from ``multiprocessing`` must call it itself.
+    """
     for database in list(_DATABASES):
         database.close()

@@ -99,10 +99,6 @@ class TenantsApplication:
         finally:
             CURRENT_REQUEST.reset(context_token)
 
-    def close(self) -> None:
-        """Release the database connections."""
-        self.context.registry.close()
-
     def _respond_to_request(
         self, environ: WSGIEnvironment, logged_request: LoggedRequest
     ) -> tuple[ApiResponse, Match | None]:

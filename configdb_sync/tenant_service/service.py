@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, closing, contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
@@ -15,6 +15,7 @@ from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.http.proxy_check import find_proxy_problem
 from configdb_sync.policy.enforcer import Policy
 from configdb_sync.policy.rules import build_default_rules
+from configdb_sync.store.database import close_all_databases
 from configdb_sync.tenant_service import metrics
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ApiLimits, ServiceContext
@@ -119,14 +120,13 @@ def _open_application(service: TenantsService, metrics_directory: Path, ports: l
         buckets = create_rate_limiter(context.clock, service.rate if public else service.admin_rate)
         return TenantsApplication(endpoint_context, access, policy, public, buckets, service.transport.behind_proxy)
 
-    with closing(create_endpoint(service.access(), public=False)) as admin:
-        if service.public is None or service.public_access is None:
-            yield admin
-        else:
-            _, public_port = ports
-            yield PortDispatcher(
-                public_port, admin, create_endpoint(service.public_access(context.registry), public=True)
-            )
+    admin = create_endpoint(service.access(), public=False)
+    if service.public is None or service.public_access is None:
+        yield admin
+    else:
+        _, public_port = ports
+        yield PortDispatcher(public_port, admin, create_endpoint(service.public_access(context.registry), public=True))
+    close_all_databases()
 
 
 def _create_context(service: TenantsService, metrics_directory: Path) -> ServiceContext:

@@ -61,6 +61,7 @@ def test_request_in_progress_is_finished_at_shutdown(tmp_path: Path, number: sig
         assert (response.status, response.headers["connection"]) == (201, "close")
         assert server.process.wait(120) == 0
     assert server.log.read_text() == ""
+    assert not list(tmp_path.glob("state/*-wal")), "the databases were not closed"
 
 
 def test_worker_that_cannot_start_ends_the_service_before_systemd_is_notified(tmp_path: Path) -> None:
