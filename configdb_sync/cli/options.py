@@ -132,7 +132,7 @@ def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F],
     """Add ``--settings`` and the options of the named settings, and pass a ``Session`` as the first argument.
 
     A command that opens a database also gets ``--key-file``. One that ``needs_state`` refuses a ``--state`` that
-    does not exist, because a new and empty state would answer every question with "nothing" (R8).
+    does not exist, because a new and empty state would only ever report "nothing found" (R8).
     """
     if not {"database", "configdb_database"}.isdisjoint(setting_names):
         setting_names = (*dict.fromkeys((*setting_names, "key_file")),)

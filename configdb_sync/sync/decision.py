@@ -106,7 +106,7 @@ def derive_node_values(
         _select_keys(stored_values, uncertain_keys),
         _select_keys(effective_data, uncertain_keys),
         _select_keys(overridden, uncertain_keys),
-        list_blocks,
+        list_blocks=list_blocks,
     )
     if accept is Accept.NEITHER:
         values |= {

@@ -188,6 +188,7 @@ def resolve_by_leaves(
     stored_values: Document,
     effective_data: Document,
     overridden: Mapping[str, OverriddenKey] = MappingProxyType({}),
+    *,
     list_blocks: BlockLister = lambda _: (),
 ) -> LeafResolution:
     """Compare a file with ConfigDB's documents leaf by leaf. ``overridden`` is the recorded state of its keys.

@@ -14,13 +14,15 @@ import sqlalchemy as sa
 from configdb_sync.api import REMOVE
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT, compress_json, decompress_json, is_json_equal
-from configdb_sync.errors import AmbiguousError
+from configdb_sync.errors import AmbiguousError, NodeFileError
 from configdb_sync.hiera.writer import OriginalText
 from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.rules import DamagedRulesError, RuleSet
 from configdb_sync.store.records import LOST_RECORD, OverriddenKey, Record, decode_record, encode_record
 from configdb_sync.store.schema import FINGERPRINTS, RECORDS
+from configdb_sync.sync import apply
 from configdb_sync.sync.digest_records import parse_digest_record, serialize_record
+from configdb_sync.sync.node_work import DocumentWork, PreparedWrite, prepare_write
 from tests.support.cloud import Cloud
 
 FULL_RECORD = Record(
@@ -196,6 +198,25 @@ def test_file_that_fails_in_the_first_sync_after_a_loss_stays_suspect(cloud: Clo
     path.write_bytes(content)
     cloud.sync()
     assert read_values(cloud, "globals") == {"debug": False}
+
+
+def test_published_record_outlives_a_failed_sync_on_a_new_master(
+    overridden_cloud: Cloud, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cloud = overridden_cloud
+    cloud.env.overrides.unset("nova.port", node=1)
+    lose_local_records(cloud)
+
+    def fail_for_astute(work: DocumentWork) -> PreparedWrite:
+        if work.data_source == "astute":
+            raise NodeFileError("failed")
+        return prepare_write(work)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(apply, "prepare_write", fail_for_astute)
+        assert cloud.env.sync().exit_code != ExitCode.OK
+    cloud.sync()
+    assert cloud.read(1)["nova"] == OWN_NOVA
 
 
 def test_moved_node_takes_no_override_along_if_its_old_record_is_damaged(overridden_cloud: Cloud) -> None:

@@ -197,7 +197,7 @@ class TestFuel9:
         arguments = ("sync", "--env", 16, "--from", "nailgun", "--nailgun", mitaka.url, "--node", "46")
         result = cli(*arguments)
         assert result.code == ExitCode.PARTIAL
-        assert "'debug'" in result.out
+        assert "--accept-node" in result.out
         assert get_values(cli, "astute", "46", env=16)["debug"] == "someone's"
         assert cli(*arguments, "--accept-node").code == ExitCode.OK
         assert get_values(cli, "astute", "46", env=16) == mitaka.get_deployment_data("46")
