@@ -95,6 +95,15 @@ CASES = {
 TESTED_ELSEWHERE = {"SERVICE_FINGERPRINTS": "tests/cli/test_services.py"}
 
 
+def test_dump_with_newer_records_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    dump = thaw(list_generations()[-1] / "dump", tmp_path / "dump")
+    (path,) = dump.glob("root-records.*")
+    path.write_text(json.dumps(json.loads(path.read_text()) | {"overrides": {"version": NEWER}}))
+    run = Master.create(tmp_path / "state", monkeypatch)
+    assert "newer version" in run("admin load", dump, code=ExitCode.USAGE).err
+    assert run.cli.pop_writes() == []
+
+
 def read_stored_data(state: Path) -> object:
     """Return all of ConfigDB, the sync records, and the files in the working directory."""
     state_lines = dump_database(state / "configdb-sync.sqlite").splitlines()
