@@ -65,7 +65,9 @@ def _measure_load(name: str, load: Load, certificate: tuple[Path, Path] | None) 
     assert peak is not None
     label = f"{load.count} {name}{', TLS' if certificate else ''}"
     detail = f"{len(results)} requests in {seconds:.1f} s"
-    yield Measurement(f"{label}: failed requests", results.count(False), "", maximum=0, detail=detail)
+    # A valid upload cannot be told apart from others that have a token and keep sending, so it may be evicted too.
+    max_failures = None if "{token}" in (load.head or "") else 0
+    yield Measurement(f"{label}: failed requests", results.count(False), "", maximum=max_failures, detail=detail)
     yield Measurement(f"{label}: memory", int(peak[1]) / 1024, "MB", maximum=500)
 
 
