@@ -5,6 +5,7 @@ from __future__ import annotations
 import html
 import re
 import shlex
+import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -69,8 +70,8 @@ INVOCATIONS = {
     "tenant list": [""],
     "tenant show": ["admin", "admin --env 5", "admin --env 5 -r astute"],
     "tenant audit": [""],
-    "admin backup": ["{directory}/backup"],
-    "admin dump": ["{directory}/dump"],
+    "admin backup": ["{new_directory}/backup"],
+    "admin dump": ["{new_directory}/dump"],
 }
 """The arguments with which each command is run: the first in each format, the others too in the long tests."""
 COMMANDS_WITHOUT_VALUES = re.compile(
@@ -127,7 +128,8 @@ class Site:
 
     def run(self, command: str) -> Result:
         """Run a command, which must succeed. The output includes the file ``{directory}/output``."""
-        result = self.cloud.cli(*shlex.split(command.format(directory=self.directory, run_id=self.run_id)))
+        fields = {"directory": self.directory, "new_directory": tempfile.mkdtemp(dir=self.directory)}
+        result = self.cloud.cli(*shlex.split(command.format(run_id=self.run_id, **fields)))
         assert result.code in {ExitCode.OK, ExitCode.DRIFT}, (command, result.out, result.err)
         if "{directory}/output" in command:
             return Result(result.code, result.out + (self.directory / "output").read_text(), result.err)

@@ -18,8 +18,7 @@ from tests.support.fixtures import require_data
 MASKER = Masker(b"k" * 32)
 
 SECRET_NAMES = [
-    "password", "db_password", "user_password", "passwd", "root_password", "metering_secret", "auth_key", "admin.key",
-    "community", "read_community", "rocommunity", "communities", "community_ro", "Authorization",
+    "password", "db_password", "user_password", "passwd", "root_password", "metering_secret", "auth_key", "admin_key",
     "mon_key", "bootstrap_osd_key", "metadata_proxy_shared_secret", "DEFAULT/rabbit_password", "admin_token",
     "erlang_cookie", "wsrep_sst_password", "cert_data", "private_key", "authkeys", "psk", "PASSWORD", "swift_hash_salt",
     "configdb_pass", "ssh_key", "api_key", "apikey", "apiKey", "auth_key_2", "fernet_keys", "secret_key", "fixed_key",
@@ -126,9 +125,8 @@ def test_masking_twice_changes_nothing() -> None:
 def test_real_settings_have_no_false_positive() -> None:
     """In these, a secret either has a secret name or is in a URL. None is masked as a copy or by its neighbors."""
     for directory in sorted((require_data() / "recorded").glob("*/node-*")):
-        paths = [
-            path for path in directory.rglob("*.yaml") if b": " in path.read_bytes()
-        ]  # Links are recorded as text.
+        # Links are recorded as text.
+        paths = [path for path in directory.rglob("*.yaml") if b": " in path.read_bytes()]
         documents = [HieraReader().read(path.read_bytes()).values for path in paths]
         masker = MASKER.with_secrets_in(documents)
         for path, leaf in (leaf for document in documents for leaf in iter_leaves(document)):

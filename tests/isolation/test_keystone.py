@@ -22,9 +22,8 @@ from tests.support.command_line import CommandLine
 from tests.support.service import run_configdb_server
 from tests.tenants.support import Api, read_public_port, run_tenant_service
 
-pytestmark = pytest.mark.filterwarnings(
-    "ignore::DeprecationWarning"
-)  # keystonemiddleware's dependencies warn on import
+# keystonemiddleware's dependencies warn on import.
+pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 
 PASSWORD = "CANARY-isolation"
 

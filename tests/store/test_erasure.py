@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import secrets
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -140,7 +140,10 @@ def read_plaintexts(connection: sa.Connection) -> set[bytes]:
 
 def find_in_files(directory: Path, plaintexts: set[bytes]) -> set[str]:
     """Return the names of the files that contain any of the plaintexts."""
-    contents = {path.name: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
+    contents = {}
+    for path in filter(Path.is_file, directory.rglob("*")):
+        with suppress(FileNotFoundError):  # Autovacuum may replace PostgreSQL's cache files at any time.
+            contents[path.name] = path.read_bytes()
     return {name for name, content in contents.items() if any(plaintext in content for plaintext in plaintexts)}
 
 

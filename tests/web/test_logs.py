@@ -29,5 +29,5 @@ def test_usage_log_has_every_authenticated_request_but_not_every_other(plain_ten
     server.exchange(requests + server.build_head("GET", "/v1.0/flood", "Connection: close"))
     records = map(json.loads, server.log.with_name("usage").read_text().splitlines())
     statuses = [record["status"] for record in records if record["tenant"] == "flood"]
-    assert statuses.count(401) < count
+    assert len(statuses) < count
     assert statuses[-1] == 404

@@ -14,6 +14,13 @@ from tests.support.processes import run
 from tests.support.waiting import wait_until
 from tests.web.servers import Server, parse_responses, read_until_closed, run_service
 
+_SHUTDOWN_SETUP = """
+workers.STOP_SECONDS = server.GRACE_SECONDS = 600
+# A poll that coincided with the shutdown would keep a database open.
+from configdb_sync.tenants.outbox_worker import OutboxWorker
+OutboxWorker._poll_forever = lambda self: None
+"""
+
 
 def is_running(pid: int) -> bool:
     try:
@@ -46,7 +53,7 @@ def test_dead_workers_are_replaced_and_all_end_with_their_killed_parent(tmp_path
 @pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGINT, marks=pytest.mark.long)])
 def test_request_in_progress_is_finished_at_shutdown(tmp_path: Path, number: signal.Signals) -> None:
     with (
-        run_service("tenants", tmp_path, None, setup="workers.STOP_SECONDS = server.GRACE_SECONDS = 600") as server,
+        run_service("tenants", tmp_path, None, setup=_SHUTDOWN_SETUP) as server,
         server.connect() as idle,
         server.connect() as uploading,
     ):
