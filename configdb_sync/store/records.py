@@ -118,7 +118,7 @@ def decode_record(body: bytes) -> Record:
         # The first format had no checksum.
         fields = verify_checksum(document) if CHECKSUM_KEY in document else document
         return _build_record(msgspec.convert(fields, _StoredRecord))
-    except (TypeError, ValueError):
+    except (TypeError, ValueError, msgspec.ValidationError):
         return LOST_RECORD
 
 

@@ -182,7 +182,7 @@ def parse_digest_record(value: Json) -> DigestRecord | None:
         return DigestRecord()
     try:
         return msgspec.convert(verify_checksum(value), DigestRecord)
-    except ValueError:
+    except (ValueError, msgspec.ValidationError):
         return None
 
 
