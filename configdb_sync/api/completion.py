@@ -22,7 +22,7 @@ from configdb_sync.configdb.changes import require_environment
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb_server.schema import SCHEMA
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.http.session import RetryPolicy
+from configdb_sync.http.session import NO_RETRIES
 from configdb_sync.inventory.keys import get_value, parse_key
 from configdb_sync.inventory.nodes import Inventory, list_roles
 from configdb_sync.inventory.storage import load_inventory
@@ -153,7 +153,7 @@ class Suggestions:
             self._require_database(self.session.settings.configdb_database, CONFIGDB_DATABASE_NAME)
             if not is_schema_current(self.session.configdb_database_url, SCHEMA, description="ConfigDB"):
                 raise LookupError("opening the embedded ConfigDB would upgrade its schema")
-        with self.session.open_client(policy=RetryPolicy(attempts=1)) as client:
+        with self.session.open_client(policy=NO_RETRIES) as client:
             yield client
 
     def _require_database(self, raw_url: str | None, default_file_name: str) -> None:

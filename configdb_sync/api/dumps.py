@@ -49,10 +49,8 @@ def load_dump(
         manifest = dump.renumber_manifest(manifest, environment_id)
     with session.open_client(comment=reason) as client:
         if overwrite and client.get_environment(manifest.env) is not None:
-            storage, inventory = (
-                OverrideStorage.open(client, manifest.env),
-                session.load_inventory(client, manifest.env),
-            )
+            storage = OverrideStorage.open(client, manifest.env)
+            inventory = session.load_inventory(client, manifest.env)
             storage.check_formats([(), *(node.levels for node in inventory.nodes), *inventory.vacant_levels])
             dump_entries = chain(_strip_rendered_blocks(storage, inventory, dump_entries), dump_entries)
         return manifest.env, dump.EnvironmentImport(client, manifest).load(dump_entries, replace=overwrite)

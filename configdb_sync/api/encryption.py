@@ -13,13 +13,13 @@ from sqlalchemy.exc import DBAPIError
 
 from configdb_sync.api.embedded import EMBEDDED
 from configdb_sync.api.session import Session
-from configdb_sync.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
+from configdb_sync.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, DatabaseKind, verify_database
 from configdb_sync.common.staging import remove_abandoned_directories
 from configdb_sync.configdb_server import schema as configdb_schema
 from configdb_sync.errors import SettingsError, StateError
 from configdb_sync.store import bootstrap, conversion, keyring
 from configdb_sync.store.database import Database
-from configdb_sync.store.engine import parse_database_url, split_key_file
+from configdb_sync.store.engine import parse_database_url, redact_database_url, split_key_file
 from configdb_sync.store.sqlite_files import has_database
 
 _LOG = logging.getLogger(__name__)
@@ -38,22 +38,21 @@ class KeyUsage:
 
 @dataclass(frozen=True)
 class _EncryptableDatabase:
-    description: str
+    kind: DatabaseKind
     url: str = field(repr=False)
-    tables: bootstrap.TableSet
     open: Callable[[str], Database]
     is_required: bool = True
 
     @property
     def url_without_keys(self) -> sa.URL:
         """The URL without the key file."""
-        url, _ = split_key_file(parse_database_url(self.url, self.description))
+        url, _ = split_key_file(parse_database_url(self.url, self.kind.description))
         return url
 
     @property
     def exists(self) -> bool:
         """Whether the database has been created. Raises ``StateError`` if its file was deleted or emptied."""
-        return has_database(self.url_without_keys, self.description)
+        return has_database(self.url_without_keys, self.kind.description)
 
 
 def create_key_file(path: Path) -> str:
@@ -69,7 +68,7 @@ def add_key(session: Session) -> str:
 def get_key_usage(session: Session) -> KeyUsage:
     """Return the keys and the number of values that each one encrypts. This works even if a key is missing."""
     keys = () if session.settings.key_file is None else keyring.read_key_file(_require_key_file(session))
-    value_counts = {info.description: _count_values(info) for info in _iter_existing_databases(session)}
+    value_counts = {info.kind.description: _count_values(info) for info in _iter_existing_databases(session)}
     return KeyUsage(tuple(key.id for key in keys), value_counts)
 
 
@@ -82,15 +81,12 @@ def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tu
     for path in remove_abandoned_directories(session.state.path):
         _LOG.warning("removed %s, which an interrupted command left behind", path)
     # Rewriting a damaged database would destroy what can still be salvaged from it (R8).
-    verify_database(session.database_url, STATE_DATABASE)
-    verify_database(session.configdb_database_url, CONFIGDB_DATABASE)
+    for database_info in _list_databases(session):
+        verify_database(database_info.url, database_info.kind)
     for database_info in _iter_existing_databases(session):
-        database = bootstrap.open_and_migrate(
-            database_info.url, database_info.tables, description=database_info.description, is_converting=True
-        )
-        with closing(database):
-            result = conversion.convert_database(database, database_info.tables, decrypt=decrypt)
-        yield database_info.description, result
+        with closing(database_info.kind.open(database_info.url)) as database:
+            result = conversion.convert_database(database, database_info.kind.tables, decrypt=decrypt)
+        yield database_info.kind.description, result
 
 
 def drop_key(session: Session, key_id: str, *, force: bool = False) -> Path:
@@ -122,7 +118,7 @@ def _check_uses_key_file(
     if not any(value_counts.get(key_id) for key_id in key_ids):
         problem = "has no data that is encrypted with this key file" if database_info.exists else "does not exist"
         raise StateError(
-            f"{database_info.description} {database_info.url_without_keys.render_as_string()} {problem},"
+            f"{database_info.kind.description} {redact_database_url(database_info.url_without_keys)} {problem},"
             " so it cannot show that the key is unused",
             hint="check `state`, `database` and `configdb_database`; if they are right, pass `force`",
         )
@@ -134,9 +130,9 @@ def _lock_without_key(database_info: _EncryptableDatabase, key: keyring.Encrypti
     with closing(database_info.open(database_info.url)) as database:
         try:
             with database.transaction() as connection:
-                if not conversion.is_key_unused(connection, database_info.tables, key):
+                if not conversion.is_key_unused(connection, database_info.kind.tables, key):
                     raise StateError(
-                        f"{database_info.description} still has data encrypted with key {key.id}",
+                        f"{database_info.kind.description} still has data encrypted with key {key.id}",
                         hint="run `configdb-sync admin encryption convert` first",
                     )
                 yield
@@ -147,22 +143,21 @@ def _lock_without_key(database_info: _EncryptableDatabase, key: keyring.Encrypti
 def _count_values(database_info: _EncryptableDatabase) -> Mapping[str | None, int]:
     """Return a database's number of values per key ID. This needs no key, and leaves an unrelated database alone."""
     url = database_info.url_without_keys.render_as_string(hide_password=False)
-    with closing(Database(url, description=database_info.description)) as database:
+    with closing(Database(url, description=database_info.kind.description)) as database:
         table_names = database.read(lambda connection: sa.inspect(connection).get_table_names())
-        if not any(table.name in table_names for table in database_info.tables.encrypted_tables):
+        if not any(table.name in table_names for table in database_info.kind.tables.encrypted_tables):
             return {}
-        bootstrap.migrate(database, database_info.tables)
-        return conversion.count_values_by_key(database, database_info.tables)
+        bootstrap.migrate(database, database_info.kind.tables)
+        return conversion.count_values_by_key(database, database_info.kind.tables)
 
 
 def _list_databases(session: Session) -> list[_EncryptableDatabase]:
     settings = session.settings
     return [
-        _EncryptableDatabase("the state database", session.database_url, bootstrap.STORE_TABLES, bootstrap.open_store),
+        _EncryptableDatabase(STATE_DATABASE, session.database_url, bootstrap.open_store),
         _EncryptableDatabase(
-            "the ConfigDB database",
+            CONFIGDB_DATABASE,
             session.configdb_database_url,
-            configdb_schema.SCHEMA,
             configdb_schema.open_configdb,
             is_required=settings.configdb == EMBEDDED or settings.configdb_database is not None,
         ),

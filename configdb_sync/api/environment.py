@@ -217,10 +217,8 @@ class Environment:
 
         Raises ``MissingKeyError`` if no node has ``key``, ``SettingsError`` and ``ConfigDBError``.
         """
-        queries, path = (
-            _build_queries(self, node, role, show_secrets=show_secrets),
-            None if key is None else parse_key(key),
-        )
+        queries = _build_queries(self, node, role, show_secrets=show_secrets)
+        path = None if key is None else parse_key(key)
         if other is None:
             return queries.compare_nodes(path)
         return queries.compare_environments(_build_queries(other, node, role, show_secrets=show_secrets), path)

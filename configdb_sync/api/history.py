@@ -25,7 +25,7 @@ from configdb_sync.history.entries import (
 )
 from configdb_sync.history.undo import NoSuchEntryError, find_change, undo_change
 from configdb_sync.history.versions import DocumentVersions, VersionDiff
-from configdb_sync.http.session import RetryPolicy
+from configdb_sync.http.session import NO_RETRIES
 from configdb_sync.overrides.expiry import parse_duration
 from configdb_sync.overrides.raw_documents import RawDocuments, RawResult, check_not_records
 from configdb_sync.store.runs import RunStore
@@ -35,7 +35,6 @@ LAST = "last"
 _DEFAULT_LIMIT = 20
 _NO_LIMIT = 1_000_000
 _NUMBER_PATTERN = re.compile(r"[0-9]{1,7}")  # Eight digits could be an abbreviated run ID.
-_NO_RETRIES = RetryPolicy(attempts=1)
 
 
 @dataclass(frozen=True)
@@ -72,7 +71,7 @@ class History:
         change_lists, errors = [], []
         try:
             if selected_environment_id is None:
-                with self.session.open_client(policy=_NO_RETRIES) as client:
+                with self.session.open_client(policy=NO_RETRIES) as client:
                     environment_ids.update(
                         environment.id for environment in client.list_environments() if environment.id > 0
                     )
@@ -142,7 +141,7 @@ class History:
     def _read_changes(self, environment_id: int) -> Sequence[ChangeEntry]:
         """Return an environment's changes with secrets masked, the newest first."""
         session = self.session.for_environment(environment_id)
-        with session.open_client(policy=_NO_RETRIES) as client:
+        with session.open_client(policy=NO_RETRIES) as client:
             manager = build_manager(session, client, environment_id)
             rule_set = manager.read_rules()
             if not rule_set.history:

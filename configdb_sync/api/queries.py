@@ -22,7 +22,7 @@ from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import LayerBuilder, NodeSettings, PuppetCaller
 from configdb_sync.hiera.lookup import HieraLookupError, MergeStrategy
-from configdb_sync.http.session import RetryPolicy
+from configdb_sync.http.session import NO_RETRIES
 from configdb_sync.inventory.discovery import select_in_source
 from configdb_sync.inventory.keys import is_overlapping, suggest_keys
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
@@ -34,8 +34,6 @@ from configdb_sync.queries.node_settings import read_node_settings
 from configdb_sync.queries.results import Comparison, LookupResult, MatchT, MissingKeyError, SearchResult
 from configdb_sync.queries.search import KeyMatch, Pattern, Search, group_matches
 from configdb_sync.queries.stored_keys import StoredKey, find_stored_keys
-
-_NO_RETRIES = RetryPolicy(attempts=1)
 
 
 @dataclass
@@ -249,7 +247,7 @@ class Queries:
         if masker.show_secrets:
             return masker, []
         try:
-            with nullcontext(client) if client else self.session.open_client(policy=_NO_RETRIES) as open_client:
+            with nullcontext(client) if client else self.session.open_client(policy=NO_RETRIES) as open_client:
                 masker = _load_masker(open_client, self.environment_id, masker, [node.levels])
         except UnknownNameError:
             pass  # Files can be queried before the first sync.

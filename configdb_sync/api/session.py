@@ -20,7 +20,7 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import CATALOG, connect
 from configdb_sync.configdb.model import ChangeAuthor
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.http.session import RetryPolicy
+from configdb_sync.http.session import NO_RETRIES, RetryPolicy
 from configdb_sync.http.transport import TransferLimits
 from configdb_sync.http.trust import Trust
 from configdb_sync.inventory.nodes import Inventory
@@ -102,8 +102,11 @@ class Session:
         That is the embedded ConfigDB with ``uses_configdb``, and otherwise the state database.
         """
         settings = self.settings
-        has_local_configdb = settings.configdb == EMBEDDED and settings.configdb_database is None
-        if has_local_configdb if uses_configdb else settings.database is None:
+        if uses_configdb:
+            is_in_state_directory = settings.configdb == EMBEDDED and settings.configdb_database is None
+        else:
+            is_in_state_directory = settings.database is None
+        if is_in_state_directory:
             check_state_exists(self._locate_state())
 
     def _locate_state(self) -> Path:
@@ -182,7 +185,7 @@ class Session:
         # Deferred: it loads requests.
         from configdb_sync.nailgun.connect import DEFAULT_LIMITS, connect
 
-        limits, policy = (_SHORT_TIMEOUTS, RetryPolicy(attempts=1)) if fail_fast else (DEFAULT_LIMITS, None)
+        limits, policy = (_SHORT_TIMEOUTS, NO_RETRIES) if fail_fast else (DEFAULT_LIMITS, None)
         ca_file = settings.get_ca_file("nailgun_ca")
         return connect(settings.nailgun, environ=self.environ, ca_file=ca_file, limits=limits, policy=policy)
 

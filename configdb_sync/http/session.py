@@ -105,6 +105,9 @@ class RetryPolicy:
         return delay if retry_after <= self.max_retry_after and elapsed + delay <= self.max_elapsed else None
 
 
+NO_RETRIES = RetryPolicy(attempts=1)
+
+
 def _is_transient(status: int | None, *, retry_on_conflict: bool) -> bool:
     if status is None or status == 429:
         return True

@@ -309,7 +309,6 @@ def _convert_body(body: Json, schema: type[_T], body_name: str) -> _T:
     try:
         return msgspec.convert(body, schema)
     except msgspec.ValidationError as error:
-        # In our messages, backticks mark parameters and commands.
         raise ValueError(f"{body_name} is invalid: {describe_validation_error(error)}") from None
     except UnicodeEncodeError:
         raise ValueError(f"{body_name} contains invalid Unicode") from None

@@ -120,7 +120,7 @@ def check_state_exists(path: Path) -> None:
     except FileNotFoundError:
         raise StateError(
             f"the state directory {path} does not exist",
-            hint="check --state DIR; the first `configdb-sync sync` creates the directory",
+            hint="check `state`; the first `configdb-sync sync` creates the directory",
         ) from None
     except OSError:
         return
