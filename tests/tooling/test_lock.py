@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+import sys
 import tomllib
+from importlib.metadata import packages_distributions
 from pathlib import Path
 
 import pytest
@@ -36,6 +38,16 @@ def test_every_requirement_is_locked(name: str, extras: tuple[str, ...]) -> None
         if not requirement.specifier.contains(pins.get(canonicalize_name(requirement.name), "0"), prereleases=True)
     ]
     assert not missing, "run script/lock"
+
+
+def test_every_imported_library_is_required() -> None:
+    """Another library may stop depending on it, and sets no bound that suits our use."""
+    sources = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "configdb_sync").rglob("*.py"))
+    modules = set(re.findall(r"^ *(?:from|import) (\w+)[\w.]*(?: import | as |$)", sources, flags=re.MULTILINE))
+    modules -= {*sys.stdlib_module_names, "_typeshed", "configdb_sync"}
+    distributions = packages_distributions()
+    imported_names = {canonicalize_name(name) for module in modules for name in distributions[module]}
+    assert imported_names - {canonicalize_name(item.name) for item in read_requirements("postgresql")} == set()
 
 
 def test_development_lock_includes_the_runtime_lock() -> None:
