@@ -262,7 +262,10 @@ def _start_thread(function: Callable[[], Result]) -> Future[Result]:
         except BaseException as error:  # SystemExit is a failure too.
             future.set_exception(error)
 
-    threading.Thread(target=copy_context().run, args=(run,), daemon=True).start()
+    try:
+        threading.Thread(target=copy_context().run, args=(run,), daemon=True).start()
+    except RuntimeError as error:  # The process may start no more threads.
+        future.set_exception(error)
     return future
 
 

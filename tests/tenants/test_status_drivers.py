@@ -191,6 +191,16 @@ def test_hanging_driver_uses_a_bounded_number_of_threads(registry: Registry) -> 
     assert working_driver.call_count == 8
 
 
+def test_driver_works_again_after_no_thread_could_be_started(monkeypatch: pytest.MonkeyPatch) -> None:
+    driver: Any = FunctionDriver(lambda context: context)
+    guarded_driver = status_drivers.GuardedDriver(driver)
+    with monkeypatch.context() as patch:
+        patch.setattr(threading.Thread, "start", Mock(side_effect=RuntimeError))
+        for _ in range(MAX_CONCURRENT_POLLS):
+            assert guarded_driver.poll("data_source", []) == ([], "RuntimeError")
+    assert guarded_driver.poll("data_source", []) == ([], None)
+
+
 def test_results_before_a_failure_are_kept(registry: Registry) -> None:
     def get_status(context: StatusContext) -> StatusContext:
         if context.path != PATH:
