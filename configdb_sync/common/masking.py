@@ -26,7 +26,7 @@ from configdb_sync.common.secret_patterns import (
 )
 
 _PLACEHOLDER = re.compile(r"<masked [0-9a-f]+>")
-_MIN_EMBEDDED_LENGTH = 6
+MIN_COPY_LENGTH = 6
 """Shorter secrets would match inside unrelated strings by chance."""
 _MAX_COMPARED_LENGTH = 64
 """A text that contains this much of the start of a secret counts as containing the secret."""
@@ -193,8 +193,8 @@ class Masker:
         lengths_by_prefix, compared_parts = self._secret_index
         return bool(compared_parts) and any(
             text[start : start + length] in compared_parts
-            for start in range(len(text) - _MIN_EMBEDDED_LENGTH + 1)
-            for length in lengths_by_prefix.get(text[start : start + _MIN_EMBEDDED_LENGTH], ())
+            for start in range(len(text) - MIN_COPY_LENGTH + 1)
+            for length in lengths_by_prefix.get(text[start : start + MIN_COPY_LENGTH], ())
         )
 
     @functools.cached_property
@@ -203,10 +203,10 @@ class Masker:
 
         With these, the time to search a text does not grow with the number of secrets.
         """
-        parts = {secret[:_MAX_COMPARED_LENGTH] for secret in self.secret_values if len(secret) >= _MIN_EMBEDDED_LENGTH}
+        parts = {secret[:_MAX_COMPARED_LENGTH] for secret in self.secret_values if len(secret) >= MIN_COPY_LENGTH}
         lengths_by_prefix = defaultdict(set)
         for part in parts:
-            lengths_by_prefix[part[:_MIN_EMBEDDED_LENGTH]].add(len(part))
+            lengths_by_prefix[part[:MIN_COPY_LENGTH]].add(len(part))
         return lengths_by_prefix, parts
 
     def _iter_paths_of_copies(self, path: Path, value: Json) -> Iterator[Path]:

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable
 import msgspec
 
 from configdb_sync.common.jsonvalues import Document, Json
-from configdb_sync.common.masking import Masker, Path
+from configdb_sync.common.masking import MIN_COPY_LENGTH, Masker, Path
 from configdb_sync.configdb import typed
 from configdb_sync.overrides.rules import RuleSet
 
@@ -25,7 +25,8 @@ def build_masker(base: Masker, records: Document, rule_set: RuleSet, documents: 
     masker = base.with_secrets(
         keys=rule_set.sensitive_keys,
         fields=read_secret_fields(records),
-        values=(leaf for leaf in leaves if isinstance(leaf, str)),
+        # Masking every `admin` or `nova` would hide ordinary values, and so give the secret away.
+        values=(leaf for leaf in leaves if isinstance(leaf, str) and len(leaf) >= MIN_COPY_LENGTH),
     )
     return masker.with_secrets_in(documents)
 

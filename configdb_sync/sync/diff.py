@@ -85,10 +85,7 @@ def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: 
         return
     old_mapping, new_mapping = _mapping_or_empty(before), _mapping_or_empty(after)
     if not old_mapping and not new_mapping:
-        if isinstance(before, str) and isinstance(after, str) and masker.contains_secret_value(after):
-            # A key that holds a copy of a password held a copy of the previous one, which may no longer be known.
-            before = before and masker.format_placeholder(before)
-        yield LeafChange(path, *format_difference(path, before, after, masker))
+        yield LeafChange(path, *format_difference(path, before, after, _add_copies(masker, path, before, after)))
         return
     if before is not ABSENT and not isinstance(before, dict):
         yield LeafChange(path, format_masked_value(path, before, masker), None)
@@ -96,6 +93,15 @@ def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: 
         yield from _diff_values((*path, key), old_mapping.get(key, ABSENT), new_mapping.get(key, ABSENT), masker)
     if after is not ABSENT and not isinstance(after, dict):
         yield LeafChange(path, None, format_masked_value(path, after, masker))
+
+
+def _add_copies(masker: Masker, path: Path, before: JsonOrAbsent, after: JsonOrAbsent) -> Masker:
+    """Return a masker for a leaf. Where it holds a copy of a password, it held the previous one, which is unknown."""
+    if isinstance(before, list) and isinstance(after, list) and len(before) == len(after):
+        for index, (old_item, new_item) in enumerate(zip(before, after, strict=True)):
+            if old_item != new_item:
+                masker = masker.with_keys_of_copies(new_item, (*path, str(index)))
+    return masker.with_keys_of_copies(after, path) if isinstance(after, str) else masker
 
 
 def _mapping_or_empty(value: JsonOrAbsent) -> dict[str, Json]:

@@ -240,7 +240,8 @@ class NodePlanner:
 
         @cache  # Only documents that change need it.
         def get_masker() -> Masker:
-            return self._context.rules.masker.with_secrets_in(_iter_node_documents(loaded_documents, rendering))
+            documents = _iter_node_documents(loaded_documents, node.remote, rendering)
+            return self._context.rules.masker.with_secrets_in(documents)
 
         def plan_document(name: str, _path: str) -> DocumentWork | None:
             loaded = loaded_documents[name]
@@ -457,11 +458,13 @@ class NodePlanner:
 
 
 def _iter_node_documents(
-    loaded_documents: Mapping[str, _LoadedDocument | None], rendering: Rendering | None
+    loaded_documents: Mapping[str, _LoadedDocument | None], remote: RemoteNode, rendering: Rendering | None
 ) -> Iterator[Document]:
-    """Yield a node's documents, with and without overrides. One may hold a copy of a secret in another."""
+    """Yield a node's documents, old and new, with and without overrides. One may hold a copy of a secret in another."""
     for loaded in filter(None, loaded_documents.values()):
         yield loaded.node_values.values
+        if remote.get_values_digest(loaded.source.data_source) not in {EMPTY_DIGEST, loaded.node_values.digest}:
+            yield remote.get_raw_values(loaded.source.data_source)
         if loaded.source.document is not None:
             yield loaded.source.document.values
     if rendering is not None:

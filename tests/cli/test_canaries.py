@@ -297,3 +297,35 @@ def test_nothing_is_shown_if_the_rules_are_unreadable(tmp_path: Path, monkeypatc
         assert "damaged" in result.err
         assert cloud.cli(*command.split(), "--show-secrets").out == f"{CANARY}\n"
     cloud.close()
+
+
+def test_copies_of_a_changed_password_stay_masked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The password is in one file. Its copies in another change in the same sync or in the next."""
+    cloud = Cloud(tmp_path / "trees", create_command_line(tmp_path / "state", monkeypatch), dict(DEFAULT_SETTINGS))
+    old, new = f"{CANARY}1", f"{CANARY}2"
+    other_settings = {f"option_{number}": number for number in range(6)}
+    for node_id in (1, 2):
+        cloud.add_node(node_id, db_password=old)
+    cloud.write(1, "globals", {"removed": old, "reshaped": old, "users": {old: "nova"}, **other_settings})
+    cloud.write(2, "globals", {"arguments": ["login", old], "logins": [{"with": old}], "line": f"login {old}"})
+    cloud.sync()
+    for node_id in (1, 2):
+        cloud.rewrite(node_id, db_password=new)
+    cloud.write(1, "globals", {"reshaped": {"a": 1}, "users": {new: "nova"}, **other_settings})
+    outputs = [cloud.cli("watch").out, cloud.cli("sync").out]
+    cloud.write(2, "globals", {"arguments": ["login", new], "logins": [{"with": new}], "line": f"login {new}"})
+    outputs.append(cloud.cli("sync").out)
+    cloud.close()
+    for output, key in zip(outputs, ("users", "removed", "arguments"), strict=True):
+        assert key in output
+        assert_no_canary(output, key)
+
+
+def test_short_sensitive_value_masks_no_other_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    cloud = Cloud(tmp_path / "trees", create_command_line(tmp_path / "state", monkeypatch), dict(DEFAULT_SETTINGS))
+    cloud.add_node(1, motd="hello", user="admin")
+    cloud.sync()
+    cloud.env.overrides.set("motd", Secret("admin"), all_nodes=True)
+    assert contains_mask(cloud.env.lookup("motd", node=1).display_value)
+    assert cloud.env.lookup("user", node=1).display_value == "admin"
+    cloud.close()
