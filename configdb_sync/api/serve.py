@@ -19,6 +19,7 @@ from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.gauges import render_gauges
 from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess, limit_invalid_tokens
+from configdb_sync.web.bulkhead import Bulkhead
 from configdb_sync.web.service import TransportOptions, parse_listen_address
 
 _MIN_TOKEN_LENGTH = 16
@@ -49,10 +50,16 @@ class ServiceOptions:
         """The options of the web server."""
         return TransportOptions(self.tls_cert, self.tls_key, self.behind_proxy, self.workers, self.threads)
 
-    def create_keystone_access(self, cloud: clouds.Cloud, session: Session, endpoint: str) -> Access:
+    def create_keystone_bulkhead(self, session: Session) -> Bulkhead:
+        """Return the limit on an endpoint's requests to Keystone, which keeps one thread for all other work (R4)."""
+        return Bulkhead("Keystone", session.clock, max(1, self.threads - 1))
+
+    def create_keystone_access(
+        self, cloud: clouds.Cloud, session: Session, endpoint: str, bulkhead: Bulkhead
+    ) -> Access:
         """Return the Keystone authentication of an endpoint, whose name must be unique within the process."""
         projects = [project.strip() for project in self.operator_projects.split(",")]
-        return KeystoneAccess(cloud, projects, session.clock, name=f"configdb-sync-{endpoint}")
+        return KeystoneAccess(cloud, projects, session.clock, name=f"configdb-sync-{endpoint}", bulkhead=bulkhead)
 
     def limit_invalid_tokens(self, access: Access, session: Session) -> Access:
         """Wrap one worker's authentication so that it enforces its share of ``refused_rate``."""
@@ -93,7 +100,8 @@ def run_configdb_server(
             return OpenAccess(options.write_role)
         if cloud is None:
             return options.limit_invalid_tokens(TokenAccess(token, options.write_role, realm="configdb"), session)
-        return options.limit_invalid_tokens(options.create_keystone_access(cloud, session, "configdb"), session)
+        access = options.create_keystone_access(cloud, session, "configdb", options.create_keystone_bulkhead(session))
+        return options.limit_invalid_tokens(access, session)
 
     def create_policy() -> Policy:
         return Policy(session.clock, build_default_rules(options.write_role, options.read_role), options.policy_file)

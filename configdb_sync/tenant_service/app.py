@@ -35,6 +35,7 @@ from configdb_sync.web.errors import (
     http_error,
 )
 from configdb_sync.web.requests import (
+    REPEATED_CALL_KEY,
     Preconditions,
     RequestTarget,
     get_client_address,
@@ -94,7 +95,11 @@ class TenantsApplication:
             # Otherwise a cache may keep a redirect, a 404 or a 410 for as long as it likes.
             response.headers.setdefault("Cache-Control", "no-store")
             elapsed_seconds = self.context.clock.monotonic() - started_at
-            self._record_usage(environ, match, response, logged_request.request_id, elapsed_seconds)
+            try:
+                self._record_usage(environ, match, response, logged_request.request_id, elapsed_seconds)
+            except OSError as error:
+                # The request has taken effect, so the client must get its response.
+                log.error("cannot record a request in the metrics or the usage log: %s", error)
             return response(environ, start_response)
         finally:
             CURRENT_REQUEST.reset(context_token)
@@ -167,7 +172,7 @@ class TenantsApplication:
         else:
             caller = self.access.authenticate(environ, match.resource)
         environ["REMOTE_USER"] = caller.name  # for the web server and the usage log
-        if self.buckets is not None:
+        if self.buckets is not None and REPEATED_CALL_KEY not in environ:
             self.buckets.take(self._get_rate_limit_key(caller))
         return caller
 

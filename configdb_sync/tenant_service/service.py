@@ -131,7 +131,8 @@ def _open_application(service: TenantsService, metrics_directory: Path, ports: l
 
 def _create_context(service: TenantsService, metrics_directory: Path) -> ServiceContext:
     """Open the registry and, if ConfigDB is configured, load the status drivers and start the outbox worker."""
-    database = open_registry(service.database_url, connections=service.transport.threads + 1)
+    endpoint_count = 1 if service.public is None else 2
+    database = open_registry(service.database_url, connections=endpoint_count * service.transport.threads + 1)
     registry = Registry(database, max_listed=service.max_listed)
     request_metrics = metrics.RequestMetrics(metrics_directory, service.metrics_tenants)
     context = ServiceContext(registry, service.limits, metrics=request_metrics)

@@ -28,6 +28,7 @@ from configdb_sync.tenants.rows import MICROSECONDS_PER_DAY
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.status_drivers import DEFAULT_DRIVERS, DriverServices, load_drivers
 from configdb_sync.web.access import Access, OpenAccess, TokenAccess
+from configdb_sync.web.bulkhead import Bulkhead
 from configdb_sync.web.service import JsonFormatter, TextFormatter, install_formatter, parse_listen_address
 
 _REQUEST_RETRY_POLICY = RetryPolicy(attempts=2, max_elapsed=5.0)
@@ -69,7 +70,9 @@ def run_tenant_service(
         JsonFormatter(run=session.service_id) if options.log_format == "json" else TextFormatter(session.service_id)
     )
     install_formatter(formatter)
-    authentication = _Authentication(session, options)
+    authentication = _Authentication(
+        session, options, options.create_keystone_bulkhead(session), options.create_keystone_bulkhead(session)
+    )
 
     def create_policy() -> Policy:
         return Policy(session.clock, build_default_rules(options.admin_role), options.policy_file)
@@ -126,6 +129,8 @@ class _Authentication:
 
     session: Session
     options: TenantServiceOptions
+    admin_bulkhead: Bulkhead
+    public_bulkhead: Bulkhead
 
     def create_admin_access(self) -> Access:
         access = self._create_operator_access()
@@ -137,7 +142,7 @@ class _Authentication:
         access: Access
         if self.options.auth == "keystone":
             cloud = clouds.read(self._get_public_environ())
-            access = self.options.create_keystone_access(cloud, self.session, "tenants-public")
+            access = self.options.create_keystone_access(cloud, self.session, "tenants-public", self.public_bulkhead)
         else:
             access = TenantTokenAccess(self.session.state.read_tenants_key(), registry)
         return self.options.limit_invalid_tokens(access, self.session)
@@ -145,7 +150,7 @@ class _Authentication:
     def create_admin_sessions(self, access: Access) -> Sessions | None:
         """Return the sign-in for operators, or None if the pages need none."""
         if self.options.auth == "keystone":
-            return _create_keystone_sessions(self.session.environ, access, per_tenant=False)
+            return _create_keystone_sessions(self.session.environ, access, self.admin_bulkhead, per_tenant=False)
         operator_access = self._create_operator_access()
         return (
             TokenSessions(operator_access, lambda _: operator_access.token)
@@ -156,7 +161,7 @@ class _Authentication:
     def create_public_sessions(self, registry: Registry, access: Access) -> Sessions:
         """Return the sign-in for the users of tenants."""
         if self.options.auth == "keystone":
-            return _create_keystone_sessions(self._get_public_environ(), access, per_tenant=True)
+            return _create_keystone_sessions(self._get_public_environ(), access, self.public_bulkhead, per_tenant=True)
         tenant_access = TenantTokenAccess(self.session.state.read_tenants_key(), registry)
         return TokenSessions(tenant_access, lambda tenant: tenant_access.read_token(tenant or ""), per_tenant=True)
 
@@ -164,7 +169,7 @@ class _Authentication:
         options, session = self.options, self.session
         if options.auth == "keystone":
             cloud = clouds.read(session.environ)
-            return options.create_keystone_access(cloud, session, "tenants-admin")
+            return options.create_keystone_access(cloud, session, "tenants-admin", self.admin_bulkhead)
         if options.auth == "none":
             return OpenAccess(options.admin_role)
         token = read_token(options.token_file) if options.token_file else session.state.read_tenants_token()
@@ -182,5 +187,10 @@ class _Authentication:
         return unrelated_variables | {"OS_CLOUD": self.options.public_cloud}
 
 
-def _create_keystone_sessions(environ: Mapping[str, str], access: Access, *, per_tenant: bool) -> Sessions:
-    return KeystoneSessions(clouds.read(environ), access, log_in, per_tenant, lambda token: revoke(environ, token))
+def _create_keystone_sessions(
+    environ: Mapping[str, str], access: Access, bulkhead: Bulkhead, *, per_tenant: bool
+) -> Sessions:
+    in_slot = bulkhead.take_slot()
+    return KeystoneSessions(
+        clouds.read(environ), access, in_slot(log_in), per_tenant, in_slot(partial(revoke, environ))
+    )

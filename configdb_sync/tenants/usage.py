@@ -8,9 +8,9 @@ import re
 from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime
+from io import TextIOWrapper
 from logging.handlers import WatchedFileHandler
 from pathlib import Path
-from typing import TextIO
 
 import msgspec
 
@@ -74,9 +74,24 @@ class UsageReport(msgspec.Struct):
 class _PrivateFileHandler(WatchedFileHandler):
     """Creates the log file with mode 0600, also after it has been rotated."""
 
-    def _open(self) -> TextIO:  # type: ignore[override]
+    def _open(self) -> TextIOWrapper:
         descriptor = os.open(self.baseFilename, os.O_CREAT | os.O_APPEND | os.O_WRONLY | os.O_CLOEXEC, 0o600)
         return os.fdopen(descriptor, "a", encoding=self.encoding)
+
+    def emit(self, record: logging.LogRecord) -> None:
+        """Append a record. Raises ``OSError``, where the base class would print a traceback each time."""
+        try:
+            self.reopenIfNeeded()
+            self.stream = self.stream or self._open()
+            self.stream.write(f"{self.format(record)}\n")
+            self.stream.flush()
+        except OSError as error:
+            # Start afresh next time. Unwritten text in the buffer would keep the file from ever being rotated.
+            stream, self.stream = self.stream, None
+            if stream is not None:
+                with suppress(OSError):
+                    stream.close()
+            raise OSError(error.errno, error.strerror, self.baseFilename) from None
 
 
 def open_usage_log(path: Path) -> None:
@@ -104,7 +119,7 @@ def is_usage_logged() -> bool:
 
 
 def log_usage(record: UsageRecord) -> None:
-    """Write a usage record."""
+    """Write a usage record. Raises ``OSError``."""
     _LOG.info("%s", msgspec.json.encode(record).decode())
 
 

@@ -13,6 +13,7 @@ import math
 import re
 import threading
 from collections.abc import Callable, Collection, Iterable
+from contextlib import nullcontext
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
@@ -20,6 +21,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 from cachetools import LRUCache, TLRUCache
 
 from configdb_sync.common.clock import Clock
+from configdb_sync.web.bulkhead import Bulkhead
 from configdb_sync.web.errors import HTTPError, http_error
 from configdb_sync.web.requests import Environ
 
@@ -263,11 +265,19 @@ class KeystoneAccess:
     up to ``TOKEN_CACHE_SECONDS``.
     """
 
-    def __init__(self, login: Cloud, operator_projects: Collection[str], clock: Clock, *, name: str) -> None:
+    def __init__(
+        self,
+        login: Cloud,
+        operator_projects: Collection[str],
+        clock: Clock,
+        *,
+        name: str,
+        bulkhead: Bulkhead | None = None,
+    ) -> None:
         """Validate tokens with the service credentials ``login``. ``name`` must be unique within the process.
 
         ``operator_projects`` holds project IDs, and names of projects in the login's domain. The login's own project
-        is an operators' project too (T16).
+        is an operators' project too (T16). ``bulkhead`` limits the concurrent requests to Keystone.
         """
         self._auth_url = login.auth["auth_url"]
         own_project = login.auth.get("project_id") or login.auth.get("project_name")
@@ -278,6 +288,7 @@ class KeystoneAccess:
         self._cache: TLRUCache[bytes, _CachedCaller] = TLRUCache(
             _MAX_CACHE_ENTRIES, ttu=lambda _key, entry, _now: entry.expires_at, timer=clock.monotonic
         )
+        self._bulkhead = bulkhead
         self._middleware = _create_middleware(login, name)
 
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
@@ -286,7 +297,7 @@ class KeystoneAccess:
         token = get_request_token(environ) if environ.get("HTTP_X_AUTH_TOKEN") else None
         if not token or len(token) > _MAX_TOKEN_LENGTH:
             raise self._build_unauthorized_error("the token is too long" if token else "authentication required")
-        if not (token.isascii() and token.isprintable()):
+        if not (token.isascii() and token.isprintable()) or " " in token:
             # The HTTP client would reject it with an error that quotes it.
             raise self._build_unauthorized_error("the token is invalid or has expired")
         token_hash = _hash_token(token)
@@ -300,7 +311,8 @@ class KeystoneAccess:
 
     def _fetch_caller(self, token: str) -> _CachedCaller:
         started_at, now = self._clock.monotonic(), self._clock.now().timestamp()
-        environ = self._validate_with_keystone(token)
+        with nullcontext() if self._bulkhead is None else self._bulkhead.take_slot():
+            environ = self._validate_with_keystone(token)
         cache_seconds = min(TOKEN_CACHE_SECONDS, _get_token_time(environ, "expires_at") - now)
         return _CachedCaller(self._build_caller(environ), started_at + cache_seconds)
 

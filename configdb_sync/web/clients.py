@@ -1,4 +1,4 @@
-"""The open connections of a worker, and which of them to close when time, connections or memory run out (R4)."""
+"""The open connections of a port, and which of them to close when time, connections or memory run out (R4)."""
 
 from __future__ import annotations
 
@@ -32,6 +32,7 @@ class Client:
         buffered_bytes: The size of the request body or response that is in memory.
         has_request: Whether a request is in progress, from its complete head to the end of its response.
         is_authenticated: Whether the application authenticated the last request.
+        keep_alive: Whether another request may follow the current one.
         call: The call of the application that the request is waiting for.
     """
 
@@ -43,6 +44,7 @@ class Client:
     buffered_bytes: int = 0
     has_request: bool = False
     is_authenticated: bool = False
+    keep_alive: bool = True
     call: asyncio.Future[Any] | None = None
 
     @property
@@ -68,6 +70,11 @@ class ClientTable:
     def __len__(self) -> int:
         return len(self._clients)
 
+    @property
+    def is_over_limit(self) -> bool:
+        """Whether there are too many connections."""
+        return len(self._clients) > self._max_connections
+
     def get(self, stream: IOStream) -> Client | None:
         """Return the client of a connection, or None if it was closed."""
         return self._clients.get(stream)
@@ -76,12 +83,18 @@ class ClientTable:
         """Add a client that has ``seconds`` to make progress."""
         client.deadline = self._clock.monotonic() + seconds
         self._clients[client.stream] = client
-        if len(self._clients) > self._max_connections:
+
+    def make_room(self) -> None:
+        """Close the connections beyond the limit, unless most are waiting for the application."""
+        while self.is_over_limit:
             groups = defaultdict(list)
             for other in self._clients.values():
                 groups[other.is_authenticated, other.is_waiting_for_application].append(other)
             # A flood of one kind of connection displaces only its own kind.
-            self._evict(max(groups.values(), key=len)[0], f"{self._max_connections} connections")
+            client = max(groups.values(), key=len)[0]
+            if client.is_waiting_for_application:
+                return  # Under a flood of requests, each would be evicted just before its turn.
+            self._evict(client, f"{self._max_connections} connections")
 
     def update(self, client: Client, seconds: float, *, buffered_bytes: int = 0) -> None:
         """Record that a client made progress, has ``seconds`` to make more, and now occupies ``buffered_bytes``."""
@@ -124,5 +137,5 @@ class ClientTable:
             self._evict(client, f"{self._max_bytes // 2**20} MiB of buffers")
 
     def _evict(self, client: Client, limit: str) -> None:
-        log.warning("closed a connection from %s, because this worker reached its limit of %s", client.address, limit)
+        log.warning("closed a connection from %s, because this port reached its limit of %s", client.address, limit)
         self.close(client)

@@ -21,6 +21,9 @@ from configdb_sync.web.errors import HTTPError, http_error, quote_value
 
 Environ = Mapping[str, Any]
 
+REPEATED_CALL_KEY = "configdb_sync.is_repeated_call"
+"""Is in the environment if the application was called for this request before, and needed more of the body."""
+
 _MAX_ADDRESS_LENGTH = 64
 _MAX_NAME_LENGTH = 80
 _RAW_TARGET_KEYS = ("RAW_URI", "REQUEST_URI")

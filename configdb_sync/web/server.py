@@ -11,7 +11,7 @@ import asyncio
 import io
 import logging
 import re
-import resource
+import socket
 import ssl
 import sys
 import weakref
@@ -26,12 +26,14 @@ from wsgiref.types import WSGIApplication, WSGIEnvironment
 from tornado import httputil
 from tornado.http1connection import HTTP1Connection, HTTP1ServerConnection
 from tornado.httpserver import HTTPServer
+from tornado.ioloop import IOLoop
 from tornado.iostream import IOStream, SSLIOStream
 from tornado.log import gen_log
 from werkzeug.http import http_date
 
 from configdb_sync.common.clock import SystemClock
 from configdb_sync.web.clients import Client, ClientTable
+from configdb_sync.web.requests import REPEATED_CALL_KEY
 
 log = logging.getLogger(__name__)
 
@@ -40,7 +42,6 @@ GRACE_SECONDS = 10.0
 IDLE_SECONDS = 75.0
 """The time between a response and the next request head. It exceeds the idle timeout of a proxy (60 s in nginx)."""
 MIN_BYTES_PER_SECOND = 32 * 1024
-MAX_CONNECTIONS = 1500
 SMALL_BODY_BYTES = 16 * 1024
 """The most that is buffered of a body before the application has asked for it."""
 
@@ -54,18 +55,26 @@ _SWEEP_SECONDS = 0.5
 _DRAIN_SECONDS = 0.1
 _FEW_CONNECTIONS = 8
 _ACCEPT_PAUSE_SECONDS = 0.0005
+_FULL_PAUSE_SECONDS = 0.05
 
 
 class WSGIServer(HTTPServer):
-    """The HTTP server of one worker process.
+    """The HTTP server of one port in one worker process.
 
     The application sets ``REMOTE_USER`` in the environment once it has authenticated the client. Only then can it read
     more than ``SMALL_BODY_BYTES`` of a body. It must change nothing before it has read the body, because it is called
-    twice for a large one.
+    twice for a large one. ``REPEATED_CALL_KEY`` marks the second call.
     """
 
     def initialize(  # type: ignore[override]  # Tornado passes the constructor's arguments to this method
-        self, application: WSGIApplication, executor: Executor, *, tls: ssl.SSLContext | None, max_body_bytes: int
+        self,
+        application: WSGIApplication,
+        executor: Executor,
+        listener: socket.socket,
+        *,
+        tls: ssl.SSLContext | None,
+        max_body_bytes: int,
+        max_connections: int,
     ) -> None:
         """Run ``application`` in ``executor``. It must reject bodies of more than ``max_body_bytes``."""
         super().initialize(
@@ -77,7 +86,6 @@ class WSGIServer(HTTPServer):
         )
         # This logger only reports the faults of clients, and quotes what they sent.
         gen_log.setLevel(logging.CRITICAL)
-        max_open_files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         self.application = application
         self.executor = executor
         self.max_body_bytes = max_body_bytes
@@ -85,23 +93,49 @@ class WSGIServer(HTTPServer):
         self.clock = SystemClock()
         self.clients = ClientTable(
             self.clock,
-            max_connections=min(MAX_CONNECTIONS, max_open_files // 2),
+            max_connections=max_connections,
             max_bytes=max(2 * max_body_bytes, _MIN_BUFFER_BYTES),
         )
+        self._listener = listener
+        self._is_accepting = True
+        self.add_socket(listener)
 
     def handle_stream(self, stream: IOStream, address: tuple[Any, ...]) -> None:
         """Register a new connection."""
         self.clients.add(Client(stream, address[0], stream.socket.getsockname()[:2]), GRACE_SECONDS)
         super().handle_stream(stream, address)
+        if self.clients.is_over_limit:
+            self._pause_accepting()
+            self.clients.make_room()
         if 1 < len(self.clients) <= _FEW_CONNECTIONS:
             # Tornado accepts all waiting connections at once, so one worker would get all those of a sync.
             self.clock.sleep(_ACCEPT_PAUSE_SECONDS)
+
+    def _pause_accepting(self) -> None:
+        """Leave new connections in the kernel's queue, or evicted clients that come back would take all the time."""
+        if self._is_accepting:
+            self._is_accepting = False
+            IOLoop.current().update_handler(self._listener, IOLoop.NONE)
+            IOLoop.current().call_later(_FULL_PAUSE_SECONDS, self._resume_accepting)
+
+    def _resume_accepting(self) -> None:
+        if self.is_stopping:
+            return
+        self.clients.make_room()
+        if self.clients.is_over_limit:
+            IOLoop.current().call_later(_FULL_PAUSE_SECONDS, self._resume_accepting)
+        else:
+            self._is_accepting = True
+            IOLoop.current().update_handler(self._listener, IOLoop.READ)
 
     def start_request(self, server_conn: object, request_conn: httputil.HTTPConnection) -> httputil.HTTPMessageDelegate:
         """Return the handler of a connection's next request. Tornado calls this once the last response is sent."""
         client = self.clients.get(cast("HTTP1ServerConnection", server_conn).stream)
         if client is None:
             return httputil.HTTPMessageDelegate()  # The connection was evicted.
+        if not client.keep_alive:
+            self.clients.close(client)
+            return httputil.HTTPMessageDelegate()
         if client.has_request:
             client.has_request = False
             self.clients.update(client, IDLE_SECONDS, buffered_bytes=0)
@@ -205,6 +239,7 @@ class _Request(httputil.HTTPMessageDelegate):
             self._respond(response)
         elif self._client.is_authenticated and self._max_buffered_bytes == SMALL_BODY_BYTES:
             self._max_buffered_bytes = self._server.max_body_bytes
+            self._environ[REPEATED_CALL_KEY] = True
             self._client.call = None
             self._server.clients.update(self._client, GRACE_SECONDS)
         else:
@@ -248,7 +283,8 @@ class _Request(httputil.HTTPMessageDelegate):
         self._has_responded = True
         self._body.close()
         self._client.call = None
-        if self._server.is_stopping:
+        if self._server.is_stopping or self._server.clients.is_over_limit:
+            self._client.keep_alive = False
             response.headers["Connection"] = "close"
         self._connection.write_headers(*response)
         size = len(response.body)

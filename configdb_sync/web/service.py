@@ -26,10 +26,11 @@ from typing import Any
 from wsgiref.types import WSGIApplication
 
 from configdb_sync.errors import SettingsError
-from configdb_sync.web.server import MAX_CONNECTIONS, WSGIServer
+from configdb_sync.web.server import WSGIServer
 from configdb_sync.web.workers import WorkerPool
 
 _BACKLOG = 2048
+_MAX_CONNECTIONS = 1500
 
 
 @dataclass(frozen=True)
@@ -137,17 +138,27 @@ def run_service(
         on_ready: Called with the bound ports once all workers are serving. An exception stops the service.
     """
     tls = options.create_tls_context()
-    _raise_open_file_limit()
+    max_connections = min(_MAX_CONNECTIONS, _raise_open_file_limit() // 2)
     with ExitStack() as stack:
         listeners = [stack.enter_context(_bind(address, flag)) for flag, address in addresses.items()]
         ports = [listener.getsockname()[1] for listener in listeners]
 
         async def serve(report_ready: Callable[[], None], stop_requested: asyncio.Event) -> None:
-            with open_application(ports) as application, ThreadPoolExecutor(options.threads) as executor:
-                server = WSGIServer(application, executor, tls=tls, max_body_bytes=max_body_bytes)
-                server.add_sockets(listeners)
+            with open_application(ports) as application, ExitStack() as executors:
+                # Each port has its own threads and limits, so that public clients cannot hold up the operators (R4).
+                servers = [
+                    WSGIServer(
+                        application,
+                        executors.enter_context(ThreadPoolExecutor(options.threads)),
+                        listener,
+                        tls=tls,
+                        max_body_bytes=max_body_bytes,
+                        max_connections=max_connections // len(listeners),
+                    )
+                    for listener in listeners
+                ]
                 report_ready()
-                await server.serve_until(stop_requested)
+                await asyncio.gather(*(server.serve_until(stop_requested) for server in servers))
 
         def announce() -> None:
             on_ready(ports)
@@ -177,10 +188,12 @@ def _bind(listen: ListenAddress, flag: str) -> socket.socket:
     return listener
 
 
-def _raise_open_file_limit() -> None:
-    """Allow enough open files for all connections, as far as the hard limit permits. The usual soft limit is 1024."""
+def _raise_open_file_limit() -> int:
+    """Allow enough open files for all connections, as far as the hard limit permits, and return the new limit."""
     soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft_limit, min(2 * MAX_CONNECTIONS, hard_limit)), hard_limit))
+    soft_limit = max(soft_limit, min(2 * _MAX_CONNECTIONS, hard_limit))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (soft_limit, hard_limit))
+    return soft_limit
 
 
 def _notify_systemd() -> None:

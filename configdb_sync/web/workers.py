@@ -21,7 +21,7 @@ log = logging.getLogger(__name__)
 STOP_SECONDS = 10
 """How long the requests in progress may take once the service is told to stop."""
 _RESTART_SECONDS = 1.0
-_STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+_HANDLED_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 Work = Callable[[Callable[[], None], asyncio.Event], Awaitable[None]]
 """What a worker does. It calls the first argument when it is ready, and returns after the event is set."""
@@ -43,8 +43,11 @@ class WorkerPool:
         self._lifeline, self._lifeline_writer = os.pipe()
 
     def run(self, on_ready: Callable[[], None], on_stopping: Callable[[], None]) -> None:
-        """Run the workers until SIGTERM or SIGINT. Raises ``ConfigDBSyncError`` if they cannot start."""
-        previous_handlers = {number: signal.signal(number, signal.default_int_handler) for number in _STOP_SIGNALS}
+        """Run the workers until SIGTERM, SIGINT or a hangup. Raises ``ConfigDBSyncError`` if they cannot start."""
+        previous_handlers = {number: signal.signal(number, _interrupt_once) for number in _HANDLED_SIGNALS}
+        if previous_handlers[signal.SIGHUP] == signal.SIG_IGN or not _has_terminal():
+            # Under nohup or systemd, the sender does not mean "stop", and systemd would not restart the service.
+            signal.signal(signal.SIGHUP, lambda *_: log.warning("ignored SIGHUP; restart to apply new settings"))
         try:
             for report in [self._start_worker() for _ in range(self._count)]:
                 _wait_until_ready(report)
@@ -54,8 +57,7 @@ class WorkerPool:
         except KeyboardInterrupt:
             pass
         finally:
-            for number in _STOP_SIGNALS:
-                signal.signal(number, signal.SIG_IGN)
+            _ignore_signals()
             on_stopping()
             self._stop_workers()
             for number, handler in previous_handlers.items():
@@ -66,13 +68,13 @@ class WorkerPool:
         reader, writer = self._context.Pipe(duplex=False)
         process = self._context.Process(target=self._run_worker, args=(writer,))
         # Until the child has its own handlers, a signal would raise an exception in the middle of the fork.
-        signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
+        signal.pthread_sigmask(signal.SIG_BLOCK, _HANDLED_SIGNALS)
         try:
             with writer:
                 process.start()
             self._processes.append(process)
         finally:
-            signal.pthread_sigmask(signal.SIG_UNBLOCK, _STOP_SIGNALS)
+            signal.pthread_sigmask(signal.SIG_UNBLOCK, _HANDLED_SIGNALS)
         return reader
 
     def _replace_next_dead_worker(self) -> None:
@@ -100,10 +102,11 @@ class WorkerPool:
 
     def _run_worker(self, report: Connection) -> None:
         os.close(self._lifeline_writer)
-        signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the parent too, which stops the workers.
+        for number in (signal.SIGINT, signal.SIGHUP):  # These reach the parent too, which stops the workers.
+            signal.signal(number, signal.SIG_IGN)
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
         signal.signal(signal.SIGALRM, signal.SIG_DFL)
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, _STOP_SIGNALS)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, _HANDLED_SIGNALS)
         try:
             asyncio.run(self._work_until_stopped(report))
         except ConfigDBSyncError as error:
@@ -124,6 +127,26 @@ class WorkerPool:
             report.send(None)
 
         await self._work(report_ready, stop_requested)
+
+
+def _interrupt_once(*_: object) -> None:
+    """Raise ``KeyboardInterrupt``. A second signal, which a closing terminal sends, must not interrupt the shutdown."""
+    _ignore_signals()
+    raise KeyboardInterrupt
+
+
+def _ignore_signals() -> None:
+    for number in _HANDLED_SIGNALS:
+        signal.signal(number, lambda *_: None)  # With SIG_IGN, Python would print an error for a pending signal.
+
+
+def _has_terminal() -> bool:
+    """Return whether this process has a controlling terminal."""
+    try:
+        os.close(os.open(os.ctermid(), os.O_RDONLY))
+    except OSError:
+        return False
+    return True
 
 
 def _wait_until_ready(report: Connection) -> None:

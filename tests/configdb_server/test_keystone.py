@@ -56,6 +56,14 @@ def test_caller_has_the_users_name_and_roles(monkeypatch: pytest.MonkeyPatch) ->
     assert authenticate(monkeypatch, {**build_identity_headers("admin", ""), "HTTP_X_USER_ID": "abc"}).name == "abc"
 
 
+@pytest.mark.parametrize("token", [" t", "t\xe9"])
+def test_token_that_is_no_valid_header_is_not_sent_to_keystone(monkeypatch: pytest.MonkeyPatch, token: str) -> None:
+    keystone_access = create_stubbed_access(monkeypatch, build_identity_headers("admin"), SystemClock())
+    with pytest.raises(HTTPError) as exc_info:
+        keystone_access.authenticate({"HTTP_X_AUTH_TOKEN": token})
+    assert exc_info.value.status == 401
+
+
 def test_second_token_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     keystone_access = create_stubbed_access(monkeypatch, build_identity_headers("admin"), SystemClock())
     with pytest.raises(HTTPError) as caught:

@@ -20,7 +20,7 @@ TIMEOUT_SECONDS = 120.0
 _START_SCRIPT = """
 import os, resource
 from configdb_sync.cli.main import main
-from configdb_sync.web import server, service, workers
+from configdb_sync.web import bulkhead, server, service, workers
 {setup}
 main()
 """
@@ -175,7 +175,9 @@ def run_service(
         )
         try:
             assert process.stdout is not None
-            lines = [process.stdout.readline() for _ in range(3 if "--public" in arguments else 1)]
+            lines = [process.stdout.readline()]
+            while "--public" in arguments and lines[-1] and "public endpoint" not in lines[-1]:
+                lines.append(process.stdout.readline())
             ports = [int(port) for port in _URL_PATTERN.findall("".join(lines))]
             assert ports, log_path.read_text()
             token_file = state_dir / f"{kind}.token"

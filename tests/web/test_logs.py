@@ -31,3 +31,17 @@ def test_usage_log_has_every_authenticated_request_but_not_every_other(plain_ten
     statuses = [record["status"] for record in records if record["tenant"] == "flood"]
     assert len(statuses) < count
     assert statuses[-1] == 404
+
+
+def test_requests_succeed_while_the_usage_log_cannot_be_written(plain_tenant_server: Server) -> None:
+    server, path = plain_tenant_server, plain_tenant_server.log.with_name("usage")
+    path.rename(path.with_suffix(".1"))
+    for target in ("/dev/full", "missing/usage"):
+        path.symlink_to(target)
+        statuses = [server.get().status for _ in range(2)]
+        path.unlink()
+        assert statuses == [200, 200]
+    assert server.get().status == 200
+    assert len(path.read_text().splitlines()) == 1
+    assert str(path) in server.log.read_text()
+    assert "Traceback" not in server.log.read_text()

@@ -20,6 +20,9 @@ workers.STOP_SECONDS = server.GRACE_SECONDS = 600
 from configdb_sync.tenants.outbox_worker import OutboxWorker
 OutboxWorker._poll_forever = lambda self: None
 """
+# The test run itself may or may not have a terminal, and may ignore SIGHUP.
+_LEAVE_TERMINAL = "import signal; os.setsid(); signal.signal(signal.SIGHUP, signal.SIG_DFL)"
+_OPEN_TERMINAL = f"{_LEAVE_TERMINAL}; os.open(os.ttyname(os.openpty()[1]), os.O_RDWR)"
 
 
 def is_running(pid: int) -> bool:
@@ -38,8 +41,9 @@ def is_refusing_connections(server: Server) -> bool:
 
 
 def test_dead_workers_are_replaced_and_all_end_with_their_killed_parent(tmp_path: Path) -> None:
-    with run_service("configdb", tmp_path, None, "--workers", "2") as server:
+    with run_service("configdb", tmp_path, None, "--workers", "2", setup=_LEAVE_TERMINAL) as server:
         old_workers = server.list_workers()
+        server.process.send_signal(signal.SIGHUP)  # Without a terminal, this is no reason to stop.
         for pid, number in zip(old_workers, (signal.SIGKILL, signal.SIGTERM), strict=True):
             os.kill(pid, number)
         wait_until(lambda: len(server.list_workers() - old_workers) == 2)
@@ -50,10 +54,14 @@ def test_dead_workers_are_replaced_and_all_end_with_their_killed_parent(tmp_path
     assert "Traceback" not in server.log.read_text()
 
 
-@pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGINT, marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    "number",
+    [signal.SIGTERM, *(pytest.param(number, marks=pytest.mark.long) for number in (signal.SIGINT, signal.SIGHUP))],
+)
 def test_request_in_progress_is_finished_at_shutdown(tmp_path: Path, number: signal.Signals) -> None:
+    setup = _SHUTDOWN_SETUP + (_OPEN_TERMINAL if number == signal.SIGHUP else "")
     with (
-        run_service("tenants", tmp_path, None, setup=_SHUTDOWN_SETUP) as server,
+        run_service("tenants", tmp_path, None, setup=setup) as server,
         server.connect() as idle,
         server.connect() as uploading,
     ):

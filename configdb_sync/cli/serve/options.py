@@ -51,7 +51,9 @@ _SHARED_OPTIONS: tuple[Callable[[Any], Any], ...] = (
     file_option("--tls-key", text="Unencrypted private key of the certificate, in PEM format."),
     click.option("--behind-proxy", is_flag=True, help="A reverse proxy terminates TLS and sets X-Forwarded-For."),
     field_option(ServiceOptions, "--workers", "N", "Number of processes.", click.IntRange(1, 64)),
-    field_option(ServiceOptions, "--threads", "N", "Number of threads in each process.", click.IntRange(1, 64)),
+    field_option(
+        ServiceOptions, "--threads", "N", "Number of threads per port in each process.", click.IntRange(1, 64)
+    ),
 )
 
 
