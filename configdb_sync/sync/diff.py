@@ -5,13 +5,17 @@ from __future__ import annotations
 import functools
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
+from itertools import islice
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.common.masking import Masker, Path
-from configdb_sync.common.value_format import format_difference, format_masked_value
+from configdb_sync.common.value_format import MAX_VALUE_LENGTH, format_difference, format_masked_value
 from configdb_sync.inventory.keys import is_prefix
 from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.rules import Provenance
+
+_MAX_DISPLAYED_ITEMS = MAX_VALUE_LENGTH // len("1, ") + 1
+"""No more items of a list fit into its text. Searching the others would be slow for a list of all nodes."""
 
 
 @dataclass(frozen=True)
@@ -98,9 +102,9 @@ def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: 
 def _add_copies(masker: Masker, path: Path, before: JsonOrAbsent, after: JsonOrAbsent) -> Masker:
     """Return a masker for a leaf. Where it holds a copy of a password, it held the previous one, which is unknown."""
     if isinstance(before, list) and isinstance(after, list) and len(before) == len(after):
-        for index, (old_item, new_item) in enumerate(zip(before, after, strict=True)):
-            if old_item != new_item:
-                masker = masker.with_keys_of_copies(new_item, (*path, str(index)))
+        changed_indexes = (index for index, item in enumerate(after) if item != before[index])
+        for index in islice(changed_indexes, _MAX_DISPLAYED_ITEMS):
+            masker = masker.with_keys_of_copies(after[index], (*path, str(index)))
     return masker.with_keys_of_copies(after, path) if isinstance(after, str) else masker
 
 
