@@ -212,6 +212,7 @@ JSON_HEADERS = [("Content-Type", "application/json")]
         ("201 X", JSON_HEADERS, b'{"token": {"expires_at": "2030-01-01T00:00:00Z"}}', "without a token"),
         ("201 X", [("X-Subject-Token", "t")], b'{"token": {"expires_at": "CANARY"}}', "expiration time"),
         ("201 X", [("X-Subject-Token", "t")], b'{"token": 5}', "without a token"),
+        ("201 X", [("X-Subject-Token", "t")], b'{"token": ["CANARY"]}', "without a token"),
         ("201 X", [("X-Subject-Token", "")], b'{"token": {"expires_at": "2030-01-01"}}', "Keystone returned"),
         ("201 X", [("X-Subject-Token", "two words")], b'{"token": {"expires_at": "2030-01-01"}}', "invalid token"),
     ],

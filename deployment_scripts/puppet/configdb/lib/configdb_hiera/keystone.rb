@@ -133,17 +133,22 @@ module ConfigdbHiera
       unless response.status == expected_status
         raise UnavailableError, "#{SERVICE} returned HTTP #{response.status} for the login"
       end
-      token = yield Json.parse_object(response.body, SERVICE)
+      token = begin
+        yield Json.parse_object(response.body, SERVICE)
+      rescue KeyError, TypeError, NoMethodError
+        nil # An error raised here would have a cause that may quote the response, and Ruby prints causes.
+      end
+      raise UnavailableError, "#{SERVICE} returned a response without a token" unless token
+      raise UnavailableError, "#{SERVICE} returned a token without a valid expiration time" unless token.expires_at
       return token if token.id.is_a?(String) && token.id =~ /\A[!-~]+\z/
       raise UnavailableError, "#{SERVICE} returned an invalid token"
-    rescue KeyError, TypeError, NoMethodError
-      raise UnavailableError, "#{SERVICE} returned a response without a token"
     end
 
+    # Returns a Unix timestamp, or nil if the text is not a time.
     def parse_expiry(text)
       Time.parse(text.to_s =~ /(Z|[-+]\d\d:?\d\d)\z/ ? text : "#{text}Z").to_i
     rescue ArgumentError
-      raise UnavailableError, "#{SERVICE} returned a token without a valid expiration time"
+      nil
     end
 
     # Returns ConfigDB's distinct URLs in the configured region. The block returns an endpoint's URL, or nil.
