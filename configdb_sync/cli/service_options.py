@@ -12,7 +12,6 @@ from click.core import ParameterSource
 from configdb_sync.api.session import Session
 from configdb_sync.api.systemd import ENABLED_KEY, ServiceDefinition
 from configdb_sync.cli.options import F
-from configdb_sync.common.redaction import is_misspelling
 from configdb_sync.errors import SettingsError
 from configdb_sync.settings import parsers
 from configdb_sync.settings.loader import PARSERS
@@ -69,10 +68,8 @@ def parse_service_options(command: click.Command, service: str, section: Mapping
             continue
         if name not in parameters_by_name:
             valid_names = ", ".join(sorted({ENABLED_KEY, *map(str, parameters_by_name)}))
-            quoted_name = f" {name!r}" if is_misspelling(name, map(str, parameters_by_name)) else ""
-            raise SettingsError(
-                f"services.{service} has an unknown option{quoted_name}", hint=f"use one of {valid_names}"
-            )
+            # Unlike other parts of the file, a service's section holds no password that the name could be a part of.
+            raise SettingsError(f"services.{service} has an unknown option {name!r}", hint=f"use one of {valid_names}")
         parameter, setting_path = parameters_by_name[name], f"services.{service}.{name}"
         parse_value = functools.partial(_parse_yaml_value, parameter.type)
         checked_value = parsers.parse_setting("the settings file", setting_path, raw_value, parse_value)
