@@ -80,9 +80,13 @@ def test_invalid_utf8_is_accepted_in_paths_only(cli: CommandLine, nodes_dir: Pat
     process = processes.run(cli.state, "sync", "--env", 5, "--from", undecodable_path, LOGNAME="\udcff")
     assert process.returncode == ExitCode.OK, process.stderr
     assert cli("history", "show", "last", "--format", "json").json["source"].endswith(r"trees\xff")
-    for command in ("history show \udcff", "config get -r astute --level nodes=\udcff"):
+    # What follows "=" is not shown, because it may be a password.
+    for command, quoted_text in (
+        ("history show \udcff", r"\xff"),
+        ("config get -r astute --level nodes=\udcff", "nodes=..."),
+    ):
         result = cli(*command.split())
         assert result.code == ExitCode.USAGE
         assert result.err.splitlines()[-1].startswith("configdb-sync: ")
-        assert r"\xff" in result.err
+        assert quoted_text in result.err
         assert "UTF-8" in result.err

@@ -89,11 +89,11 @@ def test_oversized_file_is_rejected() -> None:
         HieraReader().read(b"#" * (MAX_DOCUMENT_BYTES + 1))
 
 
-def test_each_of_many_duplicate_keys_gets_a_warning() -> None:
+def test_warnings_about_many_duplicate_keys_are_limited() -> None:
     text = "".join(f"k{number % 8_000}: {number}\n" for number in range(10_000))
     document = HieraReader().read(text.encode())
     assert len(document.values) == 8_000
-    assert len(document.warnings) == 2_000
+    assert len(document.warnings) == 11  # ten keys, and a note that there are more
 
 
 def _assert_round_trips_or_is_rejected(raw: bytes, reader: HieraReader) -> None:

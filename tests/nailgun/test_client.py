@@ -299,7 +299,7 @@ def test_deployment_data_with_invalid_uids_is_rejected(
         create_client(small_nailgun.url).get_deployment_data(5, ["1"])
 
 
-@pytest.mark.parametrize("body", [[], {"editable": []}, {"editable": {"p": []}}, {"editable": {"p": {"metadata": 1}}}])
+@pytest.mark.parametrize("body", [[1], {"editable": []}, {"editable": {"p": []}}, {"editable": {"p": {"metadata": 1}}}])
 def test_malformed_attributes_are_rejected(small_nailgun: Nailgun, create_client: ClientFactory, body: Any) -> None:
     small_nailgun.attributes = body
     with pytest.raises(NailgunResponseError):

@@ -162,7 +162,7 @@ def test_node_with_another_nodes_uid_fails_and_is_not_uploaded(cli: CommandLine,
         (b"a: [1\nb: 2\n", "line"),
         (b"- a\n- b\n", "mapping"),
         (b"a: \xe4\n", "UTF-8"),
-        (b"a: !ruby/object:OpenStruct {x: 1}\n", "ruby/object"),
+        (b"a: !ruby/object:OpenStruct {x: 1}\n", "line 1, column 4"),
         (b"a: .nan\n", "nan"),
     ],
 )
