@@ -30,7 +30,7 @@ from configdb_sync.web.server import WSGIServer
 from configdb_sync.web.workers import WorkerPool
 
 _BACKLOG = 2048
-_MAX_CONNECTIONS = 1500
+MAX_CONNECTIONS = 1500
 
 
 @dataclass(frozen=True)
@@ -138,7 +138,7 @@ def run_service(
         on_ready: Called with the bound ports once all workers are serving. An exception stops the service.
     """
     tls = options.create_tls_context()
-    max_connections = min(_MAX_CONNECTIONS, _raise_open_file_limit() // 2)
+    max_connections = min(MAX_CONNECTIONS, _raise_open_file_limit() // 2)
     with ExitStack() as stack:
         listeners = [stack.enter_context(_bind(address, flag)) for flag, address in addresses.items()]
         ports = [listener.getsockname()[1] for listener in listeners]
@@ -191,7 +191,7 @@ def _bind(listen: ListenAddress, flag: str) -> socket.socket:
 def _raise_open_file_limit() -> int:
     """Allow enough open files for all connections, as far as the hard limit permits, and return the new limit."""
     soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
-    soft_limit = max(soft_limit, min(2 * _MAX_CONNECTIONS, hard_limit))
+    soft_limit = max(soft_limit, min(2 * MAX_CONNECTIONS, hard_limit))
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft_limit, hard_limit))
     return soft_limit
 
@@ -215,7 +215,7 @@ class RepetitionFilter(logging.Filter):
 
     def __init__(self) -> None:
         super().__init__()
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()  # A signal handler may log while its thread is in this filter.
         self._periods: dict[tuple[str, int], tuple[float, int]] = {}
 
     def filter(self, record: logging.LogRecord) -> bool:

@@ -18,7 +18,7 @@ _ARGUMENTS = ("--refused-rate", "0")
 def tls_configdb_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
     """A server with room for few connections, because each handshake takes time."""
     directory = tmp_path_factory.mktemp("configdb")
-    setup = f"{_SETUP}; server.MAX_CONNECTIONS = 32"
+    setup = f"{_SETUP}; service.MAX_CONNECTIONS = 32"
     with run_service("configdb", directory, create_certificate(directory), *_ARGUMENTS, setup=setup) as server:
         server.prepare_for_writes()
         yield server
