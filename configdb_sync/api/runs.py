@@ -125,6 +125,7 @@ def _fetch_secret_fields(session: Session, roster: Roster | None) -> set[KeyPath
                 fields |= client.get_secret_fields(roster.environment)
                 if roster.nodes:  # All nodes of an environment have the same fields.
                     fields |= client.get_node_secret_fields(roster.nodes[0].uid)
+                    fields |= client.get_interface_secret_fields(roster.nodes[0].uid)
     except ConfigDBSyncError as error:
         _LOG.warning("cannot read the types of Fuel's settings, so new password fields may not be masked: %s", error)
     return {path for path in fields if not is_secret_path(path)}

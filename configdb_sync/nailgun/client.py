@@ -178,6 +178,13 @@ class NailgunClient:
         """Like ``get_secret_fields``, for the attributes that plugins add to a node. Empty if the node is gone."""
         return self._get(f"/api/nodes/{node_id}/attributes", model.parse_node_secret_fields) or frozenset()
 
+    def get_interface_secret_fields(self, node_id: str) -> frozenset[tuple[str, ...]]:
+        """Like ``get_node_secret_fields``, for the attributes that plugins add to NICs and bonds."""
+        nic_fields = self._get(f"/api/nodes/{node_id}/interfaces", model.parse_interface_secret_fields)
+        # This node may have no bond, although others do. Fuel 9.0 responds with 404.
+        bond_fields = self._get(f"/api/nodes/{node_id}/bonds/attributes/defaults", model.parse_bond_secret_fields)
+        return frozenset().union(nic_fields or (), bond_fields or ())
+
     def get_deployment_data(self, env: int, node_ids: Sequence[str]) -> dict[str, Mapping[str, Json]]:
         """Return the data that Nailgun would deploy to the given nodes now, by node ID (U21).
 

@@ -167,6 +167,10 @@ class _AttributesBody(msgspec.Struct):
     editable: dict[str, Json]
 
 
+class _InterfaceBody(msgspec.Struct):
+    attributes: Json = None
+
+
 class _PluginMetadata(msgspec.Struct):
     enabled: Json = False
     chosen_id: Json = None
@@ -252,6 +256,18 @@ def parse_node_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
         for name, attribute in attributes.items()
         if isinstance(attribute, dict) and attribute.get("type") in _SECRET_TYPES
     )
+
+
+def parse_interface_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
+    """Return the keys that the secret fields in a node's list of interfaces have in its ``network_scheme``."""
+    interfaces = _convert_body(body, list[_InterfaceBody], "the interface list")
+    return frozenset(path for interface in interfaces for path in parse_bond_secret_fields(interface.attributes))
+
+
+def parse_bond_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
+    """Return the keys that the secret fields in the attributes of a bond or a NIC have in ``network_scheme``."""
+    # Nailgun puts the fields of all plugins in one mapping. The body is null if the node is in no environment.
+    return frozenset(("vendor_specific", name) for _, name in parse_node_secret_fields(body or {}))
 
 
 def _list_attribute_sets(section: Json) -> list[dict[str, Json]]:

@@ -104,6 +104,12 @@ def write_node(cloud: Cloud, node_id: int, generation: int) -> None:
     typed_settings = {
         "my_plugin": {"login_phrase": f"{generation} {CANARY} phrase", "color": "blue"},
         "nodes": [{"uid": "1", "bmc": {"pin": f"{generation} {CANARY} pin"}}],
+        "network_scheme": {
+            "interfaces": {"eth0": {"vendor_specific": {"port_code": f"{generation} {CANARY} port"}}},
+            "transformations": [
+                {"interface_properties": {"vendor_specific": {"lag_code": f"{generation} {CANARY} lag"}}}
+            ],
+        },
     }
     cloud.add_node(node_id, motd="hello", **settings, **typed_settings)
     cloud.write(
@@ -115,6 +121,9 @@ def create_nailgun() -> Nailgun:
     nailgun = create_small_nailgun()
     nailgun.attributes = {"editable": {"my_plugin": PLUGIN_SECTION}}
     nailgun.node_attributes = {"bmc": {"metadata": {"class": "plugin"}, "pin": {"type": "password", "value": ""}}}
+    nailgun.is_9_0 = False
+    nailgun.nic_attributes = {"my_plugin": {"port_code": {"type": "password", "value": ""}}}
+    nailgun.bond_attributes = {"my_plugin": {"lag_code": {"type": "password", "value": ""}}}
     return nailgun
 
 

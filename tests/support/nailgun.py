@@ -46,6 +46,8 @@ _ROUTES = {
     r"/nodes/agent/?": ("PUT",),
     r"/nodes/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
     r"/nodes/(?P<id>\d+)/attributes/?": ("GET", "PUT"),
+    r"/nodes/(?P<id>\d+)/interfaces/?": ("GET", "PUT"),
+    r"/nodes/(?P<id>\d+)/bonds/attributes/defaults/?": ("GET",),
     r"/notifications/?": ("GET", "POST", "PUT"),
     r"/notifications/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
 }
@@ -81,6 +83,9 @@ class Nailgun:
     """Deployment data uploaded by an operator. Each ``uid`` is a node ID or, since 9.2, ``common``."""
     node_attributes: dict[str, Any] = field(default_factory=dict)
     """The attributes of every node, by section. Unlike an environment's, they are not wrapped in ``editable``."""
+    nic_attributes: dict[str, Any] = field(default_factory=dict)
+    bond_attributes: dict[str, Any] = field(default_factory=dict)
+    """The default attributes of a bond. 9.0.1 has neither these nor ``nic_attributes``."""
     url: str = ""
     is_9_0: bool = False
     """Whether this is 9.0.1, which does not support split deployment data."""
@@ -167,7 +172,7 @@ class Nailgun:
         """Route a request like Nailgun, including its 404, 405 and 415 responses."""
         routes = ((re.fullmatch(route, path), methods) for route, methods in _ROUTES.items())
         match, methods = next(((match, methods) for match, methods in routes if match), (None, ()))
-        if match is None:
+        if match is None or (self.is_9_0 and "/bonds/" in path):
             return Response("not found", 404, content_type="text/html")
         if request.method not in methods:
             return Response("None", 405, {"Allow": ", ".join(methods)}, content_type="text/html")
@@ -175,11 +180,18 @@ class Nailgun:
             return Response("", 415, content_type="text/html")
         if "env" in match.groupdict() and int(match["env"]) != self.env and request.method != "POST":
             return _build_error(404, "Cluster not found")
+        node_id = match.groupdict().get("id") if path.startswith("/nodes/") else None
+        if node_id is not None and all(str(node["id"]) != node_id for node in self.nodes):
+            return _build_error(404, "Node not found")
+        nic = {"name": "eth0", "type": "ether", **({} if self.is_9_0 else {"attributes": self.nic_attributes})}
         handlers: dict[str, Callable[[Request, dict[str, str]], Response]] = {
             "version": lambda *_: _build_response({**self.version, "auth_required": self.authentication}),
             "attributes": self._get_attributes,
             "deployment": lambda *_: _build_response(self._apply_split_option(request, self.custom_data)),
-            "defaults": lambda *_: self._get_default_deployment_data(request),
+            "interfaces": lambda *_: _build_response([nic]),
+            "defaults": lambda *_: (
+                _build_response(self.bond_attributes) if node_id else self._get_default_deployment_data(request)
+            ),
             "plugin_links": self._handle_links,
             "notifications": self._handle_notifications,
             "nodes": lambda *_: self._list_nodes(request),
@@ -197,8 +209,6 @@ class Nailgun:
         """Return the attributes of the environment or of a node."""
         if "env" in path_args:
             return _build_response(self.attributes) if self.attributes else _build_error(500, "No attributes found!")
-        if all(str(node["id"]) != path_args["id"] for node in self.nodes):
-            return _build_error(404, "Node not found")
         return _build_response(self.node_attributes)
 
     def _list_nodes(self, request: Request) -> Response:
