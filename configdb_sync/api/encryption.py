@@ -80,6 +80,11 @@ def convert_databases(session: Session, *, decrypt: bool = False) -> Iterator[tu
     _require_key_file(session)
     for path in remove_abandoned_directories(session.state.path):
         _LOG.warning("removed %s, which an interrupted command left behind", path)
+    if not any(_iter_existing_databases(session)):
+        raise StateError(
+            "there is nothing to convert: the state has no database yet",
+            hint="check that `state` is the right directory; new databases are encrypted from the start",
+        )
     # Rewriting a damaged database would destroy what can still be salvaged from it (R8).
     for database_info in _list_databases(session):
         verify_database(database_info.url, database_info.kind)

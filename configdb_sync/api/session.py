@@ -35,7 +35,13 @@ from configdb_sync.plugin.fuel_settings import (
     load_plugin_layers,
 )
 from configdb_sync.settings.loader import Settings, SettingsLayer, read_settings
-from configdb_sync.settings.state_directory import StateDirectory, check_state_exists, locate_state, open_state
+from configdb_sync.settings.state_directory import (
+    SYSTEM_STATE_PATH,
+    StateDirectory,
+    check_state_exists,
+    locate_state,
+    open_state,
+)
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
 from configdb_sync.store.engine import with_key_file
@@ -99,9 +105,12 @@ class Session:
     def require_state(self, *, uses_configdb: bool) -> None:
         """Raise ``StateError`` if the state directory is missing although the data that is needed would be in it (R8).
 
-        That is the embedded ConfigDB with ``uses_configdb``, and otherwise the state database.
+        That is the embedded ConfigDB with ``uses_configdb``, and otherwise the state database. The default directory
+        cannot be mistyped, so it may be missing.
         """
         settings = self.settings
+        if settings.state is None or self._locate_state() == SYSTEM_STATE_PATH:
+            return
         if uses_configdb:
             is_in_state_directory = settings.configdb == EMBEDDED and settings.configdb_database is None
         else:

@@ -131,8 +131,8 @@ SYNC_SETTINGS = (*PLAN_SETTINGS, "wait", "time_limit", "failure_policy", "keep_r
 def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F], F]:
     """Add ``--settings`` and the options of the named settings, and pass a ``Session`` as the first argument.
 
-    A command that opens a database also gets ``--key-file``. One that ``needs_state`` refuses a ``--state`` that
-    does not exist, because a new and empty state would only ever report "nothing found" (R8).
+    A command that opens a database also gets ``--key-file``. One that ``needs_state`` refuses a configured state
+    that does not exist, because a new and empty state would only ever report "nothing found" (R8).
     """
     if not {"database", "configdb_database"}.isdisjoint(setting_names):
         setting_names = (*dict.fromkeys((*setting_names, "key_file")),)
@@ -153,7 +153,7 @@ def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F],
                 ask_nailgun="nailgun" in setting_names,
             )
             set_log_run_id(session.run_id)
-            if needs_state and explicit_settings.get("state"):
+            if needs_state:
                 session.require_state(uses_configdb="configdb" in setting_names)
             return function(session, *args, **kwargs)
 

@@ -195,7 +195,8 @@ def read_key_file(path: Path) -> tuple[EncryptionKey, ...]:
     if not keys:
         raise SettingsError(
             f"the key file {path} has no keys",
-            hint="remove the file and run `configdb-sync admin encryption create-key FILE`",
+            hint="restore your copy of the file; if nothing is encrypted yet, remove it and run"
+            " `configdb-sync admin encryption create-key FILE`",
         )
     return tuple(keys)
 

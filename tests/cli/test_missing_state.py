@@ -7,8 +7,10 @@ from pathlib import Path
 import click
 import pytest
 
+from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import StateError
 from tests.cli.support import walk_commands
+from tests.support.command_line import CommandLine
 
 COMMANDS_WITHOUT_PRIOR_STATE = {
     "admin dashboard-link",
@@ -45,3 +47,18 @@ def test_commands_refuse_a_state_that_does_not_exist(tmp_path: Path) -> None:
         with click.Context(command), pytest.raises(StateError, match="does not exist"):
             command.callback(**arguments)
         assert not state.exists(), path
+
+
+def test_a_mistyped_variable_is_refused_like_the_flag(
+    cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    state = tmp_path / "mistyped"
+    monkeypatch.setenv("CONFIGDB_SYNC_STATE", str(state))
+    assert cli("tenant", "list", with_state=False).code == ExitCode.USAGE
+    assert not state.exists()
+
+
+def test_convert_refuses_a_state_without_databases(cli: CommandLine, tmp_path: Path) -> None:
+    key_file = tmp_path / "keys"
+    assert cli("admin", "encryption", "create-key", key_file, with_state=False).code == ExitCode.OK
+    assert cli("admin", "encryption", "convert", "--key-file", key_file).code == ExitCode.USAGE
