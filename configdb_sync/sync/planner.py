@@ -50,6 +50,7 @@ from configdb_sync.sync.record_recovery import (
     ForeignRecords,
     OtherEnvironments,
     RecordResolver,
+    check_node_is_stored,
     check_recovered_values,
     is_changed_externally,
 )
@@ -229,6 +230,8 @@ class NodePlanner:
             # This stops the whole node, because the rules are rendered on the values of all its documents.
             for loaded in filter(None, loaded_documents.values()):
                 check_recovered_values(loaded.source, node.remote)
+        if self._context.options.accept is not Accept.CONFIGDB and self._has_written_overrides(node, loaded_documents):
+            check_node_is_stored(node.remote, plan.node, self._context.options.environment)
         own_values = {loaded.source.path: loaded.node_values.values for loaded in loaded_documents.values() if loaded}
         with suppress(NodeError):
             # Roles come from Fuel's values, so that a rule cannot change which rules apply.
@@ -257,6 +260,17 @@ class NodePlanner:
             documents = tuple(_inherit_type_marks(rendering, documents))
             plan.warnings += self._find_override_warnings(rendering, rule_set, documents)
         return rule_set, rendering, documents
+
+    def _has_written_overrides(self, node: _NodeInputs, loaded_documents: Mapping[str, _LoadedDocument | None]) -> bool:
+        """Return whether the node's files contain overrides that runs in this environment wrote."""
+        return self._context.source.supports_writes and any(
+            (record := node.records.local.get(source.data_source)) is not None
+            and record.overridden
+            and source.data_source not in node.records.foreign
+            and source.document is not None
+            and source.document.digest != node_values.digest
+            for source, node_values in filter(None, loaded_documents.values())
+        )
 
     def _run_for_each_source(
         self, node: _NodeInputs, paths_by_source: Mapping[str, str], step: Callable[[str, str], T]

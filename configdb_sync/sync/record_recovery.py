@@ -17,7 +17,7 @@ from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath, format_re
 from configdb_sync.configdb.addresses import Addresses, read_recorded_levels
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Definition, StoredEnvironment
-from configdb_sync.errors import NodeError, StaleResponseError
+from configdb_sync.errors import AmbiguousError, NodeError, StaleResponseError
 from configdb_sync.store.records import LOST_RECORD, OverriddenKey, Record
 from configdb_sync.sync.digest_records import (
     NAILGUN_RECORD,
@@ -241,6 +241,19 @@ def check_recovered_values(source: SourceDocument, remote: RemoteNode) -> None:
         raise StaleResponseError(
             f"ConfigDB returned no values of {data_source}, but its records say that the node has some",
             hint="try again; if the values were deleted on purpose, run `configdb-sync sync --accept-configdb`",
+        )
+
+
+def check_node_is_stored(remote: RemoteNode, node_id: str, environment_id: int) -> None:
+    """Raise ``AmbiguousError`` if ConfigDB has nothing of a node whose files contain its overrides (R8).
+
+    An emptied or mistyped database looks like a new one, so it is no evidence that the overrides were removed.
+    """
+    if not remote.has_values and not remote.get_records():
+        raise AmbiguousError(
+            "the node's files contain overrides, but ConfigDB has no data of this node; nothing was changed",
+            hint="check that this is the right ConfigDB, or restore it; to remove the overrides from the node, run"
+            f" `configdb-sync sync --env {environment_id} --node {node_id} --accept-configdb`",
         )
 
 

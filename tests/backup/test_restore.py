@@ -242,3 +242,21 @@ def test_external_database_is_reported_without_password(cli: CommandLine, tmp_pa
     assert f"postgresql://{server}/configdb" in restore.err
     assert "CANARY" not in restore.err
     assert "pg_restore" in run_ok(cli, "admin", "restore", "--replace", tmp_path / "a.tgz", "--configdb-database", url)
+
+
+def test_sync_with_an_empty_configdb_removes_overrides_only_on_request(cli: CommandLine, tmp_path: Path) -> None:
+    """R8: an emptied or mistyped database looks like a new one."""
+    nodes_dir = create_node_trees(tmp_path / "trees", "2")
+    sync_arguments = ("sync", "--env", 5, "--from", nodes_dir)
+    original = snapshot_contents(nodes_dir)
+    run_ok(cli, *sync_arguments)
+    override_nova_debug(cli)
+    run_ok(cli, *sync_arguments)
+    with_overrides = snapshot_contents(nodes_dir)
+
+    empty_configdb = ("--configdb-database", f"sqlite:///{tmp_path / 'empty.sqlite'}")
+    for options in ((), ("--accept-node",)):
+        assert cli(*sync_arguments, *empty_configdb, *options).code == ExitCode.PARTIAL
+        assert snapshot_contents(nodes_dir) == with_overrides
+    run_ok(cli, *sync_arguments, *empty_configdb, "--accept-configdb")
+    assert snapshot_contents(nodes_dir) == original
