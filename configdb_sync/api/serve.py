@@ -17,8 +17,16 @@ from configdb_sync.keystone import clouds
 from configdb_sync.policy.enforcer import Policy
 from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.store.bootstrap import open_store
+from configdb_sync.store.database import Database
 from configdb_sync.store.gauges import render_gauges
-from configdb_sync.web.access import Access, KeystoneAccess, OpenAccess, TokenAccess, limit_invalid_tokens
+from configdb_sync.web.access import (
+    Access,
+    KeystoneAccess,
+    MetricsAccess,
+    OpenAccess,
+    TokenAccess,
+    limit_invalid_tokens,
+)
 from configdb_sync.web.bulkhead import Bulkhead
 from configdb_sync.web.service import TransportOptions, parse_listen_address
 
@@ -61,6 +69,12 @@ class ServiceOptions:
         projects = [project.strip() for project in self.operator_projects.split(",")]
         return KeystoneAccess(cloud, projects, session.clock, name=f"configdb-sync-{endpoint}", bulkhead=bulkhead)
 
+    def wrap_operator_access(self, access: Access, session: Session) -> Access:
+        """Add the metrics token to the operators' authentication, and limit the guesses at either token."""
+        if self.metrics_token_file is not None:
+            access = MetricsAccess(access, read_token(self.metrics_token_file))
+        return access if self.auth == "none" else self.limit_invalid_tokens(access, session)
+
     def limit_invalid_tokens(self, access: Access, session: Session) -> Access:
         """Wrap one worker's authentication so that it enforces its share of ``refused_rate``."""
         return limit_invalid_tokens(
@@ -92,23 +106,24 @@ def run_configdb_server(
     if options.auth == "token":
         token = session.state.read_token() if options.token_file is None else read_token(options.token_file)
         token_path = options.token_file or session.state.token_file
-    metrics_token = None if options.metrics_token_file is None else read_token(options.metrics_token_file)
 
     # Each worker calls the next three functions after the fork.
     def create_access() -> Access:
         if options.auth == "none":
-            return OpenAccess(options.write_role)
-        if cloud is None:
-            return options.limit_invalid_tokens(TokenAccess(token, options.write_role, realm="configdb"), session)
-        access = options.create_keystone_access(cloud, session, "configdb", options.create_keystone_bulkhead(session))
-        return options.limit_invalid_tokens(access, session)
+            access: Access = OpenAccess(options.write_role)
+        elif cloud is None:
+            access = TokenAccess(token, options.write_role, realm="configdb")
+        else:
+            bulkhead = options.create_keystone_bulkhead(session)
+            access = options.create_keystone_access(cloud, session, "configdb", bulkhead)
+        return options.wrap_operator_access(access, session)
 
     def create_policy() -> Policy:
         return Policy(session.clock, build_default_rules(options.write_role, options.read_role), options.policy_file)
 
-    def create_metrics_source() -> app.MetricsSource:
-        get_database = functools.cache(lambda: open_store(session.database_url, connections=1))
-        return app.MetricsSource(lambda: render_gauges(get_database(), session.clock), metrics_token)
+    @functools.cache
+    def open_state_database() -> Database:
+        return open_store(session.database_url, connections=1)
 
     create_policy()  # Reports an invalid policy before the fork.
     settings = app.ServerSettings(
@@ -119,7 +134,7 @@ def run_configdb_server(
         policy=create_policy,
         unauthenticated=options.auth == "none",
         limits=ServerLimits(max_body_bytes=options.body_limit * 1024 * 1024, max_versions=options.versions),
-        metrics_source=create_metrics_source,
+        render_metrics=lambda: render_gauges(open_state_database(), session.clock),
     )
     app.serve(settings, lambda url: on_ready(url, token_path))
 

@@ -34,14 +34,14 @@ from configdb_sync.configdb_server.messages import (
     decode_header,
     render_error,
 )
-from configdb_sync.configdb_server.routes import METRICS_PATH, OPEN_PATHS, match_route
+from configdb_sync.configdb_server.routes import OPEN_PATHS, match_route
 from configdb_sync.configdb_server.schema import open_configdb
 from configdb_sync.errors import DamagedStateError, StateError
 from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.store.damage import build_damage_error
 from configdb_sync.store.database import Database, close_all_databases
 from configdb_sync.store.keyring import EncryptionKeyError
-from configdb_sync.web.access import ANONYMOUS, METRICS_CALLER, Access, Caller, OpenAccess, has_token
+from configdb_sync.web.access import ANONYMOUS, Access, Caller, OpenAccess
 from configdb_sync.web.errors import INTERNAL_ERROR_MESSAGE, HTTPError, describe_with_causes, http_error
 from configdb_sync.web.requests import check_unique_names, get_client_address
 
@@ -64,14 +64,6 @@ STATUS_CODES: dict[type[RequestError], int] = {
 
 
 @dataclass(frozen=True)
-class MetricsSource:
-    """Renders ``/metrics``. The optional ``token`` grants access to the metrics and nothing else."""
-
-    render: Callable[[], bytes]
-    token: str | None = field(default=None, repr=False)
-
-
-@dataclass(frozen=True)
 class ConfigDBApplication:
     """The ConfigDB server as a thread-safe WSGI application. All of its state is in the database."""
 
@@ -81,7 +73,7 @@ class ConfigDBApplication:
     limits: ServerLimits
     clock: Callable[[], datetime]
     behind_proxy: bool = field(kw_only=True)
-    metrics_source: MetricsSource | None = field(default=None, kw_only=True)
+    render_metrics: Callable[[], bytes] | None = field(default=None, kw_only=True)
     in_process: bool = field(default=False, kw_only=True)
     content_reader: ContentReader = field(default_factory=ContentReader, init=False)
 
@@ -111,22 +103,18 @@ class ConfigDBApplication:
         caller = self._authenticate(http_request)
         route, arguments = match_route(http_request.method, _decode_path(http_request))
         check_unique_names(http_request.args.items(multi=True), "query parameter")
-        render_metrics = self.metrics_source.render if self.metrics_source else None
         # With Keystone, the history's author is the user. Otherwise the client may name one in a header.
         author = (caller.user_id is None and decode_header(http_request.headers, AUTHOR_HEADER)) or caller.name
         request = ConfigDBRequest(
-            http_request, self.database, self.limits, author, self.clock, self.content_reader, render_metrics
+            http_request, self.database, self.limits, author, self.clock, self.content_reader, self.render_metrics
         )
         if self.policy is not None:
             request = authorize(self.policy, caller, request, route, arguments)
         return route.handler(request, **arguments)
 
     def _authenticate(self, request: Request) -> Caller:
-        path = request.environ.get("PATH_INFO")
-        if path in OPEN_PATHS:
+        if request.environ.get("PATH_INFO") in OPEN_PATHS:
             return ANONYMOUS
-        if path == METRICS_PATH and self.metrics_source and has_token(request.environ, self.metrics_source.token):
-            return METRICS_CALLER
         caller = self.access.authenticate(request.environ)
         request.environ["REMOTE_USER"] = caller.name  # for the web server
         return caller
@@ -178,7 +166,7 @@ def create_app(
     clock: Callable[[], datetime] = _get_current_time,
     connections: int = 8,
     behind_proxy: bool = False,
-    metrics_source: MetricsSource | None = None,
+    render_metrics: Callable[[], bytes] | None = None,
     in_process: bool = False,
 ) -> ConfigDBApplication:
     """Migrate the database and return the WSGI application. Raises ``StateError`` if the database cannot be used.
@@ -191,7 +179,7 @@ def create_app(
         clock: Returns the timezone-aware time to record for a change.
         connections: The size of the database connection pool.
         behind_proxy: Whether to take the client's address from X-Forwarded-For.
-        metrics_source: The source of ``/metrics``, or None to disable it.
+        render_metrics: Returns the body of ``/metrics``. None disables that route.
         in_process: Whether to raise a ``StateError`` to the caller, who owns the database, instead of responding.
     """
     if policy is None and not isinstance(access, OpenAccess):
@@ -207,7 +195,7 @@ def create_app(
         limits,
         clock,
         behind_proxy=behind_proxy,
-        metrics_source=metrics_source,
+        render_metrics=render_metrics,
         in_process=in_process,
     )
 
@@ -223,7 +211,7 @@ class ServerSettings:
     policy: Callable[[], Policy] | None = None
     unauthenticated: bool = False
     limits: ServerLimits = field(default_factory=ServerLimits)
-    metrics_source: Callable[[], MetricsSource] | None = None
+    render_metrics: Callable[[], bytes] | None = None
 
 
 def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
@@ -248,7 +236,7 @@ def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
             limits=settings.limits,
             connections=options.threads,
             behind_proxy=options.behind_proxy,
-            metrics_source=None if settings.metrics_source is None else settings.metrics_source(),
+            render_metrics=settings.render_metrics,
         )
         close_all_databases()
 

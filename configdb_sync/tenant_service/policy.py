@@ -15,7 +15,7 @@ from configdb_sync.tenants.errors import InvalidNameError
 from configdb_sync.tenants.paths import ResourcePath, validate_tenant_id
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.tokens import derive_token
-from configdb_sync.web.access import METRICS_CALLER, Access, Caller, check_token, has_token
+from configdb_sync.web.access import Caller, check_token
 from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import Environ
 
@@ -67,17 +67,3 @@ class TenantTokenAccess:
             raise http_error(401, "a tenant's token is only valid for that tenant's URLs", challenge)
         check_token(environ, self.read_token(resource.tenant))
         return Caller("token", tenant=resource.tenant)
-
-
-@dataclass(frozen=True)
-class MetricsAccess:
-    """Accepts the metrics token, which only allows reading the metrics, and passes other requests to ``fallback``."""
-
-    fallback: Access
-    token: str = field(repr=False)
-
-    def authenticate(self, environ: Environ, resource: ResourcePath | None = None) -> Caller:
-        """Return the caller. Raises ``HTTPError``."""
-        if resource is None and has_token(environ, self.token):
-            return METRICS_CALLER
-        return self.fallback.authenticate(environ, resource)

@@ -18,7 +18,7 @@ from configdb_sync.policy.rules import build_default_rules
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.tenant_service import service
 from configdb_sync.tenant_service.context import ApiLimits
-from configdb_sync.tenant_service.policy import MetricsAccess, TenantTokenAccess
+from configdb_sync.tenant_service.policy import TenantTokenAccess
 from configdb_sync.tenant_service.status_page.pages import StatusPage
 from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, Sessions, TokenSessions, log_in, revoke
 from configdb_sync.tenants.outbox_worker import LazyClient
@@ -133,10 +133,7 @@ class _Authentication:
     public_bulkhead: Bulkhead
 
     def create_admin_access(self) -> Access:
-        access = self._create_operator_access()
-        if self.options.metrics_token_file is not None:
-            access = MetricsAccess(access, read_token(self.options.metrics_token_file))
-        return access if self.options.auth == "none" else self.options.limit_invalid_tokens(access, self.session)
+        return self.options.wrap_operator_access(self._create_operator_access(), self.session)
 
     def create_public_access(self, registry: Registry) -> Access:
         access: Access

@@ -13,7 +13,7 @@ import math
 import re
 import threading
 from collections.abc import Callable, Collection, Iterable
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
@@ -108,6 +108,22 @@ class TokenAccess:
         return Caller("token", roles=frozenset({self.role}), is_operator_project=True)
 
 
+@dataclass(frozen=True)
+class MetricsAccess:
+    """Accepts the metrics token, which the policy limits to the metrics, and passes other requests to ``fallback``."""
+
+    fallback: Access
+    token: str = field(repr=False)
+
+    def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
+        """Return the caller, or raise the ``HTTPError`` of the fallback."""
+        if resource is None:
+            with suppress(HTTPError):
+                check_token(environ, self.token)
+                return METRICS_CALLER
+        return self.fallback.authenticate(environ, resource)
+
+
 def build_forbidden_error(rule: str, caller: Caller) -> HTTPError:
     """Return the 403 error for a request that a policy rule does not allow. It says nothing about the target."""
     message = f"the policy rule {str(rule)!r} does not allow user {caller.name!r} to make this request"
@@ -142,15 +158,6 @@ def check_token(environ: Environ, token: str, realm: str = "tenants") -> None:
     # Compare in constant time, and as bytes because compare_digest rejects non-ASCII strings.
     if not hmac.compare_digest(request_token.encode("latin-1", "replace"), token.encode("utf-8")):
         raise http_error(401, "the token is not valid for this service", challenge)
-
-
-def has_token(environ: Environ, token: str | None) -> bool:
-    """Return whether the request carries ``token``. Always false if ``token`` is None."""
-    try:
-        check_token(environ, token or "")
-    except HTTPError:
-        return False
-    return token is not None
 
 
 def _hash_token(token: str) -> bytes:

@@ -23,7 +23,7 @@ from werkzeug.test import run_wsgi_app
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
 from configdb_sync.configdb_server import routes as configdb_routes
-from configdb_sync.configdb_server.app import MetricsSource, create_app
+from configdb_sync.configdb_server.app import create_app
 from configdb_sync.keystone.clouds import Cloud
 from configdb_sync.policy.enforcer import Policy
 from configdb_sync.policy.rules import build_default_rules
@@ -146,8 +146,7 @@ def open_services(state: Path, access: Access, public_access: Access | None = No
     policy = Policy(session.clock, build_default_rules(read_role=READ_ROLE))
     cloud = Cloud("password", {"auth_url": "http://keystone/v3"})
     with contextlib.ExitStack() as stack:
-        metrics = MetricsSource(lambda: b"")
-        configdb = create_app(session.configdb_database_url, access=access, policy=policy, metrics_source=metrics)
+        configdb = create_app(session.configdb_database_url, access=access, policy=policy, render_metrics=bytes)
         stack.callback(configdb.close)
         registry = stack.enter_context(contextlib.closing(session.open_registry()))
         client = stack.enter_context(session.open_client())
