@@ -9,7 +9,7 @@ from typing import NamedTuple
 from configdb_sync.errors import SettingsError
 from configdb_sync.web.access import METRICS_ROLE
 
-NAMESPACE = "configdb_sync.tenants"
+NAMESPACE = "configdb_sync"
 """The name of the entry point through which oslo.policy's tools find the rules."""
 OPERATOR_RULE = "operator"
 OWN_TENANT_RULE = "own_tenant"
