@@ -16,7 +16,7 @@ from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.document_paths import locate_document
 from configdb_sync.configdb_server.document_store import is_records_document
 from configdb_sync.configdb_server.messages import ConfigDBRequest
-from configdb_sync.configdb_server.routes import Route
+from configdb_sync.configdb_server.routes import ConfigDBRoute
 from configdb_sync.policy.rules import ConfigDBRule
 from configdb_sync.web.access import Caller, build_forbidden_error
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 def authorize(
-    policy: Policy, caller: Caller, request: ConfigDBRequest, route: Route, arguments: Mapping[str, Any]
+    policy: Policy, caller: Caller, request: ConfigDBRequest, route: ConfigDBRoute, arguments: Mapping[str, Any]
 ) -> ConfigDBRequest:
     """Return the request, limited to the environments that the caller may see. Raises ``HTTPError`` 403.
 

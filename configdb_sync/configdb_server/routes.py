@@ -25,7 +25,7 @@ Handler = Callable[..., Response]
 
 
 @dataclass(frozen=True)
-class Route:
+class ConfigDBRoute:
     """The methods, URL pattern, handler and policy rule of a route. GET implies HEAD."""
 
     methods: tuple[str, ...]
@@ -57,51 +57,55 @@ _GET, _POST, _PUT, _DELETE = ("GET",), ("POST",), ("PUT",), ("DELETE",)
 _UPDATE = ("PATCH", "PUT")
 
 ROUTES = (
-    Route(_GET, "/healthz", monitoring.check_health, None),
-    Route(_GET, METRICS_PATH, monitoring.show_metrics, ConfigDBRule.METRICS),
-    Route(_GET, "/components", components.list_components, ConfigDBRule.LIST_COMPONENTS, is_filtered=True),
-    Route(_POST, "/components", components.create_component, ConfigDBRule.CHANGE_STRUCTURE),
-    Route(_GET, _COMPONENT, components.show_component, ConfigDBRule.GET_CATALOG),
-    Route(_UPDATE, _COMPONENT, components.update_component, ConfigDBRule.CHANGE_STRUCTURE),
-    Route(_DELETE, _COMPONENT, components.delete_component, ConfigDBRule.CHANGE_STRUCTURE),
-    Route(_DELETE, f"{_COMPONENT}/empty", components.delete_empty_component, ConfigDBRule.CHANGE_STRUCTURE),
-    Route(_GET, "/resource_definitions", components.list_definitions, ConfigDBRule.GET_CATALOG),
-    Route(_POST, "/resource_definitions", components.create_definition, ConfigDBRule.CHANGE_STRUCTURE),
-    Route(_GET, _DEFINITION, components.show_definition, ConfigDBRule.GET_CATALOG),
-    Route(_UPDATE, _DEFINITION, components.update_definition, ConfigDBRule.CHANGE_STRUCTURE),
-    Route(_DELETE, _DEFINITION, components.delete_definition, ConfigDBRule.CHANGE_STRUCTURE),
-    Route(_UPDATE, f"{_DEFINITION}/{_GET_KEYS}", components.run_key_operation, ConfigDBRule.GET_CATALOG),
-    Route(_UPDATE, f"{_DEFINITION}/{_CHANGE_KEYS}", components.run_key_operation, ConfigDBRule.CHANGE_STRUCTURE),
-    Route(_GET, "/environments", environments.list_environments, ConfigDBRule.GET_CATALOG),
-    Route(_POST, "/environments", environments.create_environment, ConfigDBRule.CHANGE_STRUCTURE),
-    Route(_GET, _ENVIRONMENT, environments.show_environment, ConfigDBRule.GET),
-    Route(_UPDATE, _ENVIRONMENT, environments.update_environment, ConfigDBRule.CHANGE_STRUCTURE),
-    Route(_DELETE, _ENVIRONMENT, environments.delete_environment, ConfigDBRule.CHANGE_STRUCTURE),
-    Route(_GET, f"{_ENVIRONMENT}/hierarchy_levels", environments.list_levels, ConfigDBRule.GET),
-    Route(_GET, _LEVEL, environments.show_level, ConfigDBRule.GET),
-    Route(_UPDATE, _LEVEL, environments.update_level, ConfigDBRule.CHANGE_STRUCTURE),
-    Route(_GET, f"{_ENVIRONMENT}/overrides", overrides.list_overrides, ConfigDBRule.GET),
-    Route(_GET, f"{_ENVIRONMENT}/etags", documents.list_etags, ConfigDBRule.GET_EFFECTIVE),
-    Route(_GET, f"{_ENVIRONMENT}/<levels:levels>/etags", documents.list_etags, ConfigDBRule.GET_EFFECTIVE),
-    Route(
+    ConfigDBRoute(_GET, "/healthz", monitoring.check_health, None),
+    ConfigDBRoute(_GET, METRICS_PATH, monitoring.show_metrics, ConfigDBRule.METRICS),
+    ConfigDBRoute(_GET, "/components", components.list_components, ConfigDBRule.LIST_COMPONENTS, is_filtered=True),
+    ConfigDBRoute(_POST, "/components", components.create_component, ConfigDBRule.CHANGE_STRUCTURE),
+    ConfigDBRoute(_GET, _COMPONENT, components.show_component, ConfigDBRule.GET_CATALOG),
+    ConfigDBRoute(_UPDATE, _COMPONENT, components.update_component, ConfigDBRule.CHANGE_STRUCTURE),
+    ConfigDBRoute(_DELETE, _COMPONENT, components.delete_component, ConfigDBRule.CHANGE_STRUCTURE),
+    ConfigDBRoute(_DELETE, f"{_COMPONENT}/empty", components.delete_empty_component, ConfigDBRule.CHANGE_STRUCTURE),
+    ConfigDBRoute(_GET, "/resource_definitions", components.list_definitions, ConfigDBRule.GET_CATALOG),
+    ConfigDBRoute(_POST, "/resource_definitions", components.create_definition, ConfigDBRule.CHANGE_STRUCTURE),
+    ConfigDBRoute(_GET, _DEFINITION, components.show_definition, ConfigDBRule.GET_CATALOG),
+    ConfigDBRoute(_UPDATE, _DEFINITION, components.update_definition, ConfigDBRule.CHANGE_STRUCTURE),
+    ConfigDBRoute(_DELETE, _DEFINITION, components.delete_definition, ConfigDBRule.CHANGE_STRUCTURE),
+    ConfigDBRoute(_UPDATE, f"{_DEFINITION}/{_GET_KEYS}", components.run_key_operation, ConfigDBRule.GET_CATALOG),
+    ConfigDBRoute(
+        _UPDATE, f"{_DEFINITION}/{_CHANGE_KEYS}", components.run_key_operation, ConfigDBRule.CHANGE_STRUCTURE
+    ),
+    ConfigDBRoute(_GET, "/environments", environments.list_environments, ConfigDBRule.GET_CATALOG),
+    ConfigDBRoute(_POST, "/environments", environments.create_environment, ConfigDBRule.CHANGE_STRUCTURE),
+    ConfigDBRoute(_GET, _ENVIRONMENT, environments.show_environment, ConfigDBRule.GET),
+    ConfigDBRoute(_UPDATE, _ENVIRONMENT, environments.update_environment, ConfigDBRule.CHANGE_STRUCTURE),
+    ConfigDBRoute(_DELETE, _ENVIRONMENT, environments.delete_environment, ConfigDBRule.CHANGE_STRUCTURE),
+    ConfigDBRoute(_GET, f"{_ENVIRONMENT}/hierarchy_levels", environments.list_levels, ConfigDBRule.GET),
+    ConfigDBRoute(_GET, _LEVEL, environments.show_level, ConfigDBRule.GET),
+    ConfigDBRoute(_UPDATE, _LEVEL, environments.update_level, ConfigDBRule.CHANGE_STRUCTURE),
+    ConfigDBRoute(_GET, f"{_ENVIRONMENT}/overrides", overrides.list_overrides, ConfigDBRule.GET),
+    ConfigDBRoute(_GET, f"{_ENVIRONMENT}/etags", documents.list_etags, ConfigDBRule.GET_EFFECTIVE),
+    ConfigDBRoute(_GET, f"{_ENVIRONMENT}/<levels:levels>/etags", documents.list_etags, ConfigDBRule.GET_EFFECTIVE),
+    ConfigDBRoute(
         _GET,
         f"{_ENVIRONMENT}/<document(values):path>",
         documents.get_document,
         ConfigDBRule.GET,
         {"version": ConfigDBRule.GET_HISTORY, "effective": ConfigDBRule.GET_EFFECTIVE},
     ),
-    Route(
+    ConfigDBRoute(
         _GET,
         f"{_ENVIRONMENT}/<document(overrides):path>",
         documents.get_document,
         ConfigDBRule.GET,
         {"version": ConfigDBRule.GET_HISTORY},
     ),
-    Route(_PUT, _DOCUMENT, documents.put_document, ConfigDBRule.CHANGE_DOCUMENT),
-    Route(_UPDATE, f"{_DOCUMENT}/{_GET_KEYS}", documents.run_key_operation, ConfigDBRule.GET),
-    Route(_UPDATE, f"{_DOCUMENT}/{_CHANGE_KEYS}", documents.run_key_operation, ConfigDBRule.CHANGE_DOCUMENT),
-    Route(_GET, f"{_DOCUMENT}/history", documents.list_versions, ConfigDBRule.GET_HISTORY),
-    Route(_POST, f"{_DOCUMENT}/history/<version>/revert", documents.revert_document, ConfigDBRule.CHANGE_DOCUMENT),
+    ConfigDBRoute(_PUT, _DOCUMENT, documents.put_document, ConfigDBRule.CHANGE_DOCUMENT),
+    ConfigDBRoute(_UPDATE, f"{_DOCUMENT}/{_GET_KEYS}", documents.run_key_operation, ConfigDBRule.GET),
+    ConfigDBRoute(_UPDATE, f"{_DOCUMENT}/{_CHANGE_KEYS}", documents.run_key_operation, ConfigDBRule.CHANGE_DOCUMENT),
+    ConfigDBRoute(_GET, f"{_DOCUMENT}/history", documents.list_versions, ConfigDBRule.GET_HISTORY),
+    ConfigDBRoute(
+        _POST, f"{_DOCUMENT}/history/<version>/revert", documents.revert_document, ConfigDBRule.CHANGE_DOCUMENT
+    ),
 )
 
 OPEN_PATHS = frozenset(route.pattern for route in ROUTES if route.rule is None)
@@ -162,7 +166,7 @@ _URL_MAP = Map(
 ).bind("")
 
 
-def match_route(method: str, path: str) -> tuple[Route, Mapping[str, Any]]:
+def match_route(method: str, path: str) -> tuple[ConfigDBRoute, Mapping[str, Any]]:
     """Return the route for a decoded path, and its handler's arguments. Raises ``HTTPError`` 400, 404 or 405."""
     try:
         return _URL_MAP.match(path, method=method)

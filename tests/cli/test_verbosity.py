@@ -73,7 +73,7 @@ def test_debug_shows_requests_and_times_and_no_secret(
 
 
 def test_debug_log_lines_have_a_time_and_run_id(tmp_path: Path) -> None:
-    result = processes.run(tmp_path / "state", "find", "none", "--env", 5, "--debug")
+    result = processes.run(tmp_path, "find", "none", "--env", 5, "--debug")
     assert result.returncode == ExitCode.USAGE
     first_line = result.stderr.splitlines()[0]
     assert re.match(
