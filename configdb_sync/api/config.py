@@ -282,7 +282,9 @@ def _write_assignments(
     assignments = []
     for key, value in pairs:
         if isinstance(value, Secret) or value is ABSENT:
-            raise SettingsError("a raw document holds only JSON values", hint="use Secret and REMOVE in rules")
+            raise SettingsError(
+                "a raw document must contain only JSON values", hint="Secret and REMOVE are allowed only in rules"
+            )
         if key is None:
             if len(pairs) > 1:
                 raise SettingsError("a whole data source cannot be combined with keys", hint="give only one of them")

@@ -222,8 +222,8 @@ class Overrides:
         for path in paths:
             if len(path) > 1:
                 raise SettingsError(
-                    f"{format_key(path)} is not a top-level key, and only a whole raw override can be adopted",
-                    hint=f"give {format_key(path[:1])}",
+                    f"cannot adopt the nested key {format_key(path)}; only top-level keys can be adopted",
+                    hint=f"use {format_key(path[:1])} instead",
                 )
         names, roles = parse_names(node, "node"), parse_names(role, "role")
         with (

@@ -49,7 +49,7 @@ class StateFiles:
     key_file: Path | None = None
 
     def build_url(self, path: Path) -> str:
-        """Return the URL of a database file that is encrypted like the state's."""
+        """Return the SQLite URL for ``path``, with the same key file as the state database."""
         return with_key_file(f"sqlite:///{path}", self.key_file)
 
 

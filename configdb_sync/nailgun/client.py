@@ -321,7 +321,7 @@ class NailgunClient:
         is_unauthorized = response.status == 401
         if is_unauthorized and get_auth_scheme(response) not in {"keystone", None}:
             raise NailgunResponseError(
-                f"{session.describe_call(call)} returned 401, but does not accept Keystone tokens",
+                f"{session.describe_call(call)} returned 401; the server does not accept Keystone tokens",
                 hint=f"check that {base_url} is Nailgun's URL",
             )
         if not is_unauthorized:

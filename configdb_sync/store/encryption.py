@@ -278,7 +278,7 @@ def create_triggers(connection: Connection, table: EncryptedTable, *, encrypted:
         literal = _format_sql_literal(prefix, is_postgresql=is_postgresql)
         has_wrong_format = f"substr(NEW.{column.name}, 1, {len(prefix)}) {comparison} {literal}"
         trigger_specs += [(column.name, event, has_wrong_format) for event in ("INSERT", f"UPDATE OF {column.name}")]
-    # During decryption, a blob that is reused still has its keyed address, so the reverse is not checked.
+    # Check the primary key only when encrypting. During decryption, a reused row keeps its keyed digest as its ID.
     if table.update_references is not None and encrypted:
         trigger_specs.append(
             (table.primary_key[0], "INSERT", f"substr(NEW.{table.primary_key[0]}, 1, 1) <> '{_KEYED_PREFIX}'")

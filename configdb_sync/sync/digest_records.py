@@ -167,6 +167,7 @@ def _serialize_fields(record: Record) -> dict[str, Json]:
         }
         for key, overridden_key in record.overridden.items()
     }
+    # These names are part of the stored format, and differ from those of the record's attributes.
     fields: dict[str, Json] = {
         "hidden": key_digests,
         "types": dict(record.marks),
