@@ -350,3 +350,17 @@ def test_dropped_key_is_kept_for_another_state(
     assert keyring.read_key_file(dropped_key_file)[0].text == old_key.text
     key_file.write_bytes(key_file.read_bytes() + dropped_key_file.read_bytes())
     run_ok(cli, "config", "get", *DOCUMENT)
+
+
+def test_drop_key_error_hides_password_parameter(
+    encrypted_cli: CommandLine, key_file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    old_key = keyring.read_key_file(key_file)[0]
+    keyring.add_key(key_file)
+    # Stands in for an empty PostgreSQL database, because an SQLite URL has no password.
+    monkeypatch.setattr("configdb_sync.api.encryption._count_values", lambda _: {})
+    url = f"postgresql://sync@db.example/state?password={CANARY}"
+    result = encrypted_cli("admin", "encryption", "drop-key", old_key.id, "--database", url)
+    assert result.code == ExitCode.USAGE
+    assert "db.example/state" in result.err
+    assert CANARY not in result.out + result.err
