@@ -116,11 +116,12 @@ def open_run(
 
 def _fetch_secret_fields(session: Session, roster: Roster | None) -> set[KeyPath]:
     """Return the fields that Fuel declares as secret and whose names do not show it. Failures are only logged."""
+    if roster is None:
+        return set()
     fields: set[KeyPath] = set()
     try:
         # A Nailgun that hangs must not use up the run's time.
-        client = None if roster is None else session.connect_nailgun(fail_fast=True)
-        if roster is not None and client is not None:
+        if (client := session.connect_nailgun(fail_fast=True)) is not None:
             with client:
                 fields |= client.get_secret_fields(roster.environment)
                 if roster.nodes:  # All nodes of an environment have the same fields.
