@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from configdb_sync.common.clock import Clock
 from configdb_sync.web.errors import http_error
 
-PATIENCE_SECONDS = 3.0
+MAX_STALL_SECONDS = 3.0
 """How long all slots may stay with the same calls before the server counts as hanging."""
 
 
@@ -32,7 +32,7 @@ class Bulkhead:
         """Occupy a slot during a block or a decorated function. Raises ``HTTPError`` 503."""
         with self._condition:
             while not self._free_slots:
-                seconds_left = self._last_started_at + PATIENCE_SECONDS - self._clock.monotonic()
+                seconds_left = self._last_started_at + MAX_STALL_SECONDS - self._clock.monotonic()
                 if seconds_left <= 0:
                     raise http_error(503, f"{self._name} is not responding", ("Retry-After", "5"))
                 self._condition.wait(seconds_left)

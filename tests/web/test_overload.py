@@ -14,7 +14,7 @@ from wsgiref.types import StartResponse, WSGIEnvironment
 import pytest
 
 from configdb_sync.web import server as web_server
-from configdb_sync.web.bulkhead import PATIENCE_SECONDS, Bulkhead
+from configdb_sync.web.bulkhead import MAX_STALL_SECONDS, Bulkhead
 from configdb_sync.web.errors import HTTPError
 from tests.peers.keystone import Keystone
 from tests.support.clocks import ManualClock
@@ -76,7 +76,7 @@ def test_bulkhead_lets_a_burst_wait_but_not_for_calls_that_hang() -> None:
             futures = [pool.submit(call) for _ in range(3)]
         assert [future.result() for future in futures] == ["done"] * 3
     with bulkhead.take_slot():
-        clock.advance(PATIENCE_SECONDS)
+        clock.advance(MAX_STALL_SECONDS)
         with pytest.raises(HTTPError) as exc_info:
             call()
     assert exc_info.value.status == 503
@@ -88,7 +88,7 @@ def test_both_endpoints_serve_while_keystone_hangs(tmp_path: Path) -> None:
         keystone = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         keystone.settimeout(TIMEOUT_SECONDS)
         login = Keystone(f"http://127.0.0.1:{keystone.getsockname()[1]}/v3", tmp_path).environ
-        setup = f"os.environ.update({login}); bulkhead.PATIENCE_SECONDS = 0; workers.STOP_SECONDS = 1"
+        setup = f"os.environ.update({login}); bulkhead.MAX_STALL_SECONDS = 0; workers.STOP_SECONDS = 1"
         arguments = ("--auth", "keystone", "--threads", "2", "--public", "127.0.0.1:0", "--public-page")
         admin = stack.enter_context(run_service("tenants", tmp_path, None, *arguments, setup=setup))
         public = replace(admin, port=admin.public_port)
