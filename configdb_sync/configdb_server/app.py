@@ -202,7 +202,7 @@ def create_app(
 
 @dataclass(frozen=True)
 class ServerSettings:
-    """The settings of a server process. The callables are factories, which each worker calls."""
+    """The settings of a server process. Each worker calls the factories ``access`` and ``policy``."""
 
     listen: ListenAddress
     transport: TransportOptions
