@@ -18,8 +18,6 @@ from configdb_sync.http.adapters import DeadlineAdapter, TlsRedirectAdapter, Uns
 from configdb_sync.http.transport import HttpRequest, HttpResponse, TransferLimits
 
 _CHUNK_BYTES = 256 * 1024
-
-
 _DEFAULT_HEADERS = {"Accept-Encoding": "identity", "Cache-Control": "no-cache, no-store", "User-Agent": "configdb-sync"}
 
 
