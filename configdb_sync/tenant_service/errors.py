@@ -50,7 +50,9 @@ _TRANSLATIONS: dict[type[errors.ConfigDBSyncError], _Translation] = {
     errors.ConflictError: _Translation(409, "another change is in progress; try again", retry_seconds=5),
     errors.BusyError: _Translation(409, "a sync or another change is in progress; try again", retry_seconds=5),
     errors.NewerFormatError: _Translation(503, "the data was written by a newer version of this service"),
-    errors.DamagedStateError: _Translation(503, "the service's database is damaged"),
+    errors.DamagedStateError: _Translation(
+        503, "the service's database is damaged; run `configdb-sync doctor` on the server"
+    ),
     errors.StateError: _Translation(503, "the service's database is unavailable", retry_seconds=5),
     errors.ConfigDBSyncError: _Translation(503, "ConfigDB is unavailable", retry_seconds=5),
 }
