@@ -1,0 +1,10 @@
+# Configures nova-compute.
+class cloud::compute {
+  class { '::cloud::nova':
+    options => {
+      'DEFAULT/block_device_allocate_retries' => hiera('block_device_allocate_retries', 300),
+      'DEFAULT/use_cow_images'                => hiera('use_cow_images'),
+      'libvirt/virt_type'                     => hiera('libvirt_type'),
+    },
+  }
+}

@@ -1,0 +1,18 @@
+# Computes values that several tasks share. Fuel's task writes many more, to /etc/hiera/globals.yaml.
+class cloud::globals {
+  $debug = hiera('debug', false)
+  $nova  = hiera_hash('nova')
+
+  $globals = {
+    'debug'              => $debug,
+    'default_log_levels' => { 'amqp' => $debug ? { true => 'DEBUG', default => 'WARN' } },
+    'nova'               => $nova,
+    'nova_db_password'   => $nova['db_password'],
+    'workers_max'        => 4 * hiera('workers_ratio', 1),
+  }
+
+  file { '/var/lib/small-cloud/globals.yaml':
+    mode    => '0600',
+    content => inline_template('<%= @globals.to_yaml %>'),
+  }
+}
