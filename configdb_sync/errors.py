@@ -227,5 +227,17 @@ class NailgunUnavailableError(NailgunError):
     """Nailgun is unreachable, has an unverifiable certificate, or keeps failing."""
 
 
+class RunOutcomeUnknownError(NailgunUnavailableError):
+    """A request to run tasks got no usable response. Only the list of transactions can show whether they started."""
+
+
+class RunRefusedError(NailgunError):
+    """A request to run tasks was refused, so nothing started."""
+
+
+class EnvironmentBusyError(RunRefusedError):
+    """Another transaction is running in the environment."""
+
+
 class NailgunResponseError(NailgunError):
     """A response from Nailgun has the wrong type, is truncated or too large, or redirects to another server."""

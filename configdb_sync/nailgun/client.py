@@ -1,4 +1,4 @@
-"""The Nailgun API client. It only reads, except for dashboard links and notifications (U4, U12, U14, U21, U29).
+"""The Nailgun API client (U4, U12, U14, U21, U29). Only ``run_tasks``, links and notifications change anything.
 
 Any method may raise ``NailgunUnavailableError``, ``NailgunResponseError``, ``AccessError`` if Nailgun rejects the
 token, or an error from the token source.
@@ -7,11 +7,13 @@ token, or an error from the token source.
 from __future__ import annotations
 
 import dataclasses
+import itertools
+import json
 import logging
 import threading
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TypeVar
-from urllib.parse import urlsplit
+from urllib.parse import urlencode, urlsplit
 
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.names import format_names
@@ -19,9 +21,13 @@ from configdb_sync.errors import (
     AccessError,
     ConfigDBError,
     ConfigDBSyncError,
+    EnvironmentBusyError,
     EnvironmentMismatchError,
+    NailgunError,
     NailgunResponseError,
     NailgunUnavailableError,
+    RunOutcomeUnknownError,
+    RunRefusedError,
     StaleResponseError,
     TLSError,
     UnavailableError,
@@ -30,8 +36,18 @@ from configdb_sync.http import json_bodies, urls
 from configdb_sync.http.session import ApiCall, ApiSession, RetryPolicy, Timing, get_auth_scheme
 from configdb_sync.http.tokens import TokenSource
 from configdb_sync.http.transport import HttpResponse, Transport
-from configdb_sync.nailgun import model
-from configdb_sync.nailgun.model import Cluster, DeploymentData, NailgunNode, NailgunVersion, PluginLink, PluginSettings
+from configdb_sync.nailgun import model, transactions
+from configdb_sync.nailgun.model import (
+    Cluster,
+    DeploymentData,
+    EnabledPlugin,
+    NailgunNode,
+    NailgunVersion,
+    PluginLink,
+    PluginSettings,
+    UndeployedChange,
+)
+from configdb_sync.nailgun.transactions import DeploymentTask, TaskRun, Transaction
 
 T = TypeVar("T")
 
@@ -49,6 +65,11 @@ _LOGIN_HINT = (
     " settings file, or OS_AUTH_URL, OS_USERNAME, OS_PASSWORD and OS_PROJECT_NAME"
 )
 _ADDRESS_HINT = "check that Nailgun is running and that --nailgun is correct"
+_REFUSAL_STATUSES = frozenset(range(400, 500)) - {401}
+_HISTORY_BATCH_SIZE = 50
+"""Nodes per request. Each has some 200 rows that repeat the task's definition, and a response is limited to 64 MiB."""
+_MAX_TASK_FILTER_LENGTH = 3000
+"""In characters. The master's web server rejects a request line above 8 KiB."""
 
 
 def normalize_url(url: str) -> str:
@@ -207,6 +228,125 @@ class NailgunClient:
             )
         return self._custom_data_by_env[env]
 
+    def get_release_version(self, env: int) -> str:
+        """Return the version of an environment's release, such as ``mitaka-9.0``. It is safe to use in a file name."""
+        return self._get_required(f"/api/releases/{self.get_cluster(env).release_id}", model.parse_release_version)
+
+    def list_enabled_plugins(self, env: int) -> tuple[EnabledPlugin, ...]:
+        """Return the plugins that are enabled in an environment, sorted by name."""
+        return self._get_cluster_resource(env, "attributes", model.parse_enabled_plugins)
+
+    def get_deployment_tasks(self, env: int) -> tuple[DeploymentTask, ...]:
+        """Return the tasks of an environment's default graph, including those of enabled plugins."""
+        return self._get_cluster_resource(env, "deployment_tasks", transactions.parse_deployment_tasks)
+
+    def list_undeployed_changes(self, env: int) -> tuple[UndeployedChange, ...]:
+        """Return what was saved in Fuel but not deployed. After ``run_tasks``, Fuel would take it for deployed."""
+        changes = list(self.get_cluster(env).changes)
+        for node in self.list_nodes(env):
+            flags = {"addition": node.pending_addition, "deletion": node.pending_deletion, "roles": node.pending_roles}
+            changes += [UndeployedChange(name, node.uid) for name, is_pending in flags.items() if is_pending]
+        return tuple(changes)
+
+    def list_transactions(self, env: int) -> tuple[Transaction, ...]:
+        """Return an environment's transactions of all kinds, oldest first. Resetting it deletes its deployments."""
+        listed_transactions = self._get_required(
+            f"/api/transactions?cluster_id={env}", lambda body: transactions.parse_transactions(body, env)
+        )
+        return tuple(self._end_if_deleted(transaction) for transaction in listed_transactions)
+
+    def list_running_transactions(self, env: int) -> tuple[Transaction, ...]:
+        """Return the transactions that keep an environment busy, oldest first."""
+        visible_transactions = self._get_required(
+            f"/api/tasks?cluster_id={env}", lambda body: transactions.parse_transactions(body, env)
+        )
+        return tuple(transaction for transaction in visible_transactions if transaction.is_running)
+
+    def get_transaction(self, transaction_id: int) -> Transaction | None:
+        """Return a transaction, or None if it does not exist."""
+        transaction = self._get(f"/api/transactions/{transaction_id}", transactions.parse_transaction)
+        return transaction and self._end_if_deleted(transaction)
+
+    def _end_if_deleted(self, transaction: Transaction) -> Transaction:
+        """Report a transaction as failed if an operator deleted it while it ran. Nailgun leaves it running forever."""
+        if not transaction.is_running or self._get(f"/api/tasks/{transaction.id}", transactions.parse_transaction):
+            return transaction
+        # It is also hidden if it has just ended and the next one has started.
+        latest = self._get(f"/api/transactions/{transaction.id}", transactions.parse_transaction) or transaction
+        if not latest.is_running:
+            return latest
+        return dataclasses.replace(latest, status="error", message="The transaction was deleted while it was running.")
+
+    def get_task_runs(
+        self,
+        transaction: Transaction,
+        nodes: Collection[str],
+        tasks: Collection[str] | None = None,
+        *,
+        include_summary: bool = False,
+    ) -> tuple[TaskRun, ...]:
+        """Return a transaction's history so far, in no particular order.
+
+        Args:
+            transaction: One that ``has_history``, or one that ``run_tasks`` returned, whose child may have it.
+            nodes: Node IDs, or ``master``. A node that Nailgun left out of the transaction has no rows.
+            tasks: The tasks to include, or None for all.
+            include_summary: Also fetch Puppet's reports.
+        """
+        owners = [transaction]
+        if not transaction.has_history and transaction.env is not None:
+            owners = transactions.find_history_owners(transaction, self.list_transactions(transaction.env))
+        query = {"include_summary": "1"} if include_summary else {}
+        if tasks and len(task_filter := ",".join(sorted(tasks))) <= _MAX_TASK_FILTER_LENGTH:
+            query["tasks_names"] = task_filter
+        node_ids, runs = sorted(set(nodes)), list[TaskRun]()
+        for owner, start in itertools.product(owners, range(0, len(node_ids), _HISTORY_BATCH_SIZE)):
+            batch = node_ids[start : start + _HISTORY_BATCH_SIZE]
+            batch_query = urlencode({"nodes": ",".join(batch), **query}, safe=",")
+            path = f"/api/transactions/{owner.id}/deployment_history?{batch_query}"
+            batch_runs = self._get(path, transactions.parse_task_runs) or ()
+            runs += [run for run in batch_runs if run.node in batch and (tasks is None or run.task in tasks)]
+        return tuple(runs)
+
+    def run_tasks(self, env: int, nodes: Collection[str], tasks: Collection[str], *, noop: bool = False) -> Transaction:
+        """Force tasks to run on nodes, and return the transaction. It may have ended already, even with an error.
+
+        Nailgun silently leaves out offline nodes, tasks of other roles and tasks whose condition is false, so check
+        ``get_task_runs`` afterward. With ``noop``, Puppet only reports what it would change. It is never retried.
+
+        Raises:
+            ValueError: ``nodes`` or ``tasks`` is empty, or a node ID is invalid. Nailgun might take that for all nodes.
+            RunRefusedError: Nothing started. ``EnvironmentBusyError`` if another transaction is the reason.
+            RunOutcomeUnknownError: The tasks may have started.
+        """
+        if not nodes or not tasks or not all(model.UID_PATTERN.fullmatch(node_id) for node_id in nodes):
+            raise ValueError("run_tasks needs at least one task and one node, and node IDs must be numbers")
+        version = self.get_version()
+        if noop and not version.supports_noop:
+            raise RunRefusedError(
+                f"Fuel {version.release} is not known to support noop runs, and might really run the tasks",
+                hint="`noop` requires Fuel 9.1 to 11",
+            )
+        query = f"nodes={','.join(sorted(set(nodes), key=int))}&force=1" + ("&noop_run=1" if noop else "")
+        body = json.dumps(sorted(set(tasks))).encode()
+        session = self._get_session()
+        call = ApiCall("PUT", f"/api/clusters/{env}/deploy_tasks/?{query}", body, accept=_REFUSAL_STATUSES)
+        try:
+            response = self._send(session, call)
+            if response.status not in _REFUSAL_STATUSES:
+                return self._parse_response(session, call, response, transactions.parse_transaction)
+        except NailgunError as error:
+            raise RunOutcomeUnknownError(
+                f"the tasks may or may not have started: {error.message}",
+                hint="run `fuel task` on the master to see whether a deployment is running",
+            ) from None
+        reason = json_bodies.extract_error_message(response) or f"HTTP {response.status}"
+        message = f"Nailgun refused to run tasks in environment {env}: {reason}"
+        # Fuel 9.0 responds with 400.
+        if response.status == 409 or "task is already" in reason:
+            raise EnvironmentBusyError(message, hint="wait until the running deployment has ended")
+        raise RunRefusedError(message, hint="check the environment and its nodes in the Fuel UI")
+
     def list_links(self, env: int) -> tuple[PluginLink, ...]:
         """Return all links on an environment's dashboard. The result is empty if Nailgun responds with 404."""
         return self._get(f"/api/clusters/{env}/plugin_links", model.parse_links) or ()
@@ -261,6 +401,13 @@ class NailgunClient:
             raise NailgunResponseError(
                 f"GET {self._url}{urls.redact_url(path)} returned 404", hint="Fuel 9.0 or later is required"
             )
+        return parsed_body
+
+    def _get_required(self, path: str, parse: Callable[[Json], T]) -> T:
+        """GET ``path`` and return the parsed body. A 404 is an error."""
+        parsed_body = self._get(path, parse)
+        if parsed_body is None:
+            raise NailgunResponseError(f"GET {self._url}{urls.redact_url(path)} returned 404", hint=_ADDRESS_HINT)
         return parsed_body
 
     def _get(self, path: str, parse: Callable[[Json], T]) -> T | None:

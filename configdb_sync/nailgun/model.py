@@ -26,19 +26,45 @@ _SECRET_TYPES = ("password", "file")
 """The types of the Fuel UI's secret fields. Files are keys and licenses. ``hidden`` fields are mostly constants."""
 
 _T = TypeVar("_T")
-_Id = Annotated[int, msgspec.Meta(gt=0, lt=10**18)]
-_Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
-_UID_PATTERN = re.compile(r"[1-9][0-9]{0,17}")
+Id = Annotated[int, msgspec.Meta(gt=0, lt=10**18)]
+Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
+UID_PATTERN = re.compile(r"[1-9][0-9]{0,17}")
+_PathSegment = Annotated[str, msgspec.Meta(pattern=r"\A\w[\w.+-]{0,254}\Z")]
+_NOOP_RELEASES = re.compile(r"(9\.[12]|1[01]\.\d+)(\.\d+)?")
 
 
 class NailgunVersion(msgspec.Struct, frozen=True):
     """The Fuel release, such as ``9.0``, and whether the API requires a token."""
 
-    release: _Name
+    release: Name
     auth_required: bool = True
 
     def __post_init__(self) -> None:
-        _check_printable(release=self.release)
+        check_printable(release=self.release)
+
+    @property
+    def supports_noop(self) -> bool:
+        """Whether the release is known to honor ``noop_run``. Fuel 9.0.1 (which says ``9.0``) really runs tasks."""
+        return _NOOP_RELEASES.fullmatch(self.release) is not None
+
+
+@dataclass(frozen=True)
+class UndeployedChange:
+    """Something that was saved in Fuel but not deployed.
+
+    ``name`` says what: Nailgun's own ``attributes``, ``networks``, ``disks`` or ``interfaces``, or ``addition``,
+    ``deletion``, ``roles`` or ``openstack-config``. ``node`` is None if it concerns the whole environment.
+    """
+
+    name: str
+    node: str | None = None
+
+
+class EnabledPlugin(msgspec.Struct, frozen=True):
+    """A plugin and its version, such as ``1.0.0``. Both are safe to use in a file name."""
+
+    name: _PathSegment
+    version: _PathSegment
 
 
 @dataclass(frozen=True)
@@ -49,6 +75,8 @@ class Cluster:
     name: str
     status: str
     is_customized: bool = False
+    release_id: int | None = None
+    changes: tuple[UndeployedChange, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -62,6 +90,8 @@ class NailgunNode:
     pending_deletion: bool
     roles: tuple[str, ...]
     name: str | None = None
+    pending_addition: bool = False
+    pending_roles: tuple[str, ...] = ()
 
     @property
     def uid(self) -> str:
@@ -121,46 +151,62 @@ class PluginLink:
 # The response schemas. Fields typed as Json are not essential, so an unexpected type there does not fail the request.
 
 
-class _ClusterBody(msgspec.Struct):
-    id: _Id
-    name: _Name
-    status: _Name
-    is_customized: Json = False
+class _ChangeBody(msgspec.Struct):
+    name: Name
+    node_id: Id | None = None
 
     def __post_init__(self) -> None:
-        _check_printable(name=self.name, status=self.status)
+        check_printable(name=self.name)
+
+
+class _ReleaseBody(msgspec.Struct):
+    version: _PathSegment
+
+
+class _ClusterBody(msgspec.Struct):
+    id: Id
+    name: Name
+    status: Name
+    is_customized: Json = False
+    release_id: Id | None = None
+    changes: tuple[_ChangeBody, ...] = ()
+
+    def __post_init__(self) -> None:
+        check_printable(name=self.name, status=self.status)
 
 
 class _NodeBody(msgspec.Struct):
-    id: _Id
+    id: Id
     cluster: int | float
-    status: _Name
+    status: Name
     online: bool
     pending_deletion: bool
     roles: tuple[str, ...] = ()
     fqdn: Json = None
     name: Json = None
+    pending_addition: bool = False
+    pending_roles: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         # Any empty value means that the node has no FQDN yet.
-        self.fqdn = msgspec.convert(self.fqdn or None, _Name | None)
-        _check_printable(status=self.status, fqdn=self.fqdn or "")
+        self.fqdn = msgspec.convert(self.fqdn or None, Name | None)
+        check_printable(status=self.status, fqdn=self.fqdn or "")
 
 
 class _NodeAssignment(msgspec.Struct):
-    id: _Id
+    id: Id
     cluster: int | float | None
 
 
 class _LinkBody(msgspec.Struct):
-    id: _Id
+    id: Id
     title: Json = None
     url: Json = None
     description: Json = None
 
 
 class _NotificationBody(msgspec.Struct):
-    id: _Id
+    id: Id
 
 
 class _AttributesBody(msgspec.Struct):
@@ -191,19 +237,28 @@ class _NodeDeploymentBody(msgspec.Struct):
 
 def parse_version(body: Json) -> NailgunVersion:
     """Parse the response to ``GET /api/version``."""
-    return _convert_body(body, NailgunVersion, "the version")
+    return convert_body(body, NailgunVersion, "the version")
 
 
 def parse_cluster(body: Json) -> Cluster:
     """Parse the response to ``GET /api/clusters/ID``."""
-    cluster = _convert_body(body, _ClusterBody, "the environment")
-    return Cluster(cluster.id, cluster.name, cluster.status, cluster.is_customized is True)
+    cluster = convert_body(body, _ClusterBody, "the environment")
+    changes = tuple(
+        UndeployedChange(change.name, None if change.node_id is None else str(change.node_id))
+        for change in cluster.changes
+    )
+    return Cluster(cluster.id, cluster.name, cluster.status, cluster.is_customized is True, cluster.release_id, changes)
+
+
+def parse_release_version(body: Json) -> str:
+    """Return the version from the response to ``GET /api/releases/ID``."""
+    return convert_body(body, _ReleaseBody, "the release").version
 
 
 def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:
     """Parse a node list and sort it by ID. Every node must belong to the environment ``env``."""
     nodes_by_id: dict[int, NailgunNode] = {}
-    for node in _convert_body(body, list[_NodeBody], "the node list"):
+    for node in convert_body(body, list[_NodeBody], "the node list"):
         if node.cluster != env:
             raise ValueError(f"the node list includes a node that is not in environment {env}")
         if node.id in nodes_by_id:
@@ -216,21 +271,23 @@ def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:
             pending_deletion=node.pending_deletion,
             roles=node.roles,
             name=node.name if isinstance(node.name, str) else None,
+            pending_addition=node.pending_addition,
+            pending_roles=node.pending_roles,
         )
     return tuple(nodes_by_id[node_id] for node_id in sorted(nodes_by_id))
 
 
 def parse_node_ids(body: Json, env: int) -> set[str]:
     """Return the IDs of an environment's nodes from the list of all nodes."""
-    return {str(node.id) for node in _convert_body(body, list[_NodeAssignment], "the node list") if node.cluster == env}
+    return {str(node.id) for node in convert_body(body, list[_NodeAssignment], "the node list") if node.cluster == env}
 
 
 def parse_plugin_settings(body: Json, plugin: str) -> PluginSettings | None:
     """Return the settings of a plugin's chosen version from an environment's attributes, or None if it has none."""
-    sections = _convert_body(body, _AttributesBody, "the attribute list").editable
+    sections = convert_body(body, _AttributesBody, "the attribute list").editable
     if plugin not in sections:
         return None
-    metadata = _convert_body(sections[plugin], _PluginSection, "the plugin's section").metadata
+    metadata = convert_body(sections[plugin], _PluginSection, "the plugin's section").metadata
     attributes = _find_chosen_attributes(metadata)
     values = {
         name: attribute["value"]
@@ -240,9 +297,21 @@ def parse_plugin_settings(body: Json, plugin: str) -> PluginSettings | None:
     return PluginSettings(metadata.enabled is True, values, attributes.get("metadata", {}))
 
 
+def parse_enabled_plugins(body: Json) -> tuple[EnabledPlugin, ...]:
+    """Return the plugins that an environment's attributes enable, sorted by name."""
+    plugins = []
+    for name, section in sorted(convert_body(body, _AttributesBody, "the attribute list").editable.items()):
+        # Only a plugin's section has versions.
+        settings = parse_plugin_settings(body, name) if len(_list_attribute_sets(section)) > 1 else None
+        if settings is not None and settings.enabled:
+            fields = {"name": name, "version": settings.metadata.get("plugin_version")}
+            plugins.append(convert_body(fields, EnabledPlugin, "a plugin's name or version"))
+    return tuple(plugins)
+
+
 def parse_cluster_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
     """Return the keys that the secret fields of an environment's attributes have in its deployment data."""
-    fields = parse_node_secret_fields(_convert_body(body, _AttributesBody, "the attribute list").editable)
+    fields = parse_node_secret_fields(convert_body(body, _AttributesBody, "the attribute list").editable)
     # Nailgun moves the fields of this section to the top level.
     return frozenset(path[1:] if path[0] == "common" else path for path in fields)
 
@@ -251,7 +320,7 @@ def parse_node_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
     """Return the section and name of each secret field in a node's attributes, in all versions of a plugin."""
     return frozenset(
         (section_name, name)
-        for section_name, section in _convert_body(body, dict[str, Json], "the attribute list").items()
+        for section_name, section in convert_body(body, dict[str, Json], "the attribute list").items()
         for attributes in _list_attribute_sets(section)
         for name, attribute in attributes.items()
         if isinstance(attribute, dict) and attribute.get("type") in _SECRET_TYPES
@@ -260,7 +329,7 @@ def parse_node_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
 
 def parse_interface_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:
     """Return the keys that the secret fields in a node's list of interfaces have in its ``network_scheme``."""
-    interfaces = _convert_body(body, list[_InterfaceBody], "the interface list")
+    interfaces = convert_body(body, list[_InterfaceBody], "the interface list")
     return frozenset(path for interface in interfaces for path in parse_bond_secret_fields(interface.attributes))
 
 
@@ -280,7 +349,7 @@ def _list_attribute_sets(section: Json) -> list[dict[str, Json]]:
 
 def _find_chosen_attributes(plugin: _PluginMetadata) -> dict[str, Json]:
     """Return the attributes of the chosen version, or else of the only version, or else an empty dict."""
-    versions = _convert_body(plugin.versions, list[_PluginVersion], "the plugin's version list")
+    versions = convert_body(plugin.versions, list[_PluginVersion], "the plugin's version list")
     for version, attributes in zip(versions, plugin.versions, strict=True):
         if version.metadata.get("plugin_id") == plugin.chosen_id:
             return attributes
@@ -291,13 +360,13 @@ def parse_links(body: Json) -> tuple[PluginLink, ...]:
     """Parse an environment's dashboard links. Their texts come from other plugins and are not sanitized."""
     return tuple(
         PluginLink(_str_or_empty(link.title), _str_or_empty(link.url), _str_or_empty(link.description), link.id)
-        for link in _convert_body(body, list[_LinkBody], "the link list")
+        for link in convert_body(body, list[_LinkBody], "the link list")
     )
 
 
 def parse_notification_id(body: Json) -> int:
     """Return the ID of a newly created notification."""
-    return _convert_body(body, _NotificationBody, "the notification").id
+    return convert_body(body, _NotificationBody, "the notification").id
 
 
 def parse_deployment_data(body: Json) -> DeploymentData:
@@ -305,23 +374,23 @@ def parse_deployment_data(body: Json) -> DeploymentData:
     common_values: dict[str, Json] = {}
     values_by_node: dict[str, Mapping[str, Json]] = {}
     for parsed_node, values in zip(
-        _convert_body(body, list[_NodeDeploymentBody], "the deployment data"), body, strict=True
+        convert_body(body, list[_NodeDeploymentBody], "the deployment data"), body, strict=True
     ):
         uid = str(parsed_node.uid)
         if uid in values_by_node or (uid == COMMON_UID and common_values):
             raise ValueError(f"the deployment data includes uid {uid} twice")
         if uid == COMMON_UID:
             common_values = {key: value for key, value in values.items() if key != "uid"}
-        elif _UID_PATTERN.fullmatch(uid):
+        elif UID_PATTERN.fullmatch(uid):
             values_by_node[uid] = values
         elif uid != MASTER_UID:
             raise ValueError("the deployment data includes a uid that is not a node ID")
     return DeploymentData(common_values, values_by_node)
 
 
-def _convert_body(body: Json, schema: type[_T], body_name: str) -> _T:
-    # msgspec's messages name only types and fields. That would change if a schema used an Enum or a Literal.
+def convert_body(body: Json, schema: type[_T], body_name: str) -> _T:
     """Convert ``body`` to ``schema``. Raises ``ValueError`` with a message that starts with ``body_name``."""
+    # msgspec's messages name only types and fields. That would change if a schema used an Enum or a Literal.
     try:
         return msgspec.convert(body, schema)
     except msgspec.ValidationError as error:
@@ -330,7 +399,8 @@ def _convert_body(body: Json, schema: type[_T], body_name: str) -> _T:
         raise ValueError(f"{body_name} contains invalid Unicode") from None
 
 
-def _check_printable(**fields: str) -> None:
+def check_printable(**fields: str) -> None:
+    """Raise ``ValueError`` if a field could not be shown safely in a terminal."""
     for name, text in fields.items():
         if not text.isprintable():
             raise ValueError(f"the field '{name}' contains unprintable characters")
