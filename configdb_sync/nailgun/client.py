@@ -7,7 +7,6 @@ token, or an error from the token source.
 from __future__ import annotations
 
 import dataclasses
-import itertools
 import json
 import logging
 import threading
@@ -250,17 +249,16 @@ class NailgunClient:
 
     def list_transactions(self, env: int) -> tuple[Transaction, ...]:
         """Return an environment's transactions of all kinds, oldest first. Resetting it deletes its deployments."""
-        listed_transactions = self._get_required(
-            f"/api/transactions?cluster_id={env}", lambda body: transactions.parse_transactions(body, env)
-        )
-        return tuple(self._end_if_deleted(transaction) for transaction in listed_transactions)
+        return tuple(self._end_if_deleted(transaction) for transaction in self._list_transactions("transactions", env))
 
     def list_running_transactions(self, env: int) -> tuple[Transaction, ...]:
         """Return the transactions that keep an environment busy, oldest first."""
-        visible_transactions = self._get_required(
-            f"/api/tasks?cluster_id={env}", lambda body: transactions.parse_transactions(body, env)
-        )
-        return tuple(transaction for transaction in visible_transactions if transaction.is_running)
+        return tuple(transaction for transaction in self._list_transactions("tasks", env) if transaction.is_running)
+
+    def _list_transactions(self, resource: str, env: int) -> tuple[Transaction, ...]:
+        """List ``transactions``, or ``tasks``, which leaves out those that were superseded or deleted."""
+        path = f"/api/{resource}?cluster_id={env}"
+        return self._get_required(path, lambda body: transactions.parse_transactions(body, env))
 
     def get_transaction(self, transaction_id: int) -> Transaction | None:
         """Return a transaction, or None if it does not exist."""
@@ -293,20 +291,27 @@ class NailgunClient:
             tasks: The tasks to include, or None for all.
             include_summary: Also fetch Puppet's reports.
         """
-        owners = [transaction]
-        if not transaction.has_history and transaction.env is not None:
-            owners = transactions.find_history_owners(transaction, self.list_transactions(transaction.env))
+        owner = self._find_history_owner(transaction)
+        if owner is None:
+            return ()
         query = {"include_summary": "1"} if include_summary else {}
         if tasks and len(task_filter := ",".join(sorted(tasks))) <= _MAX_TASK_FILTER_LENGTH:
             query["tasks_names"] = task_filter
         node_ids, runs = sorted(set(nodes)), list[TaskRun]()
-        for owner, start in itertools.product(owners, range(0, len(node_ids), _HISTORY_BATCH_SIZE)):
+        for start in range(0, len(node_ids), _HISTORY_BATCH_SIZE):
             batch = node_ids[start : start + _HISTORY_BATCH_SIZE]
             batch_query = urlencode({"nodes": ",".join(batch), **query}, safe=",")
             path = f"/api/transactions/{owner.id}/deployment_history?{batch_query}"
             batch_runs = self._get(path, transactions.parse_task_runs) or ()
             runs += [run for run in batch_runs if run.node in batch and (tasks is None or run.task in tasks)]
         return tuple(runs)
+
+    def _find_history_owner(self, transaction: Transaction) -> Transaction | None:
+        if transaction.has_history:
+            return transaction
+        if transaction.name != transactions.PARENT_NAME or transaction.env is None:
+            return None
+        return transactions.find_child(transaction, self._list_transactions("transactions", transaction.env))
 
     def run_tasks(self, env: int, nodes: Collection[str], tasks: Collection[str], *, noop: bool = False) -> Transaction:
         """Force tasks to run on nodes, and return the transaction. It may have ended already, even with an error.

@@ -16,7 +16,7 @@ import msgspec
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.nailgun.model import MASTER_UID, UID_PATTERN, Id, Name, check_printable, convert_body
 
-_PARENT_NAME = "deploy"
+PARENT_NAME = "deploy"
 _DRY_RUN_NAME = "dry_run_deployment"
 _MAX_MESSAGE_LENGTH = 1000
 
@@ -47,7 +47,6 @@ class Transaction:
         status: ``pending``, ``running``, ``ready`` or ``error``. ``ready`` does not prove that any task ran.
         progress: A percentage.
         is_dry_run: This is a dry run or a noop run. Its tasks become ``ready`` without having changed anything.
-        graph_type: Set if this is the child that runs one graph of its parent (Fuel 9.1 and later).
         message: One printable line. It may quote deployment data, so mask it before showing it.
     """
 
@@ -57,7 +56,6 @@ class Transaction:
     status: str
     progress: int = 0
     is_dry_run: bool = False
-    graph_type: str | None = None
     message: str = field(default="", repr=False)
 
     @property
@@ -108,15 +106,15 @@ class TaskRun:
     summary: TaskSummary | None = None
 
 
-def find_history_owners(transaction: Transaction, transactions: Iterable[Transaction]) -> list[Transaction]:
-    """Return the children that ran a parent's graphs, given all transactions of its environment in order.
+def find_child(parent: Transaction, transactions: Iterable[Transaction]) -> Transaction | None:
+    """Return the child that runs a parent's tasks, given all transactions of its environment, oldest first.
 
-    Only ``/api/tasks`` names a parent, and it hides a transaction once the next one starts. But Nailgun creates parent
-    and children together while it holds the environment's lock, so they are the graph runs up to the next parent.
+    Only ``/api/tasks`` names a parent, and it hides a transaction once the next one starts. But Nailgun creates both
+    while it holds the environment's lock, so the child is the next deployment.
     """
-    later_transactions = (other for other in transactions if other.id > transaction.id)
-    candidates = itertools.takewhile(lambda other: other.name != _PARENT_NAME, later_transactions)
-    return [candidate for candidate in candidates if candidate.graph_type is not None]
+    later_transactions = (other for other in transactions if other.id > parent.id)
+    candidates = itertools.takewhile(lambda other: other.name != PARENT_NAME, later_transactions)
+    return next((candidate for candidate in candidates if candidate.has_history), None)
 
 
 _Selector = str | tuple[str, ...] | None
@@ -145,7 +143,6 @@ class _TransactionBody(msgspec.Struct):
     status: Name
     progress: int | None = None
     dry_run: bool | None = None
-    graph_type: str | None = None
     message: str | None = None
 
     def __post_init__(self) -> None:
@@ -216,7 +213,6 @@ def parse_transaction(body: Json) -> Transaction:
         status=transaction.status,
         progress=min(max(transaction.progress or 0, 0), 100),
         is_dry_run=bool(transaction.dry_run) or transaction.name == _DRY_RUN_NAME,
-        graph_type=transaction.graph_type,
         message="".join(character if character.isprintable() else "?" for character in message),
     )
 

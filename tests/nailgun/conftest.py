@@ -15,7 +15,7 @@ from configdb_sync.http.transport import TransferLimits
 from configdb_sync.nailgun.client import NAILGUN, NailgunClient
 from tests.configdb.support import fake_timing
 from tests.support.keystone import EXISTING_TOKEN
-from tests.support.nailgun import RELEASES, Nailgun, load_nailgun, serve_nailgun
+from tests.support.nailgun import RELEASES, Nailgun, create_nailgun, load_nailgun, serve_nailgun
 
 ClientFactory = Callable[..., NailgunClient]
 
@@ -37,27 +37,7 @@ def small_nailgun() -> Iterator[Nailgun]:
 
 
 def create_small_nailgun(env: int = 5) -> Nailgun:
-    nodes = [
-        {
-            "id": number,
-            "cluster": env,
-            "fqdn": f"node-{number}.example.com",
-            "status": "ready",
-            "online": True,
-            "pending_deletion": False,
-            "pending_addition": False,
-            "roles": ["compute"],
-        }
-        for number in (1, 2, 3)
-    ]
-    return Nailgun(
-        version={"release": "9.0", "api": "1"},
-        cluster={"id": env, "name": "small", "status": "operational", "fuel_version": "9.0"},
-        nodes=nodes,
-        attributes={"editable": {}},
-        deployment=[],
-        is_9_0=True,
-    )
+    return create_nailgun("9.0.1", env, dict.fromkeys((1, 2, 3), ("compute",)))
 
 
 @pytest.fixture

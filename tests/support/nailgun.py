@@ -4,7 +4,8 @@ Authentication is enabled, as on every master. The routes, the public routes and
 9.0.1, 9.2, Newton and Ocata. Like the master's web server, it also serves Keystone below ``/keystone/``.
 
 ``orchestrator/deployment`` was not recorded; it is built from the files that the same servers wrote for their nodes.
-Tests can change the nodes and inject failures by modifying the object while it is being served.
+Tests can change the nodes and inject failures by modifying the object while it is being served. ``engine`` runs the
+deployments.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ import json
 import re
 import ssl
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -29,15 +30,22 @@ from werkzeug.wrappers import Request, Response
 from configdb_sync.http.urls import strip_cache_buster
 from tests.support.fixtures import require_data
 from tests.support.keystone import PASSWORD, PROJECT, USER, StubKeystone
+from tests.support.transactions import Reply, TransactionEngine
 
 Handler = Callable[[Request], Response]
 
-RELEASES = ("9.0.1", "9.2", "newton", "ocata")
+_RELEASE_NUMBERS = {"9.0.1": "9.0", "9.2": "9.2", "newton": "10.0", "ocata": "11.0"}
+RELEASES = tuple(_RELEASE_NUMBERS)
 _ROUTES = {
     r"/version/?": ("GET",),
     r"/clusters/?": ("GET", "POST"),
     r"/clusters/(?P<env>\d+)/?": ("GET", "PUT", "DELETE"),
     r"/clusters/(?P<env>\d+)/attributes/?": ("GET", "PUT", "PATCH"),
+    r"/clusters/(?P<env>\d+)/changes/?": ("PUT",),
+    r"/clusters/(?P<env>\d+)/deploy_tasks/?": ("PUT",),
+    r"/clusters/(?P<env>\d+)/deployment_tasks/?": ("GET", "PUT"),
+    r"/clusters/(?P<env>\d+)/network_configuration/deployed": ("GET",),
+    r"/clusters/(?P<env>\d+)/network_configuration/neutron/?": ("GET", "PUT"),
     r"/clusters/(?P<env>\d+)/orchestrator/deployment/?": ("GET", "PUT", "DELETE"),
     r"/clusters/(?P<env>\d+)/orchestrator/deployment/defaults/?": ("GET",),
     r"/clusters/(?P<env>\d+)/plugin_links/?": ("GET", "POST"),
@@ -50,9 +58,18 @@ _ROUTES = {
     r"/nodes/(?P<id>\d+)/bonds/attributes/defaults/?": ("GET",),
     r"/notifications/?": ("GET", "POST", "PUT"),
     r"/notifications/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
+    r"/openstack-config/?": ("GET", "POST"),
+    r"/releases/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
+    r"/tasks/?": ("GET",),
+    r"/tasks/(?P<id>\d+)/?": ("GET", "DELETE"),
+    r"/transactions/?": ("GET",),
+    r"/transactions/(?P<id>\d+)/?": ("GET", "DELETE"),
+    r"/transactions/(?P<id>\d+)/deployment_history/?": ("GET",),
 }
 """The Nailgun routes that concern us, and their methods, from Nailgun's ``api/v1/urls.py`` and handlers."""
 _PUBLIC_ROUTES = {r"/nodes/?": "POST", r"/nodes/agent/?": "PUT", r"/clusters/(?P<env>\d+)/plugin_links/?": "POST"}
+_WRITABLE_RESOURCES = ("plugin_links", "notifications", "deploy_tasks", "changes")
+_MAX_REQUEST_LINE = 8192
 _API_PATH = re.compile(r"/api(?:/v1)?(?P<path>/.*)")
 _TOPICS = ("discover", "done", "error", "warning", "release")
 _LINK_FIELDS = {"title": str, "url": str, "description": str, "hidden": bool}
@@ -89,6 +106,20 @@ class Nailgun:
     url: str = ""
     is_9_0: bool = False
     """Whether this is 9.0.1, which does not support split deployment data."""
+    networks: dict[str, Any] = field(default_factory=lambda: {"networks": [], "networking_parameters": {}})
+    deployed_networks: dict[str, Any] | None = None
+    """A copy of ``networks`` from the start of the last deployment."""
+    openstack_configs: list[dict[str, Any]] = field(default_factory=list)
+    engine: TransactionEngine = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.engine = TransactionEngine(self.version["release"], self.cluster, lambda: self.nodes)
+        self.engine.on_deployment = lambda: setattr(self, "deployed_networks", copy.deepcopy(self.networks))
+
+    @property
+    def release_version(self) -> str:
+        """The version of the environment's release, which names its directory below ``/etc/puppet``."""
+        return {"10.0": "newton-10.0", "11.0": "ocata-11.0"}.get(self.version["release"], "mitaka-9.0")
 
     @property
     def env(self) -> int:
@@ -127,6 +158,8 @@ class Nailgun:
         if request.path.startswith("/keystone/"):
             return self.keystone.respond(request, request.path.removeprefix("/keystone"))
         self.requests.append((strip_cache_buster(request.full_path.rstrip("?")), request.headers.get("X-Auth-Token")))
+        if len(request.full_path) > _MAX_REQUEST_LINE:
+            return Response("<html>414 Request-URI Too Large</html>", 414, content_type="text/html")
         match = _API_PATH.fullmatch(request.path)
         if match is None:
             return Response("<html>404 Not Found</html>", 404, content_type="text/html")
@@ -195,15 +228,39 @@ class Nailgun:
             "plugin_links": self._handle_links,
             "notifications": self._handle_notifications,
             "nodes": lambda *_: self._list_nodes(request),
+            **self._build_deployment_handlers(int(match["id"]) if "id" in match.groupdict() else None),
         }
         resource = [segment for segment in path.split("/") if segment and not segment.isdigit()][-1]
         if resource == "clusters":
             handlers[resource] = lambda *_: _build_response(
                 self.cluster if "env" in match.groupdict() else [self.cluster]
             )
-        if resource not in handlers or (request.method != "GET" and resource not in {"plugin_links", "notifications"}):
+        if resource not in handlers or (request.method != "GET" and resource not in _WRITABLE_RESOURCES):
             return _build_error(400, "the fake Nailgun does not implement this request")
         return handlers[resource](request, match.groupdict())
+
+    def _build_deployment_handlers(self, object_id: int | None) -> dict[str, Callable[..., Response]]:
+        engine = self.engine
+        return {
+            "changes": lambda request, _: _convert_reply(engine.start_deployment(request)),
+            "deploy_tasks": lambda request, _: _convert_reply(engine.start_tasks(request)),
+            "deployment_tasks": lambda *_: _build_response(engine.tasks),
+            "deployment_history": lambda request, _: _convert_reply(engine.get_history(request, object_id or 0)),
+            "tasks": lambda request, _: _convert_reply(engine.get_transactions(request, object_id)),
+            "transactions": lambda request, _: _convert_reply(engine.get_transactions(request, object_id)),
+            "neutron": lambda *_: _build_response(self.networks),
+            "deployed": lambda *_: (
+                _build_response(self.deployed_networks)
+                if self.deployed_networks
+                else _build_error(404, "Cluster does not have deployed configuration!")
+            ),
+            "openstack-config": lambda *_: _build_response(self.openstack_configs),
+            "releases": lambda *_: (
+                _build_response({"id": object_id, "version": self.release_version})
+                if object_id == self.cluster.get("release_id")
+                else _build_error(404, "Release not found")
+            ),
+        }
 
     def _get_attributes(self, _request: Request, path_args: dict[str, str]) -> Response:
         """Return the attributes of the environment or of a node."""
@@ -322,16 +379,46 @@ def _build_response(value: Any, status: int = 200) -> Response:
     return Response(json.dumps(value), status, content_type="application/json")
 
 
+def _convert_reply(reply: Reply) -> Response:
+    status, body = reply
+    return Response(body, status, content_type="text/plain") if isinstance(body, str) else _build_response(body, status)
+
+
+def create_nailgun(release: str, env: int, roles_by_node: Mapping[int, Sequence[str]]) -> Nailgun:
+    """Return a fake Nailgun for one of ``RELEASES`` with a deployed environment. It needs no recorded data."""
+    nodes = [
+        {
+            "id": node_id,
+            "cluster": env,
+            "fqdn": f"node-{node_id}.example.com",
+            "status": "ready",
+            "online": True,
+            "pending_deletion": False,
+            "pending_addition": False,
+            "pending_roles": [],
+            "roles": list(roles),
+        }
+        for node_id, roles in roles_by_node.items()
+    ]
+    return Nailgun(
+        version={"release": _RELEASE_NUMBERS[release], "api": "1"},
+        cluster={"id": env, "name": "small", "status": "operational", "release_id": 2, "changes": []},
+        nodes=nodes,
+        attributes={"editable": {}},
+        deployment=[],
+        is_9_0=release == "9.0.1",
+    )
+
+
 def load_nailgun(release: str) -> Nailgun:
     """Return a fake Nailgun for one of ``RELEASES``. Skips the test if the recorded data is missing.
 
     9.2 reuses the data of 9.0.1, and Ocata that of Newton.
     """
     directory = require_data() / "nailgun" / {"9.2": "9.0.1", "ocata": "newton"}.get(release, release)
-    release_number = {"ocata": "11.0", "newton": "10.0"}.get(release, "9.0" if release == "9.0.1" else release)
     return Nailgun(
         is_9_0=release == "9.0.1",
-        version=json.loads((directory / "api_version.json").read_text()) | {"release": release_number},
+        version=json.loads((directory / "api_version.json").read_text()) | {"release": _RELEASE_NUMBERS[release]},
         cluster=json.loads((directory / "api_clusters_.json").read_text()),
         nodes=json.loads((directory / "api_nodes__cluster_id.json").read_text()),
         attributes=json.loads((directory / "api_clusters__attributes.json").read_text()),
@@ -372,6 +459,8 @@ def serve_nailgun(nailgun: Any, tls: tuple[Path, Path] | None = None) -> Iterato
     with run_wsgi_server(nailgun, context) as port:
         nailgun.url = f"{'http' if tls is None else 'https'}://127.0.0.1:{port}"
         yield nailgun.url
+    if isinstance(nailgun, Nailgun) and nailgun.engine.action_errors:
+        raise nailgun.engine.action_errors[0]
 
 
 @contextlib.contextmanager
