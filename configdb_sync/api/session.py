@@ -235,6 +235,11 @@ class Session:
             policy=policy,
         )
 
+    @property
+    def master(self) -> Master:
+        """The files of the Fuel master, if this machine is one."""
+        return MASTER
+
     def list_member_ids(self, environment_id: int) -> frozenset[str] | None:
         """Return the IDs of an environment's nodes without asking Nailgun; see ``Master.list_node_ids``."""
         return MASTER.list_node_ids(environment_id)

@@ -59,6 +59,9 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
         "nailgun_ca": ("FILE", "CA certificates for Nailgun.", "the master's own, if present"),
         "page_url": ("URL", "URL of the status page. With --stage, the Fuel UI links to it."),
     },
+    "Puppet": {
+        "manifests": ("DIR", "Modules directory to scan for the tasks that read a key.", "the master's own"),
+    },
     "MCollective": {
         "mco_config": ("FILE", "MCollective's client configuration file."),
         "mco_timeout": ("SECONDS", "How long to wait for a node's reply."),
@@ -112,6 +115,7 @@ CONNECTION_SETTINGS = (
     *("state", "database"),
 )
 NAILGUN_SETTINGS = ("nailgun", "nailgun_ca")
+READER_SETTINGS = ("manifests", *NAILGUN_SETTINGS)
 BUS_SETTINGS = ("mco_config", "mco_timeout", "mco_connect_limit", "mco_attempts")
 STATE_SETTINGS = ("database", "configdb_database", "state")
 PLAN_SETTINGS = (

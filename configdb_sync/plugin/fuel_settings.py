@@ -26,6 +26,7 @@ from configdb_sync.settings.parsers import is_empty, parse_bool, parse_optional_
 PLUGIN_NAME = "configdb-sync"
 """The plugin's name, which is also the key of its settings."""
 
+_PLUGINS_DIRECTORY = "var/www/nailgun/plugins"
 _ENVIRONMENT_KEYS = (PLUGIN_NAME, "master_ip", "plugins")
 
 
@@ -96,9 +97,26 @@ class Master:
                 hosts += [admin_ip, hostname, f"{hostname}.{config.get('DNS_DOMAIN')}", "localhost", "127.0.0.1", "::1"]
         return frozenset(str(host).lower() for host in hosts if host)
 
+    def list_release_modules(self) -> dict[str, Path]:
+        """Return the modules directory of each installed release by its version, such as ``mitaka-9.0``."""
+        return {path.parent.name: path for path in (self.root / "etc/puppet").glob("*/modules")}
+
+    def read_release_version(self, env: int) -> str | None:
+        """Return the version of an environment's release, or None if it is not on file. Raises ``SettingsError``."""
+        path = self.find_environment_file(env)
+        if path is None:
+            return None
+        deployment_data = _read_yaml_keys(path, ("openstack_version",))
+        return parse_optional_setting(str(path), deployment_data, "openstack_version", parse_string)
+
+    def list_plugin_scripts(self) -> dict[str, Path]:
+        """Return the scripts directory of each installed plugin by the path that Fuel copies it to on the nodes."""
+        paths = (self.root / _PLUGINS_DIRECTORY).glob("*/deployment_scripts")
+        return {f"/etc/fuel/plugins/{path.parent.name}": path for path in paths}
+
     def find_plugin_directory(self, package_dir: Path) -> Path | None:
         """Return the directory of the installed plugin that contains ``package_dir``, or else of the newest version."""
-        plugins_dir = self.root / "var/www/nailgun/plugins"
+        plugins_dir = self.root / _PLUGINS_DIRECTORY
         if package_dir.parent.parent == plugins_dir:
             return package_dir.parent
         return max(plugins_dir.glob(f"{PLUGIN_NAME}-*"), key=_parse_version, default=None)

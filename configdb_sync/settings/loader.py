@@ -103,6 +103,7 @@ class Settings:
     nailgun: Annotated[str | None, parsers.parse_url] = None
     nailgun_ca: Annotated[Path | None, parsers.parse_path] = None
     page_url: Annotated[str | None, parsers.parse_url] = None
+    manifests: Annotated[Path | None, parsers.parse_path] = None
     mco_config: Annotated[Path, parsers.parse_path] = Path("/etc/mcollective/client.cfg")
     mco_timeout: Annotated[float, parsers.create_float_parser(0.1, 86400)] = 60.0
     mco_connect_limit: Annotated[float, parsers.create_float_parser(0.1, 3600)] = 10.0

@@ -1,0 +1,137 @@
+"""Reduces Fuel's task definitions, from Nailgun or from the task files of a modules directory, to what a scan needs."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterable, Iterator
+
+import msgspec
+
+from configdb_sync.common.yaml_input import load_yaml
+from configdb_sync.nailgun.model import MASTER_UID
+from configdb_sync.nailgun.transactions import DeploymentTask, parse_deployment_tasks
+from configdb_sync.nodes.node_files import escape_name
+from configdb_sync.readers.files import NODE_MODULES, ManifestFiles, UnreadableFileError
+from configdb_sync.readers.model import ALL_ROLES, is_role_match
+
+HIERA_MENTION = re.compile(r"(?<![a-z])hiera(?![a-z])", re.IGNORECASE)
+
+_TASK_FILE_SUFFIX = "tasks.yaml"
+_MAX_DIRECTORY_DEPTH = 5
+_SCRIPT_PATH = re.compile(r"[\w./-]+")
+_CONFIGURATION_CONDITION = re.compile(r"""\$\.(?:get\(\s*['"]?)?configuration\b|\(\s*\$\s*\)""")
+
+
+class TaskSource(msgspec.Struct, frozen=True):
+    """What a scan needs of a task's definition. It omits the command, which may contain a password.
+
+    Attributes:
+        roles: The roles and tags that it runs on, including those of the groups that list it.
+        manifest: A Puppet task's manifest. Like the other paths, it is an absolute path on the node.
+        module_path: A Puppet task's modules directories.
+        scripts: The words of a shell task's command, as paths.
+        follows_configuration: Whether Fuel runs it when ``configuration`` changes.
+        problem: Why it cannot be scanned.
+    """
+
+    id: str
+    roles: tuple[str, ...]
+    manifest: str | None = None
+    module_path: tuple[str, ...] = ()
+    scripts: tuple[str, ...] = ()
+    follows_configuration: bool = True
+    problem: str | None = None
+
+
+class TaskList(msgspec.Struct, frozen=True):
+    """The tasks of the nodes, ordered by ID, and the reasons why some may be missing."""
+
+    tasks: tuple[TaskSource, ...]
+    problems: tuple[str, ...] = ()
+
+
+class _TaskParameters(msgspec.Struct):
+    puppet_manifest: str = "/etc/puppet/manifests/site.pp"
+    puppet_modules: str = NODE_MODULES
+    cwd: str = "/"
+    cmd: str = ""
+
+
+def build_task_list(definitions: Iterable[DeploymentTask], problems: Iterable[str] = ()) -> TaskList:
+    """Return the tasks that can run on a node. Of two definitions with the same ID, the later one counts."""
+    definitions_by_id = {definition.id: definition for definition in definitions}
+    groups = [definition for definition in definitions_by_id.values() if definition.type == "group"]
+    tasks = [
+        _build_task(definition, [group for group in groups if task_id in group.tasks])
+        for task_id, definition in sorted(definitions_by_id.items())
+        if definition.type not in {"group", "stage", "skipped"}
+    ]
+    return TaskList(tuple(task for task in tasks if set(task.roles) - {MASTER_UID}), tuple(problems))
+
+
+def read_task_files(files: ManifestFiles, directory: str) -> TaskList:
+    """Parse the files below a modules directory that Fuel loads a release's tasks from."""
+    definitions: list[DeploymentTask] = []
+    problems = []
+    for module in files.list_directory(directory):
+        for path in _find_task_files(files, directory, module, _MAX_DIRECTORY_DEPTH):
+            try:
+                definitions += parse_deployment_tasks(load_yaml(files.read_text(path), unique_keys=False) or [])
+            except UnreadableFileError as error:
+                problems.append(str(error))
+            except ValueError as error:
+                problems.append(f"cannot parse {escape_name(path)}: {error}")
+    return build_task_list(definitions, problems)
+
+
+def _find_task_files(files: ManifestFiles, directory: str, name: str, depth: int) -> Iterator[str]:
+    """Yield the task files at or below an entry of a directory. Links to directories further down are not followed."""
+    path = f"{directory}/{name}"
+    if name.endswith(_TASK_FILE_SUFFIX):
+        yield path
+    elif depth and name != "spec" and not name.startswith("."):
+        for child, is_directory in files.list_directory(path).items():
+            if is_directory or child.endswith(_TASK_FILE_SUFFIX):
+                yield from _find_task_files(files, path, child, depth - 1)
+
+
+def _build_task(definition: DeploymentTask, groups: list[DeploymentTask]) -> TaskSource:
+    # Nailgun selects nodes by one of the three fields; it does not combine them.
+    roles = [role for owner in (definition, *groups) for role in owner.tags or owner.roles or owner.groups or ()]
+    if not all(map(_is_valid_pattern, roles)):
+        return TaskSource(definition.id, (ALL_ROLES,), problem="one of its roles is not a valid regular expression")
+    task = TaskSource(definition.id, tuple(dict.fromkeys(roles)))
+    if definition.type not in {"puppet", "shell"}:
+        return task
+    try:
+        parameters = msgspec.convert(definition.parameters, _TaskParameters)
+    except (msgspec.ValidationError, UnicodeError):
+        return msgspec.structs.replace(task, problem="its parameters are computed, or are not valid")
+
+    def resolve(path: str) -> str:
+        return posixpath.join("/", parameters.cwd, path)
+
+    if definition.type == "shell":
+        if HIERA_MENTION.search(parameters.cmd):
+            return msgspec.structs.replace(task, problem="its command may call Hiera")
+        words = _SCRIPT_PATH.findall(parameters.cmd)
+        return msgspec.structs.replace(task, scripts=tuple(resolve(word) for word in words if _is_path_like(word)))
+    return msgspec.structs.replace(
+        task,
+        manifest=resolve(parameters.puppet_manifest),
+        module_path=tuple(resolve(path) for path in parameters.puppet_modules.split(":") if path),
+        follows_configuration=not definition.condition or bool(_CONFIGURATION_CONDITION.search(definition.condition)),
+    )
+
+
+def _is_path_like(word: str) -> bool:
+    return word.startswith(("/", "./")) or word.endswith((".sh", ".rb", ".py"))
+
+
+def _is_valid_pattern(pattern: str) -> bool:
+    try:
+        is_role_match(pattern, "")
+    except (re.error, OverflowError, RecursionError):
+        return False
+    return True
