@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
@@ -65,11 +66,23 @@ class _StoredNodes:
                 hint=f"upload them with `configdb-sync sync --env {self.environment.id}`",
             )
 
+    def iter_settings_and_note_gaps(self) -> Iterator[NodeSettings]:
+        """Like ``iter_settings``, and then note what else Hiera may read on these nodes."""
+        node_ids_by_gap = defaultdict(list)
+        for node in self.iter_settings():
+            for description in dict.fromkeys(gap.description for gap in node.order.gaps if gap.data_source is None):
+                node_ids_by_gap[description].append(node.node)
+            yield node
+        self.notes += [
+            f"This may be incomplete for node {format_names(node_ids)}: {description}."
+            for description, node_ids in node_ids_by_gap.items()
+        ]
+
     def read_documents(self, key: KeyPath | None, base: Masker) -> tuple[dict[str, comparison.NodeDocuments], Masker]:
         """Return the effective data by node ID, and a masker for it. With ``key``, keep only its top-level key."""
         documents_by_node: dict[str, comparison.NodeDocuments] = {}
         masker = self.load_masker(base)
-        for node in self.iter_settings():
+        for node in self.iter_settings_and_note_gaps():
             masker = masker.with_secrets_in(node.documents.values())
             documents_by_node[node.node] = node.documents if key is None else node.select_key(key[0])
         return documents_by_node, masker
@@ -102,7 +115,7 @@ class Queries:
             raise SettingsError("a lookup needs a node", hint="give `node` or `role`")
         strategy = _parse_merge_strategy(merge)
         custom_hierarchy = None if hiera_yaml is None else _read_hierarchy(hiera_yaml)
-        notes = [f"{hiera_yaml}: {note}" for note in custom_hierarchy.notes] if custom_hierarchy else []
+        notes: list[str] = []
         with ExitStack() as stack:
             if files is None:
                 stored_nodes = stack.enter_context(self._open_stored_nodes())
@@ -111,18 +124,17 @@ class Queries:
                 nodes = replace(stored_nodes, layer_builder=layer_builder, notes=notes).iter_settings()
                 client, environment = stored_nodes.client, stored_nodes.environment
             else:
-                nodes = self._read_settings_from_files(
-                    files, LayerBuilder(self.session.settings.data_sources, custom_hierarchy, caller), notes
-                )
+                nodes = self._read_settings_from_files(files, custom_hierarchy, caller)
                 client, environment = None, None
             try:
                 first_node, lookup, unknown_variables = _look_up_on_nodes(nodes, key, strategy)
                 masker, masking_notes = self._load_node_masker(client, first_node, explain=explain)
                 notes += masking_notes
-                notes += [
-                    f"The variable {name} is unknown and is treated as empty."
+                variable_clauses = (
+                    f"the variable {name} is unknown, and is treated as empty"
                     for name in explanation.mask_variable_names(unknown_variables, first_node, masker)
-                ]
+                )
+                lookup = replace(lookup, unevaluated=(*lookup.unevaluated, *variable_clauses))
                 if lookup.exists:
                     lookup = replace(
                         lookup, display_value=explanation.look_up_masked(first_node, key, strategy, masker)
@@ -134,7 +146,7 @@ class Queries:
                 raise SettingsError(
                     f"{format_key(key)}: {error}", hint="the same lookup fails in Hiera on the node"
                 ) from None
-        return replace(lookup, notes=(*notes, *lookup.notes))
+        return replace(lookup, notes=tuple(notes))
 
     def find(self, pattern: Pattern) -> SearchResult[KeyMatch]:
         """Return the keys that match a pattern."""
@@ -142,7 +154,7 @@ class Queries:
             search = Search(pattern, stored_nodes.load_masker(self.session.masker))
             matches = group_matches(
                 (node.node, layer.name, path, value)
-                for node in stored_nodes.iter_settings()
+                for node in stored_nodes.iter_settings_and_note_gaps()
                 for layer in node.all_layers
                 for path, value in search.find_matches(layer.name, layer.document)
             )
@@ -260,27 +272,30 @@ class Queries:
         return masker.with_secrets_in(node.documents.values()), []
 
     def _read_settings_from_files(
-        self, directory: Path, layer_builder: LayerBuilder, notes: list[str]
+        self, directory: Path, custom_hierarchy: hierarchy.Hierarchy | None, caller: PuppetCaller
     ) -> Iterator[NodeSettings]:
-        """Yield the settings of each selected node in a directory of node trees. Warnings are appended to ``notes``."""
+        """Yield the settings of each selected node in a directory of node trees."""
+        layer_builder = LayerBuilder(self.session.settings.data_sources, caller=caller)
         source = DirectoryNodes(directory, env=self.environment_id, writable=self.session.settings.writable)
         reader = HieraReader()
         for node_files in source.read(select_in_source(source, *self.selection, environment_id=self.environment_id)):
             if isinstance(node_files, NodeError):
                 raise node_files
-            node_hierarchy = None
-            if node_files.hiera_yaml is not None and layer_builder.hierarchy is None:
+            node_hierarchy = custom_hierarchy or hierarchy.UNKNOWN_HIERARCHY
+            if node_files.hiera_yaml is not None and custom_hierarchy is None:
                 try:
                     node_hierarchy = hierarchy.parse(node_files.hiera_yaml)
                 except DocumentError as error:
-                    notes.append(f"The hiera.yaml of node {node_files.node_id} is ignored: {error.message}")
+                    node_hierarchy = node_hierarchy.with_rejection(error)
             documents_by_path = {}
             for path, file in node_files.files.items():
                 try:
                     documents_by_path[path] = reader.read(file.content).values
                 except DocumentError as error:
                     raise error.with_context(node=node_files.node_id, file=path) from None
-            yield layer_builder.build_from_files(node_files.node_id, documents_by_path, node_hierarchy)
+            yield layer_builder.build_from_files(
+                node_files.node_id, documents_by_path, node_files.errors, node_hierarchy
+            )
 
 
 def _look_up_on_nodes(
@@ -290,6 +305,7 @@ def _look_up_on_nodes(
     first_node = next(nodes)
     first_lookup = explanation.look_up(first_node, key, merge)
     node_ids = [first_node.node]
+    unevaluated = dict.fromkeys(explanation.list_unevaluated(first_node, first_lookup, merge))
     for node in nodes:
         lookup = explanation.look_up(node, key, merge)
         if lookup.exists != first_lookup.exists or not is_json_equal(lookup.value, first_lookup.value):
@@ -298,13 +314,13 @@ def _look_up_on_nodes(
                 hint=f"name one node, or see all values with `configdb-sync diff --key {shlex.quote(format_key(key))}`",
             )
         node_ids.append(node.node)
-    notes = [f"The hiera.yaml of node {first_node.node}: {note}" for note in first_node.notes]
+        unevaluated |= dict.fromkeys(explanation.list_unevaluated(node, lookup, merge))
     error = (
         None
         if first_lookup.exists
         else _build_missing_key_error(f"node {first_node.node} has no key", key, [first_node])
     )
-    result = LookupResult(first_lookup.value, tuple(node_ids), notes=tuple(notes), error=error)
+    result = LookupResult(first_lookup.value, tuple(node_ids), unevaluated=tuple(unevaluated), error=error)
     return first_node, result, first_lookup.unknown_variables
 
 

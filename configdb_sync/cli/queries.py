@@ -22,7 +22,15 @@ from configdb_sync.cli.options import (
     target_option,
     with_environment,
 )
-from configdb_sync.cli.output import output_option, show_json, show_lines, show_masking_note, show_note, show_notes
+from configdb_sync.cli.output import (
+    output_option,
+    show_escaped_lines,
+    show_json,
+    show_lines,
+    show_masking_note,
+    show_note,
+    show_notes,
+)
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.names import format_level_path, sanitize_line
@@ -133,6 +141,8 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
         show_lines(map(sanitize_line, _format_explanation(lookup.explanation)))
     else:
         show_json(lookup.explanation, output_format)
+    # Not a note, because --quiet must not hide that the value is in doubt.
+    show_escaped_lines((f"Hiera may give another result: {clause}." for clause in lookup.unevaluated), err=True)
     show_notes(lookup.notes)
     layers = lookup.explanation.layers if lookup.explanation else ()
     show_masking_note([lookup.display_value, *(layer.value for layer in layers)])

@@ -51,7 +51,7 @@ class StoredFormat:
 
 ENVIRONMENT_RECORDS = StoredFormat("the environment's records document in ConfigDB", 1)
 # The other keys are data sources, whose names cannot start with a slash.
-NODE_RECORDS = StoredFormat("the node's records document in ConfigDB", 2, key="/version")
+NODE_RECORDS = StoredFormat("the node's records document in ConfigDB", 3, key="/version")
 RULES = StoredFormat("the rules document in ConfigDB", 1)
 LEDGER = StoredFormat("the node's ledger in ConfigDB", 1)
 

@@ -2,66 +2,112 @@
 
 from __future__ import annotations
 
+import glob
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from typing import NamedTuple
 
 import msgspec
 
 from configdb_sync.common.jsonvalues import Json
 from configdb_sync.errors import DocumentError
+from configdb_sync.hiera.data_sources import SUFFIX
 from configdb_sync.hiera.documents import HieraReader
-from configdb_sync.hiera.lookup import HieraLookupError, interpolate
+from configdb_sync.hiera.lookup import MergeStrategy, split_template
 
 HIERA_DATADIR = "/etc/hiera"
 # Tuples, because the values that they are compared with may be unhashable.
 _BACKENDS = ("yaml", "configdb")
 _FUNCTIONS = ("yaml_data", "configdb::data")
 _LOCATION_KEYS = ("path", "paths", "uri", "uris")
+_CUSTOM_BACKEND_KEYS = ("lookup_key", "data_dig", "hiera3_backend")
 _INVALID_PATH = re.compile(r"^/|//|/$|^$")
 
 
-@dataclass(frozen=True)
-class Hierarchy:
+class HierarchyLevel(NamedTuple):
+    """A level on one node. ``parts`` has text at the even indexes, and unresolved expressions between them."""
+
+    template: str
+    parts: tuple[str, ...]
+
+    def __str__(self) -> str:
+        return "".join(self.parts)
+
+    @property
+    def is_resolved(self) -> bool:
+        """Whether the level's file is known."""
+        return len(self.parts) == 1
+
+    @property
+    def has_structured_fact(self) -> bool:
+        """Whether the template has a dotted variable, such as ``facts.networking.fqdn``."""
+        return any("." in part for part in split_template(self.template, {})[1::2])
+
+    @property
+    def file(self) -> str | None:
+        """The file that Hiera reads if the unresolved expressions are empty, or None if that is no valid path."""
+        path = "".join(self.parts[::2])
+        return None if _INVALID_PATH.search(path) else path + SUFFIX
+
+    def may_read(self, file: str) -> bool:
+        """Return whether the level may refer to a file, or into a directory, whose path ends in a slash."""
+        if file.endswith("/"):
+            return self.parts[0].startswith(file) or (not self.is_resolved and file.startswith(self.parts[0]))
+        if self.is_resolved:
+            return file == self.file
+        return fnmatchcase(file, "*".join(map(glob.escape, self.parts[::2])) + SUFFIX)
+
+
+class UnreadFile(msgspec.Struct, frozen=True):
+    """A file in ``/etc/hiera`` whose values are unknown. ``keys`` are its top-level keys, if those are known."""
+
+    path: str
+    keys: tuple[str, ...] | None
+
+
+class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
     """A Hiera hierarchy.
 
-    ``levels`` are path templates relative to ``/etc/hiera`` without ``.yaml``, highest priority first. ``notes``
-    describe the parts of ``hiera.yaml`` that lookups ignore.
+    Attributes:
+        levels: Path templates relative to ``/etc/hiera`` without ``.yaml``, highest priority first. Empty if unknown.
+        notes: The parts of ``hiera.yaml`` that lookups ignore.
+        version: The version of ``hiera.yaml``.
+        hash_merge: How ``hiera_hash`` merges.
+        merge_notes: The options of a deep merge that lookups ignore.
+        unread_files: The files that the levels may refer to, but that are no data sources or could not be read.
     """
 
     levels: tuple[str, ...]
     notes: tuple[str, ...] = ()
+    version: int = 3
+    hash_merge: MergeStrategy = MergeStrategy.DEEP
+    merge_notes: tuple[str, ...] = ()
+    unread_files: tuple[UnreadFile, ...] = ()
 
-    def resolve_paths(self, scope: Mapping[str, Json]) -> list[str]:
-        """Interpolate the levels with a node's variables.
+    def resolve(self, scope: Mapping[str, Json]) -> list[HierarchyLevel]:
+        """Interpolate the levels with a node's variables."""
+        return [HierarchyLevel(level, tuple(split_template(level, scope))) for level in self.levels]
 
-        As in Hiera, an unknown variable is empty, and a level that yields no valid path is skipped. An example is
-        ``class/%{calling_class}`` without a class.
-        """
-        paths: list[str] = []
-        for level in self.levels:
-            try:
-                path, _ = interpolate(level, scope)
-            except HieraLookupError:
-                continue
-            if isinstance(path, str) and not _INVALID_PATH.search(path) and path not in paths:
-                paths.append(path)
-        return paths
+    def with_rejection(self, error: DocumentError) -> Hierarchy:
+        """Return this hierarchy as the substitute for a ``hiera.yaml`` that ``parse`` rejected."""
+        return msgspec.structs.replace(self, notes=(f"the whole file is ignored: {error.message}",))
 
 
-def to_json(hierarchy: Hierarchy) -> dict[str, Json]:
+UNKNOWN_HIERARCHY = Hierarchy(())
+
+
+def to_json(hierarchy: Hierarchy) -> Json:
     """Return a hierarchy as JSON."""
-    notes = {"notes": list(hierarchy.notes)} if hierarchy.notes else {}
-    return {"levels": list(hierarchy.levels), **notes}
+    return msgspec.json.decode(msgspec.json.encode(hierarchy))
 
 
-def from_json(value: Json) -> Hierarchy | None:
-    """Convert the output of ``to_json`` back to a hierarchy. Returns None if the value is malformed."""
+def from_json(value: Json) -> Hierarchy:
+    """Convert the output of ``to_json`` back to a hierarchy. A malformed value gives ``UNKNOWN_HIERARCHY``."""
     try:
-        hierarchy = msgspec.convert(value, Hierarchy)
+        return msgspec.convert(value, Hierarchy)
     except msgspec.ValidationError:
-        return None
-    return hierarchy if hierarchy.levels else None
+        return UNKNOWN_HIERARCHY
 
 
 def parse(raw: bytes) -> Hierarchy:
@@ -94,10 +140,19 @@ def _parse_version3(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy
     directory = yaml_settings.get(":datadir", yaml_settings.get("datadir")) if isinstance(yaml_settings, dict) else None
     if isinstance(directory, str) and "yaml" in backends and directory.rstrip("/") != HIERA_DATADIR:
         raise DocumentError(f"the hierarchy reads files in {directory} instead of {HIERA_DATADIR}")
+    if "yaml" in backends and not isinstance(directory, str):
+        notes.append(f"it names no datadir, so {HIERA_DATADIR} is assumed instead of Hiera's default")
     string_levels = [level for level in levels if isinstance(level, str)]
     if len(string_levels) < len(levels):
         notes.append("levels that are not strings are ignored")
-    return Hierarchy(tuple(string_levels), tuple(notes))
+    behavior = str(config.get("merge_behavior")).removeprefix(":")
+    merge_notes = []
+    if behavior == "deep":
+        merge_notes.append("'merge_behavior: deep', with which the lower file wins in hiera_hash, is ignored")
+    if behavior in {"deep", "deeper"} and config.get("deep_merge_options"):
+        merge_notes.append("deep_merge_options, such as a knockout prefix, are ignored; Hiera 1 ignores them too")
+    hash_merge = MergeStrategy.DEEP if behavior in {"deep", "deeper"} else MergeStrategy.HASH
+    return Hierarchy(tuple(string_levels), tuple(notes), hash_merge=hash_merge, merge_notes=tuple(merge_notes))
 
 
 def _parse_version5(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy:
@@ -109,7 +164,9 @@ def _parse_version5(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy
             raise DocumentError(f"invalid hiera.yaml: hierarchy entry {number} must be a mapping")
         level_with_defaults = {**(defaults if isinstance(defaults, dict) else {}), **level}
         name = level.get("name", number)
-        uses_custom_backend = any(key in level for key in ("lookup_key", "data_dig", "hiera3_backend"))
+        uses_custom_backend = "data_hash" not in level and any(
+            key in level_with_defaults for key in _CUSTOM_BACKEND_KEYS
+        )
         locations = None if uses_custom_backend else _list_locations(level)
         data_function = level_with_defaults.get("data_hash", "yaml_data")
         directory = level_with_defaults.get("datadir")
@@ -123,16 +180,17 @@ def _parse_version5(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy
             )
         else:
             paths += locations
-    return Hierarchy(tuple(paths), tuple(notes))
+    return Hierarchy(tuple(paths), tuple(notes), version=5, hash_merge=MergeStrategy.HASH)
 
 
 def _list_locations(level: Mapping[str, Json]) -> list[str] | None:
-    """Return the paths or URIs of a Hiera 5 hierarchy entry, or None if it has none or they are not strings."""
+    """Return the paths or URIs of a Hiera 5 hierarchy entry, or None unless it has some that lookups can follow."""
     for key in _LOCATION_KEYS:
         if key in level:
             value = level[key]
             locations = value if isinstance(value, list) else [value]
-            if not all(isinstance(location, str) for location in locations):
+            suffix = SUFFIX if key.startswith("path") else ""
+            if not all(isinstance(location, str) and location.endswith(suffix) for location in locations):
                 return None
-            return [location.removesuffix(".yaml") if key.startswith("path") else location for location in locations]
+            return [location.removesuffix(suffix) for location in locations]
     return None

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+
+from msgspec.structs import replace
 
 from configdb_sync.common.jsonvalues import Document, Json
 from configdb_sync.common.names import LevelPath
 from configdb_sync.hiera.data_source_config import list_data_sources
 from configdb_sync.hiera.data_sources import SUFFIX, DataSource, NodeMap, map_data_sources_to_files
-from configdb_sync.hiera.hierarchy import Hierarchy
+from configdb_sync.hiera.gaps import HierarchyGap
+from configdb_sync.hiera.hierarchy import HIERA_DATADIR, UNKNOWN_HIERARCHY, Hierarchy, HierarchyLevel, UnreadFile
 from configdb_sync.hiera.layouts import Layout, NodeFacts, detect_layout, extract_facts
 from configdb_sync.hiera.lookup import Layer
 
@@ -37,11 +40,16 @@ def identify_node(documents: Mapping[str, Document]) -> tuple[Layout, NodeFacts]
 
 @dataclass(frozen=True)
 class SourceOrder:
-    """A node's data sources. ``hierarchy`` has those that Hiera reads, highest priority first."""
+    """A node's data sources. ``hierarchy`` has those that Hiera reads, highest priority first.
+
+    ``gaps`` are what else it may read, and ``unresolved_levels`` the levels that depend on unknown variables.
+    """
 
     facts: NodeFacts
     hierarchy: tuple[str, ...]
     data_sources: tuple[str, ...]
+    gaps: tuple[HierarchyGap, ...]
+    unresolved_levels: tuple[str, ...]
 
 
 @dataclass(frozen=True)
@@ -69,15 +77,17 @@ class NodeSettings:
         node: The node's value of the node level in ConfigDB.
         layers: The non-empty data sources that Hiera reads, highest priority first.
         unused_layers: The non-empty data sources that are not in the hierarchy.
-        notes: The parts of the node's ``hiera.yaml`` that lookups ignore.
+        hierarchy: What is known of the node's ``hiera.yaml``.
+        order: The result of resolving it. The positions of its gaps refer to ``layers``.
     """
 
     node: str
     levels: LevelPath
     layers: tuple[Layer, ...] = field(repr=False)
     variables: Mapping[str, Json] = field(repr=False)
-    unused_layers: tuple[Layer, ...] = field(default=(), repr=False)
-    notes: tuple[str, ...] = ()
+    unused_layers: tuple[Layer, ...] = field(repr=False)
+    hierarchy: Hierarchy
+    order: SourceOrder
 
     @property
     def all_layers(self) -> tuple[Layer, ...]:
@@ -111,7 +121,7 @@ class LayerBuilder:
         node_id: str,
         levels: LevelPath,
         documents: Mapping[str, Document],
-        node_hierarchy: Hierarchy | None = None,
+        node_hierarchy: Hierarchy = UNKNOWN_HIERARCHY,
     ) -> NodeSettings:
         """Build a node's layers from its effective data by data source.
 
@@ -123,65 +133,112 @@ class LayerBuilder:
         unused_layers = tuple(
             Layer(name, nonempty_documents[name]) for name in sorted(nonempty_documents.keys() - set(order.hierarchy))
         )
-        notes = node_hierarchy.notes if node_hierarchy is not None and self.hierarchy is None else ()
-        return NodeSettings(
-            node_id,
-            levels,
-            layers,
-            {**_build_fact_variables(order.facts), **self.caller.variables},
-            unused_layers,
-            notes,
-        )
+        variables = {**build_variables(order.facts), **self.caller.variables}
+        return NodeSettings(node_id, levels, layers, variables, unused_layers, self.hierarchy or node_hierarchy, order)
 
-    def order_sources(self, documents: Mapping[str, Document], node_hierarchy: Hierarchy | None = None) -> SourceOrder:
+    def order_sources(
+        self, documents: Mapping[str, Document], node_hierarchy: Hierarchy = UNKNOWN_HIERARCHY
+    ) -> SourceOrder:
         """Return the order in which a node reads the data sources of ``documents``, including the empty ones.
 
-        Raises ``NodeError`` if no base document identifies the node.
+        A document that belongs to no data source is named after its file. Raises ``NodeError`` if no base document
+        identifies the node.
         """
         layout, facts = identify_node(documents)
         sources = list_data_sources(layout, facts.scope, self.data_sources)
+        other_files = {name: name for name in documents if name.endswith(SUFFIX)}
         node_map = map_data_sources_to_files(sources, facts.scope, [name + SUFFIX for name in documents])
+        names_by_file = other_files | {path: name for name, path in node_map.sources.items() if name in documents}
         hierarchy = self.hierarchy or node_hierarchy
-        if hierarchy is None:
-            names = list(self._iter_default_order(sources, node_map))
-        else:
-            paths = hierarchy.resolve_paths({**_build_fact_variables(facts), **self.caller.variables})
-            names = [name for path in paths if (name := node_map.get_data_source(path + SUFFIX)) is not None]
+        variables = {**build_variables(facts), **self.caller.variables}
+        levels = (hierarchy if hierarchy.levels else _build_default_hierarchy(sources, node_map)).resolve(variables)
+        unread_files = list(node_hierarchy.unread_files)
+        if self.hierarchy is not None:
+            # A sync looks only for the files that the node's own hierarchy refers to.
+            unread_files += [
+                UnreadFile(f"{level}{SUFFIX}", None)
+                for level in levels
+                if level.template not in node_hierarchy.levels and not node_map.get_data_source(f"{level}{SUFFIX}")
+            ]
+        resolved_files = {level.file for level in levels if level.is_resolved}
+        names: list[str] = []
+        gaps = [HierarchyGap(f"hiera.yaml: {note}") for note in hierarchy.notes]
+        for level in levels:
+            gaps += _find_unread_gaps(level, len(names), unread_files)
+            doubts = {}
+            if not level.is_resolved:
+                files = (file for file in names_by_file if file not in resolved_files and level.may_read(file))
+                doubts = {names_by_file[file]: _describe_candidate(level, file) for file in files}
+            elif level.file in names_by_file and hierarchy.version == 3 and level.has_structured_fact:
+                doubts = {names_by_file[level.file]: f"Hiera 1, as on Fuel's nodes, skips the level {level.template}"}
+            gaps += [
+                HierarchyGap(doubt, len(names), frozenset(documents[name]), data_source=name)
+                for name, doubt in doubts.items()
+            ]
+            if level.file in names_by_file and names_by_file[level.file] not in names:
+                names.append(names_by_file[level.file])
         return SourceOrder(
             facts,
-            tuple(name for name in dict.fromkeys(names) if name in documents),
+            tuple(names),
             tuple(name for name in node_map.sources if name in documents),
+            tuple(gaps),
+            tuple(str(level) for level in levels if not level.is_resolved),
         )
 
     def build_from_files(
-        self, node_id: str, files: Mapping[str, Document], node_hierarchy: Hierarchy | None = None
+        self, node_id: str, files: Mapping[str, Document], unreadable_paths: Collection[str], node_hierarchy: Hierarchy
     ) -> NodeSettings:
-        """Build a node's layers from its files, keyed by path relative to ``/etc/hiera``. Raises ``NodeError``."""
+        """Build a node's layers from all its files, whether they are data sources or not. Raises ``NodeError``.
+
+        Paths are relative to ``/etc/hiera``.
+        """
         layout = detect_layout(files)
         facts = extract_facts(layout, {path: files[path] for path in layout.base_files if path in files})
         node_map = map_data_sources_to_files(
             list_data_sources(layout, facts.scope, self.data_sources), facts.scope, files
         )
-        documents = {node_map.files[path]: files[path] for path in files if path in node_map.files}
-        return self.build(node_id, (), documents, node_hierarchy)
-
-    def _iter_default_order(self, sources: Sequence[DataSource], node_map: NodeMap) -> Iterator[str]:
-        """Yield the data source names in the order that applies when a node's ``hiera.yaml`` is unknown."""
-        for source in sources:
-            if not source.is_family:
-                yield source.name
-            elif source.path in _CALLER_VARIABLES:
-                caller_name = self.caller.variables.get(_CALLER_VARIABLES[source.path])
-                if caller_name is not None:
-                    yield f"{source.directory}/{caller_name}"
-            else:
-                yield from sorted(name for name in node_map.sources if name.rpartition("/")[0] == source.directory)
+        documents = {node_map.files.get(path, path): document for path, document in files.items()}
+        unread_files = tuple(UnreadFile(path, None) for path in unreadable_paths)
+        return self.build(node_id, (), documents, replace(node_hierarchy, unread_files=unread_files))
 
 
-def _build_fact_variables(node_facts: NodeFacts) -> dict[str, Json]:
-    """Return the Facter facts that can be derived from the base files."""
-    facts = {"fqdn": node_facts.fqdn, "hostname": node_facts.hostname}
+def build_variables(node_facts: NodeFacts) -> dict[str, Json]:
+    """Return the Hiera variables that can be derived from the base files."""
+    known_facts = {"fqdn": node_facts.fqdn, "hostname": node_facts.hostname}
     if node_facts.fqdn is not None:
-        facts["domain"] = node_facts.fqdn.partition(".")[2]
-    variables = {name: value for name, value in facts.items() if value is not None}
-    return {**variables, "facts": variables}
+        known_facts["domain"] = node_facts.fqdn.partition(".")[2]
+    names = {name: value for name, value in known_facts.items() if value is not None}
+    facts = {**names, "networking": names}
+    # Only Fuel's globals task sets this variable, to hide files from itself.
+    return {**facts, "facts": facts, "disable_globals_yaml": ""}
+
+
+def _build_default_hierarchy(sources: Sequence[DataSource], node_map: NodeMap) -> Hierarchy:
+    """Return the hierarchy that is assumed if a node's ``hiera.yaml`` is unknown."""
+    levels = []
+    for source in sources:
+        if source.path in _CALLER_VARIABLES:
+            levels.append(f"{source.directory}/%{{{_CALLER_VARIABLES[source.path]}}}")
+        elif source.is_family:
+            levels += sorted(name for name in node_map.sources if name.rpartition("/")[0] == source.directory)
+        elif source.name in node_map.sources:
+            levels.append(node_map.sources[source.name].removesuffix(SUFFIX))
+    return Hierarchy(tuple(levels))
+
+
+def _find_unread_gaps(level: HierarchyLevel, position: int, files: Iterable[UnreadFile]) -> Iterator[HierarchyGap]:
+    """Yield a gap for each file that a level may refer to, and whose values are unknown."""
+    if not {".", ".."}.isdisjoint(str(level).split("/")):
+        yield HierarchyGap(f"the level {level} may lead out of {HIERA_DATADIR}, and was not read", position)
+    for file in filter(lambda file: level.may_read(file.path), files):
+        if file.keys is None:
+            yield HierarchyGap(f"{file.path} was not read", position)
+        elif level.is_resolved:
+            description = f"Hiera reads {file.path}, which is not in the setting data_sources"
+            yield HierarchyGap(description, position, file.keys, unread_file=file.path)
+        else:
+            yield HierarchyGap(_describe_candidate(level, file.path), position, file.keys)
+
+
+def _describe_candidate(level: HierarchyLevel, file: str) -> str:
+    return f"the level {level} is unresolved, and may be {file}"

@@ -60,12 +60,15 @@ class HieraResult:
 
     ``layers`` has the indexes of all layers that contain the root key, even with ``MergeStrategy.FIRST``, where only
     the first supplies the value. ``unknown_variables`` were not in the scope, and were interpolated as empty strings.
+    ``search_depths`` has the root key and those that it interpolates, each with the index of the last layer that was
+    searched for it, or the number of layers if the search did not stop early.
     """
 
     exists: bool
     value: Json = field(repr=False)
     layers: tuple[int, ...]
     unknown_variables: frozenset[str] = frozenset()
+    search_depths: Mapping[str, int] = field(default_factory=dict, repr=False)
 
 
 def parse_key(text: str) -> LookupKey:
@@ -94,13 +97,24 @@ def lookup(
     return _LookupContext(layers, scope or {}, transform).look_up(key, merge)
 
 
-def interpolate(value: Json, scope: Mapping[str, Json]) -> tuple[Json, frozenset[str]]:
-    """Interpolate the variables of ``scope`` into ``value``. Returns the result and the names of unknown variables.
+def split_template(text: str, scope: Mapping[str, Json]) -> list[str]:
+    """Interpolate the variables of ``scope``, and split the text at the expressions that need more than those.
 
-    Raises ``HieraLookupError`` if an expression is invalid.
+    The result has text at the even indexes, and the unresolved ``%{...}`` between them.
     """
-    context = _LookupContext((), scope)
-    return context.interpolate(value), context.unknown_variables
+    parts, previous_end = [""], 0
+    for match in _EXPRESSION.finditer(text):
+        parts[-1] += text[previous_end : match.start()]
+        previous_end = match.end()
+        context = _LookupContext((), scope)
+        with suppress(HieraLookupError):
+            value = context.interpolate(match[0])
+            if not context.unknown_variables and not context.search_depths:
+                parts[-1] += _to_interpolated_string(value)
+                continue
+        parts += [match[0], ""]
+    parts[-1] += text[previous_end:]
+    return parts
 
 
 class _LookupContext:
@@ -110,6 +124,7 @@ class _LookupContext:
         self._scope = scope
         self._unknown_variables: set[str] = set()
         self._depth = 0
+        self.search_depths: dict[str, int] = {}
 
     @property
     def unknown_variables(self) -> frozenset[str]:
@@ -119,8 +134,10 @@ class _LookupContext:
     def look_up(self, key: LookupKey, merge: MergeStrategy) -> HieraResult:
         root_key = str(key[0])
         layer_indexes = [index for index, layer in enumerate(self._layers) if root_key in layer.document]
+        search_depth = layer_indexes[0] if layer_indexes and merge is MergeStrategy.FIRST else len(self._layers)
+        self.search_depths.setdefault(root_key, search_depth)
         if not layer_indexes:
-            return HieraResult(False, None, ())
+            return HieraResult(False, None, (), search_depths=self.search_depths)
         layers = [
             self._layers[index] for index in (layer_indexes[:1] if merge is MergeStrategy.FIRST else layer_indexes)
         ]
@@ -129,7 +146,9 @@ class _LookupContext:
             key[1:], _merge_values(root_key, named_values, merge, has_single_layer=len(self._layers) == 1)
         )
         exists = value is not ABSENT
-        return HieraResult(exists, value if exists else None, tuple(layer_indexes), self.unknown_variables)
+        return HieraResult(
+            exists, value if exists else None, tuple(layer_indexes), self.unknown_variables, self.search_depths
+        )
 
     def interpolate(self, value: Json) -> Json:
         if isinstance(value, str):
@@ -196,7 +215,10 @@ class _LookupContext:
             self._unknown_variables.add(root)
             return ""
         value = _get_nested_value(key[1:], self._scope[root])
-        return "" if value is ABSENT else value
+        if value is ABSENT:
+            self._unknown_variables.add(name.removeprefix("::"))
+            return ""
+        return value
 
 
 def _parse_interpolated_key(text: str) -> LookupKey:

@@ -27,7 +27,12 @@ from configdb_sync.overrides.rules import NO_RULES, BlockChange, Change, Damaged
 from configdb_sync.overrides.states import NodeState, compute_state
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal
-from configdb_sync.overrides.warnings import OverrideWarning, find_globals_input_warnings, find_state_warnings
+from configdb_sync.overrides.warnings import (
+    OverrideWarning,
+    find_gap_warnings,
+    find_globals_input_warnings,
+    find_state_warnings,
+)
 
 Edit: TypeAlias = Callable[[RuleSet], Iterable[Rule | Proposal]]
 """Returns all the rules that should exist, given the current ones. It is called again after a concurrent change."""
@@ -326,7 +331,12 @@ class OverrideManager:
             blocked_warnings = find_state_warnings(
                 rendering, [rule for rule in rendering.blocked if rule not in reported_rules]
             )
-            for warning in (*blocked_warnings, *find_globals_input_warnings(before, after, data.ledger.copied)):
+            gap_warnings = find_gap_warnings(rendering, [rule for rule in rendering.rules if rule in reported_rules])
+            for warning in (
+                *blocked_warnings,
+                *dict.fromkeys(gap_warnings),
+                *find_globals_input_warnings(before, after, data.ledger.copied),
+            ):
                 warnings[warning].append(data.node.id)
         statuses = tuple(self._build_status(rule, nodes, masker) for rule, nodes in rule_states.items())
         statuses += tuple(

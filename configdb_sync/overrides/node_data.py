@@ -8,6 +8,8 @@ from typing import NamedTuple, TypeAlias
 
 from configdb_sync.common.jsonvalues import Document, Json
 from configdb_sync.common.names import LevelPath, format_level_path
+from configdb_sync.hiera.gaps import HierarchyGap
+from configdb_sync.hiera.layers import is_caller_specific
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.ledger import Ledger
 
@@ -55,6 +57,7 @@ class NodeData:
         rendered: The blocks that were last rendered from rules.
         raw: The raw overrides at the node's level and above it.
         keys: The top-level keys that the data is restricted to, or None if it is complete.
+        gaps: What else Hiera may read. Their positions refer to ``hierarchy``.
     """
 
     node: Node
@@ -64,6 +67,7 @@ class NodeData:
     raw: tuple[RawOverride, ...] = ()
     ledger: Ledger = field(default_factory=Ledger, repr=False)
     keys: Collection[str] | None = None
+    gaps: tuple[HierarchyGap, ...] = ()
 
     @classmethod
     def from_documents(
@@ -73,6 +77,8 @@ class NodeData:
         documents: Mapping[str, LevelDocuments],
         ledger: Ledger,
         keys: Collection[str] | None = None,
+        *,
+        gaps: tuple[HierarchyGap, ...] = (),
     ) -> NodeData:
         """Separate a node's stored documents into values, rendered blocks and raw overrides.
 
@@ -104,7 +110,17 @@ class NodeData:
                 pending=frozenset(entry for entry in ledger.pending if entry.key in keys),
                 synced=frozenset(entry for entry in ledger.synced if entry.key[0] in keys),
             )
-        return cls(node, tuple(hierarchy), values, rendered, tuple(raw_overrides), ledger, keys)
+        return cls(node, tuple(hierarchy), values, rendered, tuple(raw_overrides), ledger, keys, gaps)
+
+    def is_read_conditionally(self, source: str) -> bool:
+        """Return whether Hiera reads a data source only for some callers, or depending on an unknown variable."""
+        return is_caller_specific(source) or any(gap.data_source == source for gap in self.gaps)
+
+    def find_unread_gaps(self, effective: Documents, key: str) -> list[HierarchyGap]:
+        """Return the gaps with unknown values that may hide a top-level key of the effective data."""
+        depths = (index for index, source in enumerate(self.hierarchy) if key in effective.get(source, {}))
+        search_depths = {key: next(depths, len(self.hierarchy))}
+        return [gap for gap in self.gaps if gap.data_source is None and gap.may_affect(search_depths)]
 
     def compute_effective(self, rendered: Documents) -> Documents:
         """Return the node's effective data with these rendered blocks. Empty data sources are omitted."""

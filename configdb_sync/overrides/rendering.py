@@ -18,7 +18,6 @@ from typing import TypeAlias
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.errors import ConcurrentChangeError
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.hiera.layers import is_caller_specific
 from configdb_sync.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rules import Rule, select_active_rules
@@ -154,8 +153,8 @@ def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
         return [rule.data_source]
     sources_with_key = [source for source, block in blocks.items() if get_block_value(block, rule.key) is not ABSENT]
     first_matches = [source for source in data.hierarchy if source in blocks][:1]
-    # A class's or module's file may be the first match for that caller.
-    first_matches += filter(is_caller_specific, blocks)
+    # A class's or module's file may be the first match for that caller, and so may that of an unresolved level.
+    first_matches += filter(data.is_read_conditionally, blocks)
     if not first_matches:
         first_matches = [NEW_KEY_SOURCE] if NEW_KEY_SOURCE in data.hierarchy else list(data.hierarchy[-1:])
     return list(dict.fromkeys([*sources_with_key, *first_matches]))

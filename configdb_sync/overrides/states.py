@@ -10,7 +10,6 @@ from functools import reduce
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, find_changed_paths, is_json_equal
 from configdb_sync.common.names import format_level_path
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.hiera.layers import is_caller_specific
 from configdb_sync.hiera.lookup import deep_merge
 from configdb_sync.inventory.keys import is_overlapping, is_prefix
 from configdb_sync.overrides.ledger import KeyDigest, compute_digest
@@ -125,6 +124,11 @@ def _get_blocked_or_shadowed_state(rendering: Rendering, rule: Rule) -> NodeStat
         ):
             winner = (covering_rules or later_rules)[-1]
             return NodeState(State.SHADOWED, str(winner), winner)
+    # Only the top-level keys of an unread file are known, so whether it hides a part of a mapping is not.
+    if len(rule.key) == 1 and not isinstance(rule.target, dict | list):
+        for gap in data.find_unread_gaps(rendering.effective, top_key):
+            if gap.unread_file is not None:
+                return NodeState(State.SHADOWED, f"{gap.unread_file}, which is not a data source")
     if rule.data_source is None:
         return None
     first_match_winner, merge_winner = _find_hiding_sources(data, blocks, rule.data_source, rule.key)
@@ -163,7 +167,7 @@ def _look_up_first_and_merged(data: NodeData, blocks: Blocks, key: KeyPath) -> l
 def _find_hiding_sources(data: NodeData, blocks: Blocks, source: str, key: KeyPath) -> tuple[str | None, str | None]:
     """Return the causes that hide the value in ``source`` from a first-match lookup and from a merging lookup."""
     if source not in data.hierarchy:
-        cause = None if is_caller_specific(source) else f"hiera.yaml, which does not list {source}"
+        cause = None if data.is_read_conditionally(source) else f"hiera.yaml, which does not list {source}"
         return cause, cause
     values = _get_values_by_source(blocks, key)
     expected_value = values.get(source, ABSENT)

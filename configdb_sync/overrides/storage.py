@@ -274,6 +274,7 @@ class OverrideStorage:
                 {name: [level[name] for level in documents_by_depth] for name in source_order.data_sources},
                 Ledger.from_document(ledger_document),
                 keys,
+                gaps=source_order.gaps,
             )
 
     def read_raw_overrides(self, levels: LevelPath) -> list[RawOverride]:

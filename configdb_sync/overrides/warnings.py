@@ -26,6 +26,7 @@ class WarningKind(StrEnum):
 
     BLOCKED = "blocked"
     SHADOWED = "shadowed"
+    MAYBE_SHADOWED = "maybe-shadowed"
     EXPIRED = "expired"
     HELD_BACK = "held-back"
     GLOBALS_INPUT = "globals-input"
@@ -71,6 +72,16 @@ def find_state_warnings(
             source, levels, key = override.address
             subject = f"the raw override of {format_key([key])} {override.address.location}"
             yield OverrideWarning(kind, (key,), f"{subject} is {node_state}", levels, source)
+
+
+def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
+    """Yield a warning for each override that seems to work, but that something unread may hide from Hiera (U33)."""
+    for override in overrides:
+        key = override.key if isinstance(override, Rule) else (override.address.key,)
+        gaps = rendering.data.find_unread_gaps(rendering.effective, key[0])
+        if gaps and compute_state(rendering, override).has_effect:
+            message = f"the override of {format_key(key)} may be shadowed: {gaps[0].description}"
+            yield OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message)
 
 
 def find_expiry_warnings(

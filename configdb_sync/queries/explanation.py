@@ -16,6 +16,7 @@ from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.configdb import edits
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, StoredEnvironment
+from configdb_sync.hiera.gaps import LOOKUP_OPTIONS, describe_lookup_options
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import NodeSettings
 from configdb_sync.hiera.lookup import HieraLookupError, HieraResult, MergeStrategy, lookup
@@ -46,7 +47,8 @@ class ExplainedLayer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Explanation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The result of a lookup on one node, and the documents that have the key. Secrets are masked.
 
-    The data source is null unless the value comes from exactly one.
+    The data source is null unless the value comes from exactly one. "unevaluated" names what may give Hiera on the node
+    another result. "unresolved_levels" depend on unknown variables, whether or not that matters for this key.
     """
 
     node: str
@@ -55,6 +57,8 @@ class Explanation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     data_source: str | None
     layers: tuple[ExplainedLayer, ...]
     unknown_variables: tuple[str, ...]
+    unevaluated: tuple[str, ...]
+    unresolved_levels: tuple[str, ...]
     value: Json = UNSET
 
 
@@ -81,6 +85,19 @@ def look_up_masked(settings: NodeSettings, path: KeyPath, merge: MergeStrategy, 
     except (HieraLookupError, edits.NoSuchKeyError):
         # The path, or an interpolated one, leads through a key that is itself a secret.
         return masker.format_placeholder(edits.get_value({path[0]: block}, path))
+
+
+def list_unevaluated(settings: NodeSettings, hiera_result: HieraResult, merge: MergeStrategy) -> tuple[str, ...]:
+    """Return a clause for each part of the hierarchy that a lookup ignored, and that may change its result (U33)."""
+    clauses = [
+        gap.description
+        for gap in settings.order.gaps
+        if gap.may_affect(hiera_result.search_depths) or LOOKUP_OPTIONS in (gap.keys or ())
+    ]
+    if merge is MergeStrategy.DEEP and len(hiera_result.layers) > 1:
+        clauses += [f"hiera.yaml: {note}" for note in settings.hierarchy.merge_notes]
+    clauses += describe_lookup_options(settings.layers, hiera_result.search_depths, merge)
+    return tuple(dict.fromkeys(clauses))
 
 
 def mask_variable_names(names: Collection[str], settings: NodeSettings, masker: Masker) -> tuple[str, ...]:
@@ -136,6 +153,8 @@ def explain(
         data_source=sources.pop() if len(sources) == 1 else None,
         layers=tuple(layers),
         unknown_variables=mask_variable_names(hiera_result.unknown_variables, settings, masker),
+        unevaluated=list_unevaluated(settings, hiera_result, merge),
+        unresolved_levels=settings.order.unresolved_levels,
         value=look_up_masked(settings, path, merge, masker) if hiera_result.exists else UNSET,
     )
 

@@ -29,7 +29,7 @@ def read_node_settings(
     ``node_levels`` has the level path by node ID. Only a few nodes are in memory at a time. Raises ``ConfigDBError``.
     """
     definitions = client.get_definitions(environment)
-    records_definition = definitions.get(RECORDS_DATA_SOURCE) if layer_builder.hierarchy is None else None
+    records_definition = definitions.get(RECORDS_DATA_SOURCE)
     definitions = {name: definition for name, definition in definitions.items() if name != RECORDS_DATA_SOURCE}
 
     cache = DocumentCache(client, environment.id)

@@ -29,7 +29,8 @@ class LookupResult:
     Attributes:
         node_ids: The selected nodes, which all have the same value.
         explanation: If requested, the documents of the first node that have the key.
-        notes: Why Hiera on the node might give another result.
+        unevaluated: What was not evaluated, and may give Hiera on one of the nodes another result.
+        notes: Other remarks, such as the nodes that are missing or were skipped.
         error: Set if the key does not exist.
         display_value: The value to print. Its secrets are masked, unless the lookup was made with ``show_secrets``.
     """
@@ -37,6 +38,7 @@ class LookupResult:
     _value: Json = field(repr=False)
     node_ids: tuple[str, ...]
     explanation: Explanation | None = None
+    unevaluated: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     error: MissingKeyError | None = None
     display_value: Json = field(default=None, repr=False)

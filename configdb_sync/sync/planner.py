@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import NamedTuple, TypeVar
 
-from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, Document, Json
+from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, Document
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath
 from configdb_sync.errors import ConfigDBSyncError, DocumentError, NodeError
@@ -27,6 +27,7 @@ from configdb_sync.overrides.rules import RuleSet, select_active_rules
 from configdb_sync.overrides.warnings import (
     OverrideWarning,
     find_expiry_warnings,
+    find_gap_warnings,
     find_globals_input_warnings,
     find_stale_value_warnings,
     find_state_warnings,
@@ -41,6 +42,7 @@ from configdb_sync.sync.decision import (
 from configdb_sync.sync.diff import add_provenance
 from configdb_sync.sync.directory_documents import detect_directory_documents
 from configdb_sync.sync.fingerprint import compute_files_digest, decode_fingerprint
+from configdb_sync.sync.node_hierarchy import read_hierarchy, record_hierarchy
 from configdb_sync.sync.node_identity import IdentityGuard, NodeIdentifier
 from configdb_sync.sync.node_overrides import add_stale_values_to_ledger
 from configdb_sync.sync.node_work import DocumentWork, NodeWork, RunContext, SourceDocument
@@ -192,8 +194,9 @@ class NodePlanner:
                 remote = TakeoverNode(remote, directories, local_records or remote.get_records())
                 plan.moves, plan.stranded_overrides = remote.moves, remote.stranded
                 plan.notes += remote.notes
-        node_hierarchy = _read_hierarchy(snapshot, plan)
-        records = RecordResolver(local_records, foreign_records, remote, node_hierarchy)
+        node_hierarchy = read_hierarchy(snapshot, remote, plan)
+        hierarchy_record = record_hierarchy(node_hierarchy, snapshot, facts, plan, context.source.parse)
+        records = RecordResolver(local_records, foreign_records, remote, hierarchy_record)
         if context.source.supports_writes:
             foreign_digests = ForeignRecords(self._other_environments, levels, facts.scope)
             records = replace(records, find_foreign_digests=foreign_digests.find)
@@ -203,6 +206,8 @@ class NodePlanner:
         required_sources = tuple(dict.fromkeys([*node_map.sources, *(move.data_source for move in plan.moves)]))
         context.remote.require_data_sources(required_sources)
         rule_set, rendering, documents = self._plan_documents(node, node_map, facts)
+        if plan.problems:
+            hierarchy_record = record_hierarchy(node_hierarchy, snapshot, facts, plan, context.source.parse)
         return NodeWork(
             plan=plan.build(),
             remote=remote,
@@ -214,7 +219,7 @@ class NodePlanner:
             new_sources=frozenset(node.new_sources),
             files_digest=files_digest,
             moves=plan.moves,
-            hierarchy=node_hierarchy,
+            hierarchy=hierarchy_record,
             rule_set=rule_set,
             rendering=rendering,
         )
@@ -355,7 +360,7 @@ class NodePlanner:
         levels_by_source = {
             name: [*remote.get_outer_levels(name), (values[name], remote.get_overrides(name))] for name in data_sources
         }
-        data = NodeData.from_documents(inventory_node, order.hierarchy, levels_by_source, ledger)
+        data = NodeData.from_documents(inventory_node, order.hierarchy, levels_by_source, ledger, gaps=order.gaps)
         replaced_values = {
             name: remote.get_values(name)
             for name, loaded in documents.items()
@@ -371,6 +376,7 @@ class NodePlanner:
         file_values = {work.data_source: work.document.values for work in documents if work.document}
         yield from find_expiry_warnings(rendering, rule_set.rules, file_values, self._context.rules.now)
         yield from find_state_warnings(rendering)
+        yield from dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw]))
         yield from find_stale_value_warnings(rendering)
         # In the pre stage, Fuel's globals task has not run yet.
         if GLOBALS in file_values and self._context.options.stage is not Stage.PRE:
@@ -518,14 +524,3 @@ def _inherit_type_marks(rendering: Rendering, documents: Sequence[DocumentWork])
             if mark := base_marks.get(key):
                 marks[key] = mark
         yield replace(work, inherited_marks=marks) if marks else work
-
-
-def _read_hierarchy(snapshot: NodeSnapshot, plan: PlanBuilder) -> Json:
-    """Return the hierarchy in the node's ``hiera.yaml``, or None. An invalid file is noted in the plan."""
-    if snapshot.hiera_yaml is None:
-        return None
-    try:
-        return hierarchy.to_json(hierarchy.parse(snapshot.hiera_yaml))
-    except DocumentError as error:
-        plan.notes.append(f"lookups ignore the node's hiera.yaml: {error.message}")
-        return None

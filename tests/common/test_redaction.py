@@ -149,8 +149,9 @@ def test_ruby_error_from_a_node_is_shown_without_its_strings(message: str) -> No
 
 @pytest.mark.parametrize("expression", ["SECRET('a')", "alias('SECRET')", "SECRET'", "lookup('SECRET.')", "uid.SECRET"])
 def test_failed_interpolation_is_not_quoted(expression: str) -> None:
+    layer = lookup.Layer("astute", {"key": f"a%{{{expression.replace('SECRET', CANARY)}}}"})
     with pytest.raises(lookup.HieraLookupError) as caught:
-        lookup.interpolate(f"a%{{{expression.replace('SECRET', CANARY)}}}", {"uid": "1"})
+        lookup.lookup(("key",), [layer], scope={"uid": "1"})
     assert CANARY not in "".join(traceback.format_exception(caught.value, limit=0))
 
 

@@ -12,6 +12,7 @@ import yaml
 from configdb_sync.errors import DocumentError
 from configdb_sync.hiera.hierarchy import parse
 from tests.hiera_backend.backend import require_programs, run_ruby
+from tests.hiera_backend.real_nodes import resolve_paths
 
 FUEL_HIERA_YAML = """---
 :backends:
@@ -35,9 +36,9 @@ FUEL_HIERA_YAML = """---
 def test_fuel_hierarchy_skips_levels_with_unknown_variables() -> None:
     hierarchy = parse(FUEL_HIERA_YAML.encode())
     expected = ["plugins/ldap", "override/node/node-1.x", "override/plugins", "nodes", "globals", "astute"]
-    assert hierarchy.resolve_paths({"fqdn": "node-1.x"}) == expected
+    assert resolve_paths(hierarchy, {"fqdn": "node-1.x"}) == expected
     assert hierarchy.notes == ()
-    paths = hierarchy.resolve_paths({"fqdn": "n", "calling_class": "nova", "calling_module": "nova"})
+    paths = resolve_paths(hierarchy, {"fqdn": "n", "calling_class": "nova", "calling_module": "nova"})
     assert paths[2:4] == ["override/class/nova", "override/module/nova"]
 
 
@@ -56,7 +57,7 @@ def test_generated_hierarchies_match_hiera_3(tmp_path: Path) -> None:
         path = tmp_path / f"{seed}.yaml"
         path.write_text(yaml.safe_dump(config))
         cases.append({"config": str(path), "scope": scope | {"::fqdn": "node-1.x"}})
-        expected.append(parse(path.read_bytes()).resolve_paths(scope))
+        expected.append(resolve_paths(parse(path.read_bytes()), scope))
     hiera_results = run_ruby(Path(__file__).with_name("hierarchies.rb"), cases)
     assert expected == [list(dict.fromkeys(paths)) for paths in hiera_results]
 
@@ -72,12 +73,14 @@ hierarchy:
   - {name: other, datadir: /srv, path: x.yaml}
   - {name: secrets, lookup_key: eyaml_lookup_key, path: y.eyaml}
   - {name: many, glob: "z/*.yaml"}
+  - {name: mapped, mapped_paths: [roles, role, "role/%{role}.yaml"]}
+  - {name: suffix, path: site.yml}
 """
     hierarchy = parse(text.encode())
     expected = ["override/node/n", "globals", "astute", "nodes", "plugins/x"]
-    assert hierarchy.resolve_paths({"facts": {"fqdn": "n"}}) == expected
-    assert len(hierarchy.notes) == 3
-    assert all(name in " ".join(hierarchy.notes) for name in ("other", "secrets", "many"))
+    assert resolve_paths(hierarchy, {"facts": {"fqdn": "n"}}) == expected
+    assert len(hierarchy.notes) == 5
+    assert all(name in " ".join(hierarchy.notes) for name in ("other", "secrets", "many", "mapped", "suffix"))
 
 
 @pytest.mark.parametrize(

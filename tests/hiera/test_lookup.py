@@ -17,7 +17,7 @@ from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.hierarchy import Hierarchy
 from configdb_sync.hiera.lookup import HieraLookupError, Layer, MergeStrategy, lookup, parse_key
 from tests.hiera_backend.backend import require_programs, run_hiera3, run_hiera5
-from tests.hiera_backend.real_nodes import RealNode, iter_real_nodes
+from tests.hiera_backend.real_nodes import RealNode, iter_real_nodes, resolve_paths
 from tests.support import fixtures
 
 MERGE_NAMES = [merge.value for merge in MergeStrategy]
@@ -87,7 +87,7 @@ def real_nodes(tmp_path_factory: pytest.TempPathFactory) -> list[tuple[RealNode,
     nodes = []
     for env_id in (37, 13, 16, 7):
         for node in iter_real_nodes(env_id, fixtures.copy_environment(env_id, root / f"env-{env_id}")):
-            paths = Hierarchy(tuple(node.list_levels("%{::fqdn}"))).resolve_paths({"fqdn": node.facts["fqdn"]})
+            paths = resolve_paths(Hierarchy(tuple(node.list_levels("%{::fqdn}"))), {"fqdn": node.facts["fqdn"]})
             files = [node.datadir / f"{path}.yaml" for path in paths]
             layers = [Layer(file.stem, reader.read(file.read_bytes()).values) for file in files if file.is_file()]
             nodes.append((node, layers))

@@ -9,6 +9,7 @@ from typing import Any
 
 import yaml
 
+from configdb_sync.hiera.hierarchy import Hierarchy
 from tests.hiera_backend.backend import write_settings
 
 _LEVELS = (
@@ -120,3 +121,8 @@ def iter_real_nodes(environment: int, root: Path) -> Iterator[RealNode]:
             for path in sorted(datadir.rglob("*.yaml"))
         }
         yield RealNode(environment, datadir, documents)
+
+
+def resolve_paths(hierarchy: Hierarchy, scope: Mapping[str, Any]) -> list[str]:
+    """Return the levels that Hiera reads if ``scope`` has all variables."""
+    return list(dict.fromkeys(level.file.removesuffix(".yaml") for level in hierarchy.resolve(scope) if level.file))

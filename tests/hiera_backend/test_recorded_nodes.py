@@ -14,7 +14,7 @@ from tests.hiera_backend import fake_keystone
 from tests.hiera_backend.backend import SCRIPTS_DIR, run_ruby, write_settings
 from tests.hiera_backend.fuel_node import SITE_RUBY, FuelNode, find_changed_paths, find_secret_files
 from tests.hiera_backend.node_ruby import build_node_environ
-from tests.hiera_backend.real_nodes import iter_real_nodes
+from tests.hiera_backend.real_nodes import iter_real_nodes, resolve_paths
 from tests.hiera_backend.servers import Server
 from tests.support import fixtures
 from tests.support.command_line import CommandLine, create_command_line, snapshot_contents
@@ -71,7 +71,7 @@ def test_installed_backend_returns_overrides_and_removal_restores_the_node(node:
     node_hierarchy = hierarchy.parse(original_hiera_yaml.encode())
     assert hierarchy.parse(node.hiera_yaml.encode()) == node_hierarchy
     assert node_hierarchy.notes == ()
-    levels = node_hierarchy.resolve_paths(real_node.facts)
+    levels = resolve_paths(node_hierarchy, real_node.facts)
     assert levels[levels.index("globals") + 1 :] in (["astute"], ["node", "cluster"])
 
     settings_file = write_settings(tmp_path, **yaml.safe_load(node.settings.read_text()))

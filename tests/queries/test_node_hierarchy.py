@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.hiera.hierarchy import Hierarchy, from_json, to_json
+from configdb_sync.hiera.hierarchy import UNKNOWN_HIERARCHY, Hierarchy, UnreadFile, from_json, to_json
 from tests.configdb.legacy import legacy_url
 from tests.hiera_backend.backend import require_programs, run_hiera3
 from tests.support.command_line import CommandLine
@@ -197,9 +197,10 @@ def test_invalid_hiera_yaml_is_ignored_with_a_note(
     assert reason in get_notes(report, "2")
     assert get_notes(report, "1") == ""
     assert (look_up_debug(cli, 1), look_up_debug(cli, 2)) == ("false", "false")
-    result = cli("lookup", "debug", "--env", 5, "--node", 2, "--from", nodes_dir)
-    assert (result.code, result.out) == (ExitCode.OK, "false\n")
-    assert "hiera.yaml of node 2" in result.err
+    for options in ((), ("--from", nodes_dir)):
+        result = cli("lookup", "debug", "--env", 5, "--node", 2, *options)
+        assert (result.code, result.out) == (ExitCode.OK, "false\n")
+        assert "hiera.yaml: the whole file is ignored" in result.err
     cli.requests.clear()
     assert "lookups" in get_notes(sync(cli, nodes_dir), "2")
     assert cli.pop_writes() == []
@@ -226,18 +227,21 @@ def test_ignored_backend_is_reported(cli: CommandLine, nodes_dir: Path) -> None:
     for options in ((), ("--from", nodes_dir)):
         result = cli("lookup", "debug", "--env", 5, "--node", 2, *options)
         assert result.out == "true\n"
-        assert "hiera.yaml of node 2: the backend 'eyaml' is ignored" in result.err
+        assert "hiera.yaml: the backend 'eyaml' is ignored" in result.err
 
 
 @pytest.mark.parametrize(
     "value", [None, [], "a", {}, {"levels": []}, {"levels": [1]}, {"levels": ["a"], "notes": [1]}, {"levels": "a"}]
 )
 def test_invalid_stored_hierarchy_is_ignored(value: Any) -> None:
-    assert from_json(value) is None
+    assert from_json(value) == UNKNOWN_HIERARCHY
 
 
 def test_stored_hierarchy_round_trips() -> None:
-    for hierarchy in (Hierarchy(("a", "b/%{fqdn}")), Hierarchy(("a",), ("a note",))):
+    for hierarchy in (
+        Hierarchy(("a", "b/%{fqdn}")),
+        Hierarchy(("a",), ("a note",), unread_files=(UnreadFile("a.yaml", None),)),
+    ):
         assert from_json(to_json(hierarchy)) == hierarchy
 
 
