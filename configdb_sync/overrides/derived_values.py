@@ -6,7 +6,7 @@ an override therefore outlives the override, until the task runs again.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
@@ -15,8 +15,12 @@ from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import get_value, iter_leaves
 from configdb_sync.overrides.ledger import CopiedValue, compute_digest
 from configdb_sync.overrides.node_data import Documents
+from configdb_sync.readers.model import Reader, ReaderMap
 
 GLOBALS = "globals"
+"""The data source that the task writes."""
+
+GLOBALS_TASK = "globals"
 
 DERIVED_KEYS: Mapping[str, tuple[str, ...]] = {
     "amqp_ports": ("amqp_port", "amqp_hosts"),
@@ -50,6 +54,16 @@ _MIN_SUBSTRING_LENGTH = 4
 def is_read_by_globals_task(source: str) -> bool:
     """Return whether the task may read a data source. It reads the ``override/`` files only before Fuel 9.2."""
     return source in BASE_SOURCES or source.startswith("override/")
+
+
+def find_derived_readers(reader_map: ReaderMap, key: KeyPath, roles: Collection[str] | None) -> tuple[Reader, ...]:
+    """Return the other tasks that read what a node's ``globals`` task derives from a key, if it reads the key."""
+    patterns = DERIVED_KEYS.get(key[0], ())
+    if not patterns or all(reader.task != GLOBALS_TASK for reader in reader_map.find_readers(key, roles)):
+        return ()
+    derived_keys = [name for name in reader_map.keys if any(fnmatchcase(name, pattern) for pattern in patterns)]
+    readers = (reader for name in derived_keys for reader in reader_map.find_readers((name,), roles))
+    return tuple(sorted(reader for reader in readers if reader.task != GLOBALS_TASK))
 
 
 def find_values_copied_to_globals(

@@ -1,0 +1,38 @@
+"""The tasks that must run on a node before a changed key takes effect (U34). This module does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.overrides.derived_values import GLOBALS_TASK, find_derived_readers
+from configdb_sync.readers.model import ReaderMap
+
+
+@dataclass(frozen=True)
+class RequiredTasks:
+    """The tasks that a key needs on one node. False if no reader was found.
+
+    Attributes:
+        needs_globals: ``globals`` reads the key. It must run first, and ``readers`` count only after it.
+        readers: The other tasks that read the key, or a key that ``globals`` derives from it.
+    """
+
+    needs_globals: bool
+    readers: frozenset[str]
+
+    def __bool__(self) -> bool:
+        return bool(self.tasks)
+
+    @property
+    def tasks(self) -> frozenset[str]:
+        """All of the tasks."""
+        return self.readers | {GLOBALS_TASK} if self.needs_globals else self.readers
+
+
+def find_required_tasks(reader_map: ReaderMap, key: KeyPath, roles: Collection[str]) -> RequiredTasks:
+    """Return the tasks that a key needs on a node with these roles and tags."""
+    readers = (*reader_map.find_readers(key, roles), *find_derived_readers(reader_map, key, roles))
+    tasks = frozenset(reader.task for reader in readers)
+    return RequiredTasks(GLOBALS_TASK in tasks, tasks - {GLOBALS_TASK})
