@@ -5,8 +5,11 @@ from __future__ import annotations
 import contextlib
 import resource
 import socket
+import ssl
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+
+from tests.web.servers import TIMEOUT_SECONDS
 
 _START = "PUT {path} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"
 _TOKEN = "X-Auth-Token: {token}\r\n"
@@ -14,6 +17,8 @@ _DECLARED_BODY = "Content-Length: {size}\r\n\r\n"
 _CHUNKED_BODY = "Transfer-Encoding: chunked\r\n\r\n{size:x}\r\n"
 _LARGE_HEADER = f"X-Padding: {'x' * 31_000}\r\n"
 PARTIAL_CLIENT_HELLO = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"
+_CLOSED_BY_SERVER = (ConnectionError, ssl.SSLError)
+"""The server may close any connection. A timeout fails the test at once, instead of once for each connection."""
 
 
 @dataclass(frozen=True)
@@ -58,11 +63,13 @@ def apply_load(
         stack.callback(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
         connections = []
         for _ in range(load.count):
-            with contextlib.suppress(OSError):  # The server may close any of them.
-                connection = socket.create_connection(("127.0.0.1", port)) if load.head is None else connect()
+            with contextlib.suppress(*_CLOSED_BY_SERVER):
+                connection = (
+                    socket.create_connection(("127.0.0.1", port), TIMEOUT_SECONDS) if load.head is None else connect()
+                )
                 connections.append(stack.enter_context(connection))
                 connection.sendall(request)
         for connection in connections if load.reads_response else ():
-            with contextlib.suppress(OSError):
+            with contextlib.suppress(*_CLOSED_BY_SERVER):
                 connection.recv(65536)
         yield connections
