@@ -170,4 +170,7 @@ def _check_raw_target(listener: ListenAddress, transport: TransportOptions) -> N
     except OSError as error:
         problem = f"cannot connect to {listener.format()}: {error}"
     if problem is not None:
-        raise ConfigDBSyncError(f"the service failed its self-check: {problem}")
+        raise ConfigDBSyncError(
+            f"the service failed its self-check: {problem}",
+            hint=f"check that no firewall rule blocks or redirects local connections to {listener.format()}",
+        )
