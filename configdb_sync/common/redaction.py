@@ -57,12 +57,13 @@ def format_traceback(error: BaseException) -> str:
         chain.append(cause)
         cause = cause.__cause__ or (None if cause.__suppress_context__ else cause.__context__)
     return "\n\nThat caused the following exception:\n\n".join(
-        f"Traceback (most recent call last):\n{''.join(traceback.format_tb(link.__traceback__))}{_describe(link)}"
+        f"Traceback (most recent call last):\n{''.join(traceback.format_tb(link.__traceback__))}{describe_exception(link)}"
         for link in reversed(chain)
     )
 
 
-def _describe(error: BaseException) -> str:
+def describe_exception(error: BaseException) -> str:
+    """Return the type of an exception, with its message if exceptions of that type quote no input."""
     name = type(error).__name__
     if isinstance(error, ConfigDBSyncError | ImportError) or (isinstance(error, OSError) and error.errno):
         return f"{name}: {error}"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from configdb_sync.common.redaction import describe_exception
 from configdb_sync.errors import ConfigDBSyncError
 
 INTERNAL_ERROR_MESSAGE = "internal server error; see the service log for details"
@@ -39,7 +40,8 @@ def describe_with_causes(error: HTTPError) -> str:
     lines = [error.message]
     cause = error.__cause__
     while cause is not None and len(lines) <= _MAX_CAUSES:
-        lines.append(str(cause).partition("\n")[0])
+        text = str(cause) if isinstance(cause, ConfigDBSyncError) else describe_exception(cause)
+        lines.append(text.partition("\n")[0])
         cause = cause.__cause__
     return ": ".join(dict.fromkeys(lines))
 

@@ -5,7 +5,9 @@ from __future__ import annotations
 import json
 import logging
 
+from configdb_sync.errors import StateError
 from configdb_sync.tenant_service.app import ANONYMOUS_RECORDS_BURST
+from configdb_sync.web.errors import describe_with_causes, http_error
 from configdb_sync.web.service import RepetitionFilter
 from tests.web.servers import Server
 
@@ -45,3 +47,12 @@ def test_requests_succeed_while_the_usage_log_cannot_be_written(plain_tenant_ser
     assert len(path.read_text().splitlines()) == 1
     assert str(path) in server.log.read_text()
     assert "Traceback" not in server.log.read_text()
+
+
+def test_log_line_of_an_expected_error_omits_the_message_of_a_library() -> None:
+    error = http_error(503, "try again later")
+    error.__cause__ = StateError("the database is unavailable")
+    error.__cause__.__cause__ = ValueError("invalid value: hunter2")
+    line = describe_with_causes(error)
+    assert "the database is unavailable: ValueError" in line
+    assert "hunter2" not in line
