@@ -48,6 +48,7 @@ class ApiCall:
         is_applied: Checks whether the change took effect after an attempt with an unknown outcome. If it raises
             ``ConfigDBError``, the attempt's error is raised instead.
         confidential: Errors must not show values from the body, even if the server echoes them.
+        has_strict_query: See ``HttpRequest``.
     """
 
     method: str
@@ -60,6 +61,7 @@ class ApiCall:
     accept: frozenset[int] = frozenset()
     is_applied: Callable[[], bool] | None = None
     confidential: bool = False
+    has_strict_query: bool = False
 
 
 @dataclass(frozen=True)
@@ -261,7 +263,7 @@ class ApiSession:
             headers |= self._write_headers
         path = call.path
         for _ in range(_MAX_REDIRECTS + 1):
-            response = self._send(HttpRequest(call.method, path, headers, call.body))
+            response = self._send(HttpRequest(call.method, path, headers, call.body, call.has_strict_query))
             if response.status != 308:
                 return response
             redirect_path = self._resolve_redirect(path, response.headers.get("location", ""))

@@ -1,4 +1,4 @@
-"""The Nailgun API client (U4, U12, U14, U21, U29). Only ``run_tasks``, links and notifications change anything.
+"""The Nailgun API client (U4, U12, U14, U21, U29, U34). It writes only links, notifications and task runs.
 
 Any method may raise ``NailgunUnavailableError``, ``NailgunResponseError``, ``AccessError`` if Nailgun rejects the
 token, or an error from the token source.
@@ -245,7 +245,32 @@ class NailgunClient:
         for node in self.list_nodes(env):
             flags = {"addition": node.pending_addition, "deletion": node.pending_deletion, "roles": node.pending_roles}
             changes += [UndeployedChange(name, node.uid) for name, is_pending in flags.items() if is_pending]
-        return tuple(changes)
+        if self._has_undeployed_networks(env):
+            changes.append(UndeployedChange("networks"))
+        if self._has_unapplied_config(env):
+            changes.append(UndeployedChange("openstack-config"))
+        return tuple(dict.fromkeys(changes))
+
+    def _has_undeployed_networks(self, env: int) -> bool:
+        """Compare the network settings with those of the last deployment. Saving them adds nothing to ``changes``."""
+        deployed = self._get(f"/api/clusters/{env}/network_configuration/deployed", model.parse_network_settings)
+        return deployed is not None and deployed != self._get_cluster_resource(
+            env, "network_configuration/neutron", model.parse_network_settings
+        )
+
+    def _has_unapplied_config(self, env: int) -> bool:
+        """Return whether ``fuel openstack-config`` uploaded something after the last deployment started."""
+        path = f"/api/openstack-config/?cluster_id={env}"
+        upload_times = self._get(path, model.parse_config_upload_times, has_strict_query=True)
+        if not upload_times:
+            return False
+        for transaction in reversed(self._list_transactions("transactions", env)):
+            if transaction.has_history and not transaction.is_dry_run:
+                # Fuel 9.0 has times only in the history. The master takes part in every transaction.
+                runs = self.get_task_runs(transaction, [model.MASTER_UID])
+                if start_times := [run.started_at for run in runs if run.started_at is not None]:
+                    return max(upload_times) > min(start_times)
+        return True
 
     def list_transactions(self, env: int) -> tuple[Transaction, ...]:
         """Return an environment's transactions of all kinds, oldest first. Resetting it deletes its deployments."""
@@ -267,7 +292,9 @@ class NailgunClient:
 
     def _end_if_deleted(self, transaction: Transaction) -> Transaction:
         """Report a transaction as failed if an operator deleted it while it ran. Nailgun leaves it running forever."""
-        if not transaction.is_running or self._get(f"/api/tasks/{transaction.id}", transactions.parse_transaction):
+        if not transaction.is_running:
+            return transaction
+        if self._get(f"/api/tasks/{transaction.id}", transactions.parse_transaction) is not None:
             return transaction
         # It is also hidden if it has just ended and the next one has started.
         latest = self._get(f"/api/transactions/{transaction.id}", transactions.parse_transaction) or transaction
@@ -415,10 +442,10 @@ class NailgunClient:
             raise NailgunResponseError(f"GET {self._url}{urls.redact_url(path)} returned 404", hint=_ADDRESS_HINT)
         return parsed_body
 
-    def _get(self, path: str, parse: Callable[[Json], T]) -> T | None:
+    def _get(self, path: str, parse: Callable[[Json], T], *, has_strict_query: bool = False) -> T | None:
         """GET ``path`` and return the parsed body, or None if the status is 404."""
         session = self._get_session()
-        call = ApiCall("GET", path, idempotent=True, accept=frozenset({404}))
+        call = ApiCall("GET", path, idempotent=True, accept=frozenset({404}), has_strict_query=has_strict_query)
         response = self._send(session, call)
         return None if response.status == 404 else self._parse_response(session, call, response, parse)
 

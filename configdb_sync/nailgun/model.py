@@ -6,9 +6,11 @@ Unknown fields are ignored, because they vary between Fuel releases.
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from typing import Annotated, TypeVar
 
 import msgspec
@@ -163,6 +165,15 @@ class _ReleaseBody(msgspec.Struct):
     version: _PathSegment
 
 
+class _NetworksBody(msgspec.Struct):
+    networks: list[dict[str, Json]]
+    networking_parameters: dict[str, Json]
+
+
+class _OpenStackConfigBody(msgspec.Struct):
+    created_at: Annotated[datetime, msgspec.Meta(tz=False)]
+
+
 class _ClusterBody(msgspec.Struct):
     id: Id
     name: Name
@@ -253,6 +264,22 @@ def parse_cluster(body: Json) -> Cluster:
 def parse_release_version(body: Json) -> str:
     """Return the version from the response to ``GET /api/releases/ID``."""
     return convert_body(body, _ReleaseBody, "the release").version
+
+
+def parse_network_settings(body: Json) -> str:
+    """Return an environment's network settings in a form that is equal if the settings are."""
+    settings = convert_body(body, _NetworksBody, "the network configuration")
+    networks = sorted(json.dumps(network, sort_keys=True) for network in settings.networks)
+    return json.dumps([networks, settings.networking_parameters], sort_keys=True)
+
+
+def parse_config_upload_times(body: Json) -> list[datetime]:
+    """Return when the entries of ``GET /api/openstack-config`` were uploaded, at the earliest.
+
+    These times are in the master's time zone, which Nailgun does not name. It is usually UTC, or else ours.
+    """
+    upload_times = [config.created_at for config in convert_body(body, list[_OpenStackConfigBody], "the config list")]
+    return [min(time.replace(tzinfo=UTC), time.astimezone(UTC)) for time in upload_times]
 
 
 def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:

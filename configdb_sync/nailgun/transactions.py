@@ -1,4 +1,4 @@
-"""Nailgun's deployment tasks, transactions and their history, and the parsers for their JSON (U29).
+"""Nailgun's deployment tasks, transactions and their history, and the parsers for their JSON (U34).
 
 As in ``model``, responses are untrusted, and the parsers raise ``ValueError`` without quoting a value.
 """

@@ -1,4 +1,4 @@
-"""Transactions recorded from real Nailgun servers, replayed against both the client and the fake Nailgun (U29)."""
+"""Transactions recorded from real Nailgun servers, replayed against both the client and the fake Nailgun (U34)."""
 
 from __future__ import annotations
 
@@ -120,8 +120,8 @@ def test_client_reads_a_recorded_noop_report(server: Nailgun, create_client: Cli
 
     assert f"PUT {server.requests[2][0]}" in load_recording("9.2", "noop")
     assert transaction == Transaction(36, 1, "deploy", "running", is_dry_run=True)
-    times = (datetime(2026, 12, 25, 2, 33, 22, microsecond, UTC) for microsecond in (968323, 970462))
-    assert run == TaskRun("2", TASK, "ready", *times, summary=run.summary)  # type: ignore[misc]
+    started_at, ended_at = (datetime(2026, 12, 25, 2, 33, 22, microsecond, UTC) for microsecond in (968323, 970462))
+    assert run == TaskRun("2", TASK, "ready", started_at, ended_at, run.summary)
     assert run.summary is not None
     assert (run.summary.out_of_sync, run.summary.failed, len(run.summary.messages)) == (1, 0, 4)
     assert run.summary.messages[0].source == "/Stage[main]/Main/File[/etc/nova.conf]/content"

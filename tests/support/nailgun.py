@@ -254,7 +254,11 @@ class Nailgun:
                 if self.deployed_networks
                 else _build_error(404, "Cluster does not have deployed configuration!")
             ),
-            "openstack-config": lambda *_: _build_response(self.openstack_configs),
+            "openstack-config": lambda request, _: (
+                _build_response(self.openstack_configs)
+                if list(request.args) == ["cluster_id"]
+                else _build_error(400, "Additional properties are not allowed")
+            ),
             "releases": lambda *_: (
                 _build_response({"id": object_id, "version": self.release_version})
                 if object_id == self.cluster.get("release_id")

@@ -438,7 +438,8 @@ class TransactionEngine:
     def _perform_action(self, node_id: str, task_id: str) -> bool:
         """Return whether a task's action succeeded."""
         try:
-            self.actions.get(task_id, lambda _: None)(node_id)
+            if task_id in self.actions:
+                self.actions[task_id](node_id)
         except TaskFailedError:
             return False
         except Exception as error:  # a response of 500 would only make the client retry
