@@ -14,7 +14,9 @@ from configdb_sync.api.arguments import Selection
 from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import can_forget_nodes, get_provider, open_source
+from configdb_sync.api.tracking import SyncTracker
 from configdb_sync.common.masking import is_secret_path
+from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.nailgun.roster import Roster
@@ -111,6 +113,7 @@ def open_run(
             roster=node_source.roster,
             source=node_source.source,
             can_forget_nodes=can_forget_nodes(session, options.environment, source),
+            tracker=SyncTracker(session, DeploymentTracker(database, options.environment), options.stage),
         )
 
 

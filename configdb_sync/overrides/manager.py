@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
+from functools import cached_property
 from itertools import chain, islice
 from typing import TypeAlias
 
@@ -24,7 +25,7 @@ from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import Rendering, find_target_sources, render
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, ValueChange
 from configdb_sync.overrides.rules import NO_RULES, BlockChange, Change, DamagedRulesError, Rule, RuleSet, Scope
-from configdb_sync.overrides.states import NodeState, compute_state
+from configdb_sync.overrides.states import KeyDeployment, NodeState, compute_state
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal
 from configdb_sync.overrides.warnings import (
@@ -73,6 +74,7 @@ class OverrideManager:
         base_masker: The masker that ``load_masker`` extends.
         max_history: The number of history entries to keep.
         check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now.
+        load_deployments: Returns the tracked keys by node ID. It is called once, and only if states are needed.
     """
 
     storage: OverrideStorage
@@ -82,6 +84,11 @@ class OverrideManager:
     now: datetime
     max_history: int
     check_writable: Callable[[str], None] = lambda _: None
+    load_deployments: Callable[[], Mapping[str, Sequence[KeyDeployment]]] = dict
+
+    @cached_property
+    def _deployments(self) -> Mapping[str, Sequence[KeyDeployment]]:
+        return self.load_deployments()
 
     def read_rules(self) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if they are unreadable or have been lost."""
@@ -354,7 +361,8 @@ class OverrideManager:
         )
 
     def _compute_state(self, rendering: Rendering, override: Rule | RawOverride) -> NodeState:
-        return compute_state(rendering, override, self.inventory.missing_ids)
+        deployments = self._deployments.get(rendering.data.node.id, ())
+        return compute_state(rendering, override, self.inventory.missing_ids, deployments)
 
     def _build_status(self, rule: Rule, states_by_node_id: dict[str, NodeState], masker: Masker) -> OverrideStatus:
         return OverrideStatus(rule, masker.mask(rule.key, rule.target), states_by_node_id, rule.is_expired(self.now))

@@ -1,11 +1,13 @@
-"""The state of an override on a node (U25, U32). Plans, lists, the status page and the metrics all use this module."""
+"""The state of an override on a node (U25, U32, U34). Plans, lists, the status page and the metrics all use it."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import reduce
+
+import msgspec
 
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, find_changed_paths, is_json_equal
 from configdb_sync.common.names import format_level_path
@@ -26,9 +28,49 @@ class State(StrEnum):
 
     PENDING = "pending"
     SYNCED = "synced"
+    DEPLOYED = "deployed"
     SHADOWED = "shadowed"
     BLOCKED = "blocked"
     MISSING = "missing"
+
+
+class Deployment(StrEnum):
+    """Whether the tasks that read a key have run since it was synced."""
+
+    DEPLOYED = "deployed"
+    WAITING = "not deployed"
+    UNREAD = "no reader found"
+    UNKNOWN = "deployment unknown"
+
+
+class KeyDeployment(msgspec.Struct, frozen=True):
+    """The verdict of ``deploy.tracking`` on one key of one node.
+
+    Attributes:
+        digest: The key's values in the files, as in ``Ledger.synced``. The verdict holds only for them.
+        is_removed: The key's override was removed or has expired.
+        is_known: The tasks below are up to date. That takes Nailgun and the manifests.
+        readers: The tasks that must see the key.
+        remaining: Those of them that have not.
+        disabled: Further readers, which Fuel skips on this node even when they are forced.
+    """
+
+    key: KeyPath
+    digest: str
+    is_removed: bool = False
+    is_known: bool = False
+    readers: tuple[str, ...] = ()
+    remaining: tuple[str, ...] = ()
+    disabled: tuple[str, ...] = ()
+
+    @property
+    def state(self) -> Deployment:
+        """The verdict."""
+        if not self.is_known:
+            return Deployment.UNKNOWN
+        if self.remaining:
+            return Deployment.WAITING
+        return Deployment.DEPLOYED if self.readers else Deployment.UNREAD
 
 
 @dataclass(frozen=True)
@@ -38,11 +80,13 @@ class NodeState:
     Attributes:
         cause: What shadows or blocks the override, as a noun phrase.
         winner: The rule that shadows it, if it is shadowed by a rule.
+        deployment: For a synced override, why it does not count as deployed.
     """
 
     state: State
     cause: str | None = None
     winner: Rule | None = None
+    deployment: Deployment | None = None
 
     def __str__(self) -> str:
         return f"{self.state} by {self.cause}" if self.cause else str(self.state)
@@ -50,7 +94,7 @@ class NodeState:
     @property
     def has_effect(self) -> bool:
         """Whether the node has the value, or gets it at the next sync."""
-        return self.state in {State.PENDING, State.SYNCED}
+        return self.state in {State.PENDING, State.SYNCED, State.DEPLOYED}
 
     @property
     def is_problem(self) -> bool:
@@ -58,14 +102,22 @@ class NodeState:
         return self.state in {State.BLOCKED, State.SHADOWED} and self.winner is None
 
 
-_PENDING, _SYNCED = NodeState(State.PENDING), NodeState(State.SYNCED)
+_PENDING = NodeState(State.PENDING)
+_SYNCED_STATES = {deployment: NodeState(State.SYNCED, deployment=deployment) for deployment in Deployment} | {
+    Deployment.DEPLOYED: NodeState(State.DEPLOYED)
+}
 
 
-def compute_state(rendering: Rendering, override: Rule | RawOverride, missing_ids: Collection[str] = ()) -> NodeState:
+def compute_state(
+    rendering: Rendering,
+    override: Rule | RawOverride,
+    missing_ids: Collection[str] = (),
+    deployments: Iterable[KeyDeployment] = (),
+) -> NodeState:
     """Return the state of one of a node's rules or raw overrides.
 
     "Synced" refers to the files as the last sync left them. A plan finds later changes on the node.
-    ``missing_ids`` are the nodes that the last full sync did not find.
+    ``missing_ids`` are the nodes that the last full sync did not find, and ``deployments`` this node's tracked keys.
     """
     if rendering.data.node.id in missing_ids:
         return NodeState(State.MISSING)
@@ -73,16 +125,29 @@ def compute_state(rendering: Rendering, override: Rule | RawOverride, missing_id
         key, blocked_or_shadowed = override.key, _get_blocked_or_shadowed_state(rendering, override)
     else:
         key, blocked_or_shadowed = (override.address.key,), _get_raw_shadowed_state(rendering, override)
-    return blocked_or_shadowed or (_SYNCED if _is_synced(rendering, key) else _PENDING)
+    if blocked_or_shadowed or not _is_synced(rendering, key):
+        return blocked_or_shadowed or _PENDING
+    # As in _is_synced, the key may be tracked as part of a larger one. The closest one decides.
+    candidates = (entry for entry in deployments if is_prefix(entry.key, key))
+    entry = max(candidates, key=lambda entry: len(entry.key), default=None)
+    if entry is None or entry.digest != digest_key(rendering.effective, entry.key).digest:
+        return _SYNCED_STATES[Deployment.UNKNOWN]
+    return _SYNCED_STATES[entry.state]
+
+
+def list_overridden_keys(rendering: Rendering) -> set[KeyPath]:
+    """Return the keys of the rules and raw overrides that are in force on a node."""
+    raw_keys = [(override.address.key,) for override in rendering.data.raw if override.hidden_by is None]
+    return {*raw_keys, *(rule.key for rule in rendering.rules)}
 
 
 def digest_overridden_keys(rendering: Rendering, files: Documents) -> frozenset[KeyDigest]:
     """Return the digest of each overridden key in a node's files, for ``Ledger.synced``."""
-    raw_keys = [(override.address.key,) for override in rendering.data.raw if override.hidden_by is None]
-    return frozenset(_digest_key_values(files, key) for key in {*raw_keys, *(rule.key for rule in rendering.rules)})
+    return frozenset(digest_key(files, key) for key in list_overridden_keys(rendering))
 
 
-def _digest_key_values(documents: Documents, key: KeyPath) -> KeyDigest:
+def digest_key(documents: Documents, key: KeyPath) -> KeyDigest:
+    """Return the digest of a key's values in all of a node's documents."""
     return KeyDigest(key, compute_digest(_get_values_by_source(get_blocks(documents, key[0]), key)))
 
 
@@ -92,17 +157,17 @@ def _get_values_by_source(blocks: Blocks, key: KeyPath) -> dict[str, Json]:
 
 def _is_synced(rendering: Rendering, key: KeyPath) -> bool:
     """Return whether the last sync left ``key`` in the node's files with its current effective values."""
-    expected_digest, synced_digests = _digest_key_values(rendering.effective, key), rendering.data.ledger.synced
+    expected_digest, synced_digests = digest_key(rendering.effective, key), rendering.data.ledger.synced
     if expected_digest in synced_digests:
         return True
     # The key may have been synced as part of a larger override, such as the raw one that its rule was adopted from.
     if any(
-        is_prefix(synced_key.key, key[:-1]) and synced_key == _digest_key_values(rendering.effective, synced_key.key)
+        is_prefix(synced_key.key, key[:-1]) and synced_key == digest_key(rendering.effective, synced_key.key)
         for synced_key in synced_digests
     ):
         return True
     # Where nothing was overridden at the last sync, the files hold the node's own values.
-    is_own_value = expected_digest == _digest_key_values(rendering.data.values, key)
+    is_own_value = expected_digest == digest_key(rendering.data.values, key)
     return is_own_value and not any(is_overlapping(synced_key.key, key) for synced_key in synced_digests)
 
 

@@ -109,7 +109,8 @@ class WatchRound:
     """An environment's last watch round. ``outcome`` is ``SKIPPED`` or an exit code's name, and ``text`` explains it.
 
     ``last_completed`` is the end of the last round that produced a plan, and the counts come from that round. They are
-    None until there has been one. ``expiring`` counts the overrides that expire soon.
+    None until there has been one. ``expiring`` counts the overrides that expire soon, and ``pending`` the overridden
+    keys that the next sync changes, once per node.
     """
 
     environment: int
@@ -121,6 +122,7 @@ class WatchRound:
     nodes: int | None = None
     overrides: int | None = None
     expiring: int | None = None
+    pending: int | None = None
 
 
 @dataclass(frozen=True)

@@ -200,6 +200,7 @@ WATCH_ROUNDS = sa.Table(
     sa.Column("nodes", sa.Integer),
     sa.Column("overrides", sa.Integer),
     sa.Column("expiring", sa.Integer),
+    sa.Column("pending", sa.Integer),
 )
 """Each environment's last watch round. ``last_completed`` and the counts come from the last round with a plan."""
 
@@ -211,6 +212,29 @@ FINGERPRINTS = sa.Table(
     sa.Column("node", sa.Text, primary_key=True),
     sa.Column("body", EncryptedBytes, nullable=False),
 )
+
+TRACKED_NODES = sa.Table(
+    "tracked_nodes",
+    metadata,
+    sa.Column("environment", sa.Integer, primary_key=True),
+    sa.Column("node", sa.Text, primary_key=True),
+    sa.Column("body", EncryptedBytes, nullable=False),
+    sa.Column("stamp", sa.Integer, nullable=False),
+    sa.Column("deployed", sa.Integer, nullable=False),
+    sa.Column("waiting", sa.Integer, nullable=False),
+    sa.Column("removed", sa.Integer, nullable=False),
+    sa.Column("unread", sa.Integer, nullable=False),
+    sa.Column("unknown", sa.Integer, nullable=False),
+)
+"""Which overridden keys are deployed on a node (U34). ``stamp`` is a random number that changes with the row."""
+
+DEPLOYMENTS = sa.Table(
+    "deployments",
+    metadata,
+    sa.Column("environment", sa.Integer, primary_key=True),
+    sa.Column("body", EncryptedBytes, nullable=False),
+)
+"""The transaction that ``deploy`` is following in each environment (U34)."""
 
 
 def _update_blob_references(connection: Connection, old_address: str, new_address: str) -> None:
@@ -228,6 +252,8 @@ ENCRYPTED_TABLES = (
     EncryptedTable(FINDINGS),
     EncryptedTable(FINDING_CHANGES),
     EncryptedTable(WATCH_ROUNDS),
+    EncryptedTable(TRACKED_NODES),
+    EncryptedTable(DEPLOYMENTS),
     EncryptedTable(BLOBS, _update_blob_references, (VERSIONS.c.content,)),
     EncryptedTable(VERSIONS),
 )

@@ -18,7 +18,10 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, DocumentEdit, Etags
 from configdb_sync.errors import AmbiguousError, ConfigDBSyncError, NodeFileError, UnexpectedResponseError
 from configdb_sync.hiera.keys import format_key
+from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import Ledger
+from configdb_sync.overrides.node_data import Documents
+from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.states import digest_overridden_keys
 from configdb_sync.store.records import Record
 from configdb_sync.sync.decision import Decision, FileAction
@@ -26,8 +29,10 @@ from configdb_sync.sync.digest_records import RecordWriter
 from configdb_sync.sync.directory_documents import OverrideMove
 from configdb_sync.sync.fingerprint import NodeFingerprint
 from configdb_sync.sync.node_work import DocumentWork, NodeWork, PreparedWrite, RunContext, encode_upload, prepare_write
+from configdb_sync.sync.observations import NodeObservation, hash_key_digests, observe_keys
 from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.report import NodeReport
+from configdb_sync.sync.run_options import Stage
 
 _MAX_COMMENT_CHARS = 1000
 _MAX_LISTED_KEYS = 3
@@ -63,6 +68,7 @@ class _NodeApplier:
     transferred_bytes: int = 0
     is_ledger_changed: bool = False
     etags: Mapping[int, Etags] | None = None
+    observation: NodeObservation | None = None
 
     def __post_init__(self) -> None:
         work = self.work
@@ -137,16 +143,29 @@ class _NodeApplier:
         rendering = self.work.rendering
         if rendering is None:
             return
-        file_values_by_source = dict(rendering.data.values)
-        for document in self.work.documents:
-            original_values = document.document.values if document.document else {}
-            file_values_by_source[document.data_source] = (
-                document.decision.target if document.data_source in self.written_sources else original_values
-            )
+        documents = self.work.documents
+        before = {**rendering.data.values}
+        before |= {work.data_source: work.document.values if work.document else {} for work in documents}
+        after = before | {
+            work.data_source: work.decision.target for work in documents if work.data_source in self.written_sources
+        }
+        self.observation = self._observe_node(rendering, before, after)
         try:
-            self._update_ledger(partial(replace, synced=digest_overridden_keys(rendering, file_values_by_source)))
+            self._update_ledger(partial(replace, synced=digest_overridden_keys(rendering, after)))
         except ConfigDBSyncError as error:
             self._fail_documents(error, [])
+
+    def _observe_node(self, rendering: Rendering, before: Documents, after: Documents) -> NodeObservation:
+        """Return what the tracker needs to know about the node's files (U34)."""
+        examined_sources = {work.data_source for work in self.work.documents}
+        failed_sources = {problem.data_source for problem in self.work.plan.problems} - examined_sources
+        unknown_keys = {
+            key for source, record in self.work.records.items() if source in failed_sources for key in record.overridden
+        }
+        keys = observe_keys(rendering, before, after, self.context.get_tracked_keys(self.node_id), unknown_keys)
+        # Before its first deployment, a node has no globals.yaml.
+        is_new = self.context.options.stage is Stage.PRE and GLOBALS not in {*examined_sources, *failed_sources}
+        return NodeObservation(rendering.data.node, keys, is_new)
 
     def _record_stale_values(self) -> None:
         """Store in the ledger the values that overrides hold back, or that were copied to ``globals``.
@@ -306,6 +325,7 @@ class _NodeApplier:
             fingerprint=self._build_fingerprint(),
             transferred_bytes=self.transferred_bytes,
             applied_moves=tuple(self.applied_moves),
+            observation=self.observation,
         )
 
     def _build_fingerprint(self) -> NodeFingerprint | None:
@@ -319,6 +339,7 @@ class _NodeApplier:
         state = remote.compute_fingerprint_state(self.work.files_digest, self.etags)
         if state is None:
             return None
+        observed_keys = self.observation.keys if self.observation else ()
         return NodeFingerprint(
             state=state,
             node=plan.inventory_node,
@@ -328,6 +349,7 @@ class _NodeApplier:
             notes=plan.notes,
             required_sources=self.work.data_sources,
             warnings=plan.warnings,
+            keys_digest=hash_key_digests({entry.key: entry.after.files for entry in observed_keys}),
         )
 
 

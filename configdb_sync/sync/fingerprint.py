@@ -30,7 +30,10 @@ from configdb_sync.overrides.warnings import OverrideWarning
 
 @dataclass(frozen=True)
 class NodeFingerprint:
-    """The state of a node that is in sync, and the data needed to plan it without examining it again."""
+    """The state of a node that is in sync, and the data needed to plan it without examining it again.
+
+    ``keys_digest`` identifies the node's overridden keys; see ``hash_key_digests``.
+    """
 
     state: str
     node: Node
@@ -40,6 +43,7 @@ class NodeFingerprint:
     notes: tuple[str, ...]
     required_sources: tuple[str, ...]
     warnings: tuple[OverrideWarning, ...]
+    keys_digest: str = ""
 
 
 def encode_fingerprint(fingerprint: NodeFingerprint) -> bytes:

@@ -33,6 +33,7 @@ from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.rules import Rule, Scope
 from configdb_sync.store.database import Database
 from configdb_sync.store.records import LOST_RECORD, Record, delete_node_records, load_environment_records, load_fqdns
+from configdb_sync.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.sync.digest_records import DigestRecord, parse_digest_record
 
 _REASON = "the node is gone"
@@ -365,6 +366,7 @@ class RemovedNodeCleaner:
                 changes.update_document(self._client, address, lambda records: _select_keys(records, retained_sources))
             remove_from_index(self._client, self._build_address((), RECORDS_DATA_SOURCE), [node.id])
         recorded_sources = [document.data_source for document in removed_node.documents if document.has_record]
+        TrackedNodeStore(self._database, self._environment_id).delete(node.id)
         delete_node_records(self._database, self._environment_id, node.id, removed_node.sources, recorded_sources)
 
     def _build_address(self, levels: LevelPath, data_source: str) -> DocumentAddress:

@@ -10,6 +10,7 @@ from typing import Protocol
 from configdb_sync.common.jsonvalues import Json, dumps
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.hiera.documents import HieraDocument
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.writer import Rewrite, merge_original_texts, render_new_file, rewrite_document
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import NodeFile, Nodes, NodeSnapshot
@@ -126,7 +127,10 @@ class DocumentSource(Protocol):
 
 @dataclass(frozen=True)
 class RunContext:
-    """The state that all nodes of one run share. ``roster`` is None if Nailgun is not configured."""
+    """The state that all nodes of one run share. ``roster`` is None if Nailgun is not configured.
+
+    ``tracked_keys`` is the result of ``KeyTracker.load_digests``, or None if the run does not track keys.
+    """
 
     client: ConfigDBClient
     nodes: Nodes
@@ -139,6 +143,11 @@ class RunContext:
     breaker: CircuitBreaker = field(default_factory=CircuitBreaker)
     approved_changes: frozenset[UnsafeChange] = frozenset()
     roster: Roster | None = None
+    tracked_keys: Mapping[str, Mapping[KeyPath, str]] | None = None
+
+    def get_tracked_keys(self, node_id: str) -> Mapping[KeyPath, str]:
+        """Return the digests of the keys that are tracked on a node."""
+        return (self.tracked_keys or {}).get(node_id, {})
 
 
 @dataclass(frozen=True)

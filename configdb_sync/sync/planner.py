@@ -46,6 +46,7 @@ from configdb_sync.sync.node_hierarchy import read_hierarchy, record_hierarchy
 from configdb_sync.sync.node_identity import IdentityGuard, NodeIdentifier
 from configdb_sync.sync.node_overrides import add_stale_values_to_ledger
 from configdb_sync.sync.node_work import DocumentWork, NodeWork, RunContext, SourceDocument
+from configdb_sync.sync.observations import hash_key_digests
 from configdb_sync.sync.plan import DocumentChange, NodePlan
 from configdb_sync.sync.plan_builder import PlanBuilder, build_document_change
 from configdb_sync.sync.record_recovery import (
@@ -137,6 +138,9 @@ class NodePlanner:
         context, encoded_fingerprint = self._context, self._fingerprints.get(node_id)
         fingerprint = None if encoded_fingerprint is None else decode_fingerprint(encoded_fingerprint)
         if fingerprint is None or fingerprint.rules_digest != context.rules.compute_digest(fingerprint.node):
+            return None, None
+        tracked_keys = context.get_tracked_keys(node_id)
+        if context.tracked_keys is not None and fingerprint.keys_digest != hash_key_digests(tracked_keys):
             return None, None
         remote = self._open_remote_node(fingerprint.node.levels)
         if (
@@ -346,6 +350,7 @@ class NodePlanner:
         if (
             not has_overrides
             and ledger == Ledger()
+            and not self._context.get_tracked_keys(inventory_node.id)
             and not select_active_rules(rule_set.rules, inventory_node, rules.now)
         ):
             return rule_set, None

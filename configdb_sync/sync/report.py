@@ -27,6 +27,7 @@ from configdb_sync.store.runs import DONE, FAILED, RunNode
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.directory_documents import OverrideMove
 from configdb_sync.sync.fingerprint import NodeFingerprint
+from configdb_sync.sync.observations import NodeObservation
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
 
 
@@ -37,6 +38,7 @@ class NodeReport:
     Attributes:
         fingerprint: Lets the next run skip the node. None unless the node is in sync.
         transferred_bytes: The total size of the uploaded values and the written files.
+        observation: The keys that are or were overridden. None if the node has none, or was not examined.
     """
 
     plan: NodePlan
@@ -46,6 +48,7 @@ class NodeReport:
     fingerprint: NodeFingerprint | None = None
     transferred_bytes: int = 0
     applied_moves: tuple[OverrideMove, ...] = ()
+    observation: NodeObservation | None = None
 
     @property
     def journal_entry(self) -> RunNode:

@@ -36,6 +36,7 @@ from configdb_sync.sync.fingerprint import encode_fingerprint
 from configdb_sync.sync.limits import Deadline
 from configdb_sync.sync.node_overrides import RunRules, find_orphan_warnings
 from configdb_sync.sync.node_work import DocumentSource, RunContext
+from configdb_sync.sync.observations import KeyTracker
 from configdb_sync.sync.owners import NoOwners, Owners
 from configdb_sync.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
 from configdb_sync.sync.planner import NodePlanner
@@ -57,6 +58,7 @@ class Run:
         deadline: None for no time limit.
         roster: Nailgun's list of nodes, or None if Nailgun is not configured.
         can_forget_nodes: Whether it can be proved that a node is gone, so that hints may suggest forgetting it.
+        tracker: Is told what a sync leaves in the files for overridden keys (U34).
     """
 
     run_id: str
@@ -73,6 +75,7 @@ class Run:
     roster: Roster | None = None
     source: DocumentSource = field(default_factory=FileSource)
     can_forget_nodes: bool = True
+    tracker: KeyTracker | None = None
 
     @property
     def statuses(self) -> Mapping[str, str] | None:
@@ -122,6 +125,8 @@ class Run:
         if self.journal is not None:
             node_ids = self.journal.sort_by_last_sync(node_ids)
         context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes)
+        if self.tracker is not None:
+            context = replace(context, tracked_keys=self.tracker.load_digests())
         planner = NodePlanner(context)
         progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
         progress.warnings = self._find_legacy_warnings(context)
@@ -145,6 +150,8 @@ class Run:
             if not outcome.plan.is_skipped and self.journal is not None:
                 problems = [Problem(error.data_source, error.message) for error in outcome.problems]
                 self.journal.record_node(outcome.journal_entry, problems)
+        if self.tracker is not None:
+            self.tracker.record([report.observation for report in progress.reports if report.observation])
         plans = [report.plan for report in progress.reports]
         progress.missing_ids = self._find_missing_ids(context, plans, node_ids)
         self._update_inventory(context, plans, progress, self._collect_found_ids(plans, node_ids))

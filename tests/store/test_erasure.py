@@ -49,6 +49,7 @@ PUBLIC_COLUMNS = {
     "run_nodes": "run node outcome",
     "run_reports": "run",
     "runs": "id source author host kind stage outcome",
+    "tracked_nodes": "node",
     "watch_rounds": "outcome",
     "withheld": "run author consumed_by",
     # Also the reasons that users give

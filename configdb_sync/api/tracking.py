@@ -1,0 +1,97 @@
+"""Connect a ``DeploymentTracker`` to a session's database, Nailgun and manifests (U34)."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection, Mapping
+from contextlib import closing
+from dataclasses import dataclass
+
+from configdb_sync.api.readers import load_reader_map
+from configdb_sync.api.session import Session
+from configdb_sync.deploy.summary import DeploymentSummary
+from configdb_sync.deploy.tracker import Deployments, DeploymentTracker, cache_required_tasks
+from configdb_sync.deploy.tracking import has_news
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.nailgun.transactions import Transaction
+from configdb_sync.sync.observations import NodeObservation
+from configdb_sync.sync.run_options import Stage
+
+_LOG = logging.getLogger(__name__)
+
+
+def load_deployments(session: Session, environment_id: int) -> Deployments:
+    """Return an environment's tracked keys as of the last refresh. Raises ``StateError``."""
+    with closing(session.open_database()) as database:
+        return DeploymentTracker(database, environment_id).list_keys()
+
+
+def refresh_deployments(session: Session, environment_id: int) -> DeploymentSummary:
+    """Find out from Nailgun's history which keys are deployed, and store the result. Raises ``StateError``.
+
+    Without Nailgun or manifests, the keys become unknown and the summary says why. A Nailgun that hangs costs a few
+    seconds, and none is contacted unless a key is tracked.
+    """
+    with closing(session.open_database()) as database:
+        tracker = DeploymentTracker(database, environment_id)
+        if not any(tracker.store.count_keys()):
+            return DeploymentSummary({})
+        try:
+            return DeploymentSummary(_refresh(session.for_environment(environment_id), tracker))
+        except ConfigDBSyncError as error:
+            tracker.mark_unknown()
+            return DeploymentSummary(tracker.list_keys(), error.message)
+
+
+def _refresh(session: Session, tracker: DeploymentTracker) -> Deployments:
+    nailgun = session.connect_nailgun(fail_fast=True)
+    if nailgun is None:
+        raise ConfigDBSyncError("Nailgun is not configured")
+    with nailgun:
+        nailgun.get_version()  # Loading the readers would wait for a hanging Nailgun too, and then hide the outage.
+        reader_map = load_reader_map(session, tracker.environment_id)
+        if reader_map is None:
+            raise ConfigDBSyncError("no manifests were found")
+        return tracker.refresh(nailgun, cache_required_tasks(reader_map))
+
+
+@dataclass
+class SyncTracker:
+    """The ``KeyTracker`` of one sync. Its failures are only logged: the next sync finds the same differences again."""
+
+    session: Session
+    tracker: DeploymentTracker
+    stage: Stage | None
+
+    def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
+        """Return the digest that each tracked key should have, by node ID."""
+        try:
+            return {node_id: tracked.expected_digests for node_id, tracked in self.tracker.load().items()}
+        except ConfigDBSyncError as error:
+            _LOG.warning("cannot read which keys are deployed: %s", error)
+            return {}
+
+    def record(self, observations: Collection[NodeObservation]) -> None:
+        """Store the observations that tell something new. Nailgun is contacted only if there are any."""
+        try:
+            nodes = self.tracker.load() if observations else {}
+            # A stage always reports, as proof that the files were right after Fuel had rewritten them.
+            news = [
+                entry
+                for entry in observations
+                if entry.keys and (self.stage or has_news(nodes.get(entry.node.id), entry))
+            ]
+            if news:
+                self.tracker.record(news, self.stage, self._list_transactions())
+        except ConfigDBSyncError as error:
+            _LOG.warning("cannot record which keys need a deployment: %s", error)
+
+    def _list_transactions(self) -> tuple[Transaction, ...] | None:
+        try:
+            if (nailgun := self.session.connect_nailgun(fail_fast=True)) is not None:
+                with nailgun:
+                    return nailgun.list_transactions(self.tracker.environment_id)
+        except ConfigDBSyncError as error:
+            _LOG.info("cannot list Nailgun's transactions: %s", error)
+        return None

@@ -1,0 +1,272 @@
+"""Connect ``tracking`` to the state database and to Nailgun's history (U34)."""
+
+from __future__ import annotations
+
+import logging
+import zlib
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cache, partial
+from typing import TYPE_CHECKING, TypeAlias
+
+import msgspec
+from msgspec.structs import replace
+
+from configdb_sync.deploy import tracking
+from configdb_sync.deploy.required_tasks import find_required_tasks
+from configdb_sync.deploy.tracking import FindTasks, Marker, TrackedNode, TransactionRuns
+from configdb_sync.nailgun.model import MASTER_UID
+from configdb_sync.nailgun.transactions import TaskRun, Transaction
+from configdb_sync.overrides.rendering import Rendering
+from configdb_sync.overrides.states import Deployment, KeyDeployment
+from configdb_sync.readers.model import ReaderMap
+from configdb_sync.store.database import Database
+from configdb_sync.store.tracked_nodes import KeyCounts, TrackedNodeStore, TrackedRow
+from configdb_sync.sync.observations import NodeObservation, forecast_keys
+from configdb_sync.sync.run_options import Stage
+
+if TYPE_CHECKING:
+    from configdb_sync.nailgun.client import NailgunClient
+
+Deployments: TypeAlias = Mapping[str, Sequence[KeyDeployment]]
+"""The tracked keys by node ID."""
+
+_LOG = logging.getLogger(__name__)
+_UNDEPLOYED_STATUSES = frozenset({"discover", "provisioning", "provisioned"})
+_MAX_SEARCHED_TRANSACTIONS = 30
+_DECODER = msgspec.json.Decoder(TrackedNode)
+
+
+@dataclass(frozen=True)
+class DeploymentTracker:
+    """Knows which of an environment's overridden keys are deployed.
+
+    Methods raise ``StateError``, and those with a ``nailgun`` argument also the errors of its client. None needs the
+    environment's lock.
+    """
+
+    database: Database
+    environment_id: int
+
+    @property
+    def store(self) -> TrackedNodeStore:
+        """The environment's rows."""
+        return TrackedNodeStore(self.database, self.environment_id)
+
+    def load(self) -> dict[str, TrackedNode]:
+        """Return the stored nodes by ID. A damaged row counts as missing, so the next sync replaces it."""
+        return _decode_nodes(self.store.load())
+
+    def list_keys(self) -> Deployments:
+        """Return all tracked keys as of the last refresh."""
+        return {node_id: tracked.results for node_id, tracked in self.load().items()}
+
+    def record(
+        self, observations: Collection[NodeObservation], stage: Stage | None, transactions: Sequence[Transaction] | None
+    ) -> None:
+        """Store what a sync has left. ``transactions`` were listed after its writes, or are None without Nailgun."""
+        marker, is_exact = (None, False) if transactions is None else _find_marker(transactions, stage)
+
+        def add_syncs(bodies: Mapping[str, bytes]) -> dict[str, TrackedRow | None]:
+            nodes = _decode_nodes(bodies)
+            return {
+                entry.node.id: _encode_node(
+                    tracking.add_sync(nodes.get(entry.node.id), entry, marker, is_exact=is_exact)
+                )
+                for entry in observations
+            }
+
+        self.store.update(add_syncs)
+
+    def refresh(
+        self, nailgun: NailgunClient, find_tasks: FindTasks, skipped: Collection[tuple[str, str]] = ()
+    ) -> Deployments:
+        """Replay the new transactions, and store and return the results.
+
+        ``skipped`` lists the node IDs and tasks that Nailgun skipped although they were forced.
+        """
+        bodies = self.store.load()
+        nodes = _decode_nodes(bodies)
+        for node_id, task in skipped:
+            if node_id in nodes:
+                nodes[node_id].enabled[task] = False
+        nodes = self._replay(nodes, nailgun, find_tasks)
+        rows = {node_id: _encode_node(nodes[node_id]) if node_id in nodes else None for node_id in bodies}
+        if any(row is None or row.body != bodies[node_id] for node_id, row in rows.items()):
+            # A row that a sync has changed meanwhile is left to the next refresh.
+            self.store.update(
+                lambda current: {
+                    node_id: row for node_id, row in rows.items() if current.get(node_id) == bodies[node_id]
+                }
+            )
+        return {node_id: tracked.results for node_id, tracked in nodes.items()}
+
+    def forecast(
+        self, renderings: Iterable[Rendering], nailgun: NailgunClient | None, find_tasks: FindTasks
+    ) -> Deployments:
+        """Return the keys of these nodes as they would be after a sync. Nothing is stored.
+
+        Each rendering must cover all of its node's keys. Without ``nailgun``, only earlier refreshes count.
+        """
+        stored_nodes, nodes = self.load(), {}
+        transactions = None if nailgun is None else nailgun.list_transactions(self.environment_id)
+        for rendering in renderings:
+            node = rendering.data.node
+            tracked = stored_nodes.get(node.id)
+            observation = NodeObservation(node, forecast_keys(rendering, tracking.get_synced_values(tracked)))
+            if observation.keys:
+                newest_id = tracking.get_newest_id(tracked) if transactions is None else _get_newest_id(transactions)
+                nodes[node.id] = tracking.add_sync(tracked, observation, Marker(newest_id))
+        if nailgun is not None:
+            return {node_id: tracked.results for node_id, tracked in self._replay(nodes, nailgun, find_tasks).items()}
+        return {
+            node_id: tracking.replay(
+                tracking.place_syncs(tracked, tracking.get_newest_id(tracked)), (), find_tasks
+            ).results
+            for node_id, tracked in nodes.items()
+        }
+
+    def mark_unknown(self) -> None:
+        """Note that a refresh was impossible, so that nothing is shown as deployed until one succeeds."""
+
+        def mark_nodes(bodies: Mapping[str, bytes]) -> dict[str, TrackedRow | None]:
+            return {
+                node_id: _encode_node(
+                    replace(tracked, results=tuple(replace(result, is_known=False) for result in tracked.results))
+                )
+                for node_id, tracked in _decode_nodes(bodies).items()
+            }
+
+        counts = self.store.count_keys()
+        if sum(counts) > counts.unknown:
+            self.store.update(mark_nodes)
+
+    def _replay(
+        self, nodes: Mapping[str, TrackedNode], nailgun: NailgunClient, find_tasks: FindTasks
+    ) -> dict[str, TrackedNode]:
+        """Return the nodes with up-to-date results. Those that have left the environment are omitted."""
+        if not nodes:
+            return {}
+        transactions = nailgun.list_transactions(self.environment_id)
+        deployments = [entry for entry in transactions if entry.has_history and not entry.is_dry_run]
+        nodes = {node_id: tracking.place_syncs(node, _get_newest_id(transactions)) for node_id, node in nodes.items()}
+        cursors = {node_id: tracked.cursor or 0 for node_id, tracked in nodes.items()}
+        tasks = {*tracking.REWRITTEN_SOURCES, *tracking.STAGE_TASKS.values()}.union(
+            *(
+                find_tasks(result.key, tracked.node.roles).tasks
+                for tracked in nodes.values()
+                for result in tracked.results
+            )
+        )
+        history = [
+            _fetch_runs(nailgun, entry, [MASTER_UID, *node_ids], tasks)
+            for entry in deployments
+            if (node_ids := [node_id for node_id, cursor in cursors.items() if cursor < entry.id])
+        ]
+        replay = partial(tracking.replay, history=history, find_tasks=find_tasks)
+        nodes = {node_id: replay(tracked) for node_id, tracked in nodes.items()}
+        changed_ids = _find_disabled_tasks(nailgun, deployments, history, nodes)
+        if _get_newest_id(transactions) > min(cursors.values()):
+            statuses = {node.uid: node.status for node in nailgun.list_nodes(self.environment_id)}
+            nodes = {node_id: tracked for node_id, tracked in nodes.items() if node_id in statuses}
+            for node_id in (node_id for node_id in nodes if statuses[node_id] in _UNDEPLOYED_STATUSES):
+                nodes[node_id] = tracking.forget_runs(nodes[node_id])
+                changed_ids.add(node_id)
+        return {node_id: replay(tracked) if node_id in changed_ids else tracked for node_id, tracked in nodes.items()}
+
+
+def cache_required_tasks(reader_map: ReaderMap) -> FindTasks:
+    """Return ``find_required_tasks`` for a reader map, with a cache: most nodes have the same keys and roles."""
+    return cache(partial(find_required_tasks, reader_map))
+
+
+def list_undeployed(deployments: Deployments) -> Deployments:
+    """Return only the keys that tasks must still run for, and only the nodes that have any."""
+    undeployed = {node_id: [key for key in keys if key.remaining] for node_id, keys in deployments.items()}
+    return {node_id: keys for node_id, keys in undeployed.items() if keys}
+
+
+def count_keys(keys: Iterable[KeyDeployment]) -> KeyCounts:
+    """Count keys by their progress. A removed override counts only until it is known to need no task."""
+    counts: Counter[str] = Counter()
+    for key in keys:
+        if not key.is_removed or key.state is Deployment.UNKNOWN:
+            counts[key.state.name.lower()] += 1
+        elif key.remaining:
+            counts["removed"] += 1
+    return KeyCounts(**counts)
+
+
+def _find_disabled_tasks(
+    nailgun: NailgunClient,
+    deployments: Sequence[Transaction],
+    history: Iterable[TransactionRuns],
+    nodes: Mapping[str, TrackedNode],
+) -> set[str]:
+    """Find out from older transactions why Fuel has just skipped a remaining task, and note it in ``enabled``.
+
+    Each task is looked up once per node. Returns the IDs of the nodes that have a newly disabled task.
+    """
+    open_pairs = {
+        (node_id, task)
+        for entry in history
+        for node_id, tracked in nodes.items()
+        for result in tracked.results
+        for task in result.remaining
+        if task not in tracked.enabled and (run := entry.runs.get(node_id, {}).get(task)) and run.status == "skipped"
+    }
+    for node_id, task in open_pairs:
+        nodes[node_id].enabled[task] = True
+    changed_ids = set()
+    for transaction in reversed(deployments[-_MAX_SEARCHED_TRANSACTIONS:]):
+        if not open_pairs:
+            break
+        node_ids = {node_id for node_id, _ in open_pairs}
+        entry = _fetch_runs(nailgun, transaction, node_ids, {task for _, task in open_pairs})
+        for node_id in node_ids:
+            for task, is_enabled in entry.find_enabled_tasks(node_id).items():
+                if (node_id, task) in open_pairs and not is_enabled:
+                    nodes[node_id].enabled[task] = False
+                    changed_ids.add(node_id)
+                open_pairs.discard((node_id, task))
+    return changed_ids
+
+
+def _fetch_runs(
+    nailgun: NailgunClient, transaction: Transaction, node_ids: Collection[str], tasks: Collection[str]
+) -> TransactionRuns:
+    runs: dict[str, dict[str, TaskRun]] = defaultdict(dict)
+    for run in nailgun.get_task_runs(transaction, node_ids, {*tasks, *tracking.FULL_DEPLOYMENT_TASKS}):
+        runs[run.node][run.task] = run
+    return TransactionRuns(transaction, dict(runs))
+
+
+def _find_marker(transactions: Sequence[Transaction], stage: Stage | None) -> tuple[Marker, bool]:
+    """Return the marker of a sync that has just ended, and whether no task can have run since its writes."""
+    running = [entry for entry in transactions if entry.has_history and entry.is_running]
+    if stage is None or not running:
+        return Marker(_get_newest_id(transactions)), not running
+    # The later graphs of a transaction wait as "pending". Fuel 9.0 may also call the one that runs so.
+    started = [entry for entry in running if entry.status == "running"]
+    return Marker((started[-1] if started else running[0]).id, stage), True
+
+
+def _get_newest_id(transactions: Sequence[Transaction]) -> int:
+    return max((transaction.id for transaction in transactions), default=0)
+
+
+def _encode_node(tracked: TrackedNode) -> TrackedRow | None:
+    if not tracked.results:
+        return None
+    return TrackedRow(zlib.compress(msgspec.json.encode(tracked, order="deterministic")), count_keys(tracked.results))
+
+
+def _decode_nodes(bodies: Mapping[str, bytes]) -> dict[str, TrackedNode]:
+    nodes = {}
+    for node_id, body in bodies.items():
+        try:
+            nodes[node_id] = _DECODER.decode(zlib.decompress(body))
+        except (zlib.error, msgspec.DecodeError):
+            _LOG.info("the deployment record of node %s is damaged", node_id)
+    return nodes

@@ -1,0 +1,105 @@
+"""Storage for ``deploy.tracking``: one row per node that has or had overrides (U34)."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+import sqlalchemy as sa
+from sqlalchemy import Connection
+
+from configdb_sync.common.clock import generate_request_id
+from configdb_sync.store.database import Database
+from configdb_sync.store.schema import TRACKED_NODES
+
+
+class KeyCounts(NamedTuple):
+    """Numbers of overridden keys that are in the nodes' files. A key counts once per node.
+
+    Attributes:
+        waiting: Keys that a reader has not seen yet.
+        removed: The same for keys whose override was removed or has expired.
+        unread: Keys for which no reader was found.
+        unknown: Keys of which it is unknown whether they are deployed, including those of removed overrides.
+    """
+
+    deployed: int = 0
+    waiting: int = 0
+    removed: int = 0
+    unread: int = 0
+    unknown: int = 0
+
+
+class TrackedRow(NamedTuple):
+    """A node's encoded state. The counts are stored in the clear, so that the metrics need not decode it."""
+
+    body: bytes
+    counts: KeyCounts
+
+
+@dataclass(frozen=True)
+class TrackedNodeStore:
+    """The rows of one environment. Methods raise ``StateError`` if the database is unavailable."""
+
+    database: Database
+    environment_id: int
+
+    def load(self) -> dict[str, bytes]:
+        """Return the bodies by node ID."""
+        query = self._select(TRACKED_NODES.c.node, TRACKED_NODES.c.body)
+        return {row.node: row.body for row in self.database.read(lambda connection: connection.execute(query).all())}
+
+    def update(self, edit: Callable[[Mapping[str, bytes]], Mapping[str, TrackedRow | None]]) -> None:
+        """Atomically store the rows that ``edit`` returns for the current bodies. None deletes a row."""
+        query = self._select(TRACKED_NODES.c.node, TRACKED_NODES.c.body).order_by(TRACKED_NODES.c.node)
+        in_environment = TRACKED_NODES.c.environment == self.environment_id
+        is_target = sa.and_(in_environment, TRACKED_NODES.c.node == sa.bindparam("node_id"))
+        stamp = zlib.crc32(generate_request_id().encode()) >> 1
+
+        def write_rows(connection: Connection) -> None:
+            bodies = {row.node: row.body for row in connection.execute(query.with_for_update())}
+            inserts, updates, deletions = [], [], []
+            for node_id, row in edit(bodies).items():
+                if row is None:
+                    deletions.append({"node_id": node_id})
+                    continue
+                values = {"body": row.body, "stamp": stamp, **row.counts._asdict()}
+                if node_id not in bodies:
+                    inserts.append({"environment": self.environment_id, "node": node_id, **values})
+                elif row.body != bodies[node_id]:
+                    updates.append({"node_id": node_id, **values})
+            # Rows are updated in place: a writer that waits for a deleted row would not see its replacement.
+            for statement, parameters in (
+                (sa.insert(TRACKED_NODES), inserts),
+                (sa.update(TRACKED_NODES).where(is_target), updates),
+                (sa.delete(TRACKED_NODES).where(is_target), deletions),
+            ):
+                if parameters:
+                    connection.execute(statement, parameters)
+
+        self.database.write(write_rows, retry_on_conflict=True)
+
+    def delete(self, node_id: str | None = None) -> None:
+        """Delete the row of a node, or all rows."""
+        statement = sa.delete(TRACKED_NODES).where(TRACKED_NODES.c.environment == self.environment_id)
+        if node_id is not None:
+            statement = statement.where(TRACKED_NODES.c.node == node_id)
+        self.database.write(lambda connection: connection.execute(statement))
+
+    def count_keys(self) -> KeyCounts:
+        """Return the totals of all nodes."""
+        return KeyCounts(*self._sum_columns(*KeyCounts._fields))
+
+    def read_stamp(self) -> int:
+        """Return a cheap value that changes whenever a row does."""
+        (stamp,) = self._sum_columns("stamp")
+        return stamp
+
+    def _sum_columns(self, *names: str) -> list[int]:
+        query = self._select(*(sa.func.sum(TRACKED_NODES.c[name]) for name in names))
+        return [int(total or 0) for total in self.database.read(lambda connection: connection.execute(query).one())]
+
+    def _select(self, *columns: sa.ColumnElement[Any]) -> sa.Select[Any]:
+        return sa.select(*columns).where(TRACKED_NODES.c.environment == self.environment_id)
