@@ -141,7 +141,7 @@ class Environment:
         *,
         node: Names | None = None,
         role: Names | None = None,
-        merge: str = "first",
+        merge: str | None = None,
         explain: bool = False,
         files: str | Path | None = None,
         hiera_yaml: str | Path | None = None,
@@ -154,8 +154,9 @@ class Environment:
         Args:
             key: A number in it selects an item of a list.
             node, role: The nodes to ask. At least one is required, and all must read the same value.
-            merge: Hiera's merge behavior: ``first``, ``unique``, ``hash`` or ``deep``.
-            explain: Also list the documents that have the key.
+            merge: Hiera's merge behavior: ``first``, ``unique``, ``hash`` or ``deep``. The default is ``first``
+                or, with ``explain``, that of the tasks that may read the key, if they agree.
+            explain: Also list the documents that have the key, and its readers (U33).
             files: Read this directory of node trees instead of ConfigDB.
             hiera_yaml: Use the hierarchy in this file instead of the node's own.
             calling_class, calling_module: The Puppet code that makes the lookup.

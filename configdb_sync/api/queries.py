@@ -10,9 +10,9 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from configdb_sync.api.arguments import Selection
+from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import can_forget_nodes
-from configdb_sync.common.jsonvalues import is_json_equal
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath, format_names
 from configdb_sync.configdb import changes, model
@@ -31,6 +31,7 @@ from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries import comparison, explanation
 from configdb_sync.queries.comparison import Difference
+from configdb_sync.queries.key_readers import find_key_readers
 from configdb_sync.queries.node_settings import read_node_settings
 from configdb_sync.queries.results import Comparison, LookupResult, MatchT, MissingKeyError, SearchResult
 from configdb_sync.queries.search import KeyMatch, Pattern, Search, group_matches
@@ -104,7 +105,7 @@ class Queries:
         self,
         key: KeyPath,
         *,
-        merge: str,
+        merge: str | None,
         explain: bool,
         files: Path | None,
         hiera_yaml: Path | None,
@@ -113,7 +114,7 @@ class Queries:
         """Look a key up on the selected nodes, which must agree."""
         if self.selection.selects_all_nodes:
             raise SettingsError("a lookup needs a node", hint="give `node` or `role`")
-        strategy = _parse_merge_strategy(merge)
+        strategy = None if merge is None else _parse_merge_strategy(merge)
         custom_hierarchy = None if hiera_yaml is None else _read_hierarchy(hiera_yaml)
         notes: list[str] = []
         with ExitStack() as stack:
@@ -126,8 +127,13 @@ class Queries:
             else:
                 nodes = self._read_settings_from_files(files, custom_hierarchy, caller)
                 client, environment = None, None
+            first_node = next(nodes)
+            key_readers = find_key_readers(
+                load_reader_map(self.session, self.environment_id) if explain else None, first_node, key
+            )
+            strategy = strategy or key_readers.default_merge
             try:
-                first_node, lookup, unknown_variables = _look_up_on_nodes(nodes, key, strategy)
+                lookup, unknown_variables = _look_up_on_nodes(first_node, nodes, key, strategy)
                 masker, masking_notes = self._load_node_masker(client, first_node, explain=explain)
                 notes += masking_notes
                 variable_clauses = (
@@ -140,8 +146,11 @@ class Queries:
                         lookup, display_value=explanation.look_up_masked(first_node, key, strategy, masker)
                     )
                 if explain:
-                    details = explanation.explain(client, environment, first_node, key, strategy, masker=masker)
-                    lookup = replace(lookup, explanation=details)
+                    details = explanation.explain(
+                        client, environment, first_node, key, strategy, key_readers=key_readers, masker=masker
+                    )
+                    unevaluated = tuple(dict.fromkeys([*lookup.unevaluated, *details.unevaluated]))
+                    lookup = replace(lookup, explanation=details, unevaluated=unevaluated)
             except HieraLookupError as error:
                 raise SettingsError(
                     f"{format_key(key)}: {error}", hint="the same lookup fails in Hiera on the node"
@@ -299,16 +308,15 @@ class Queries:
 
 
 def _look_up_on_nodes(
-    nodes: Iterator[NodeSettings], key: KeyPath, merge: MergeStrategy
-) -> tuple[NodeSettings, LookupResult, frozenset[str]]:
-    """Return the first node, the result that all nodes share, and the variables that are unknown on the first."""
-    first_node = next(nodes)
+    first_node: NodeSettings, other_nodes: Iterable[NodeSettings], key: KeyPath, merge: MergeStrategy
+) -> tuple[LookupResult, frozenset[str]]:
+    """Return the result that all nodes share, and the variables that are unknown on the first."""
     first_lookup = explanation.look_up(first_node, key, merge)
     node_ids = [first_node.node]
     unevaluated = dict.fromkeys(explanation.list_unevaluated(first_node, first_lookup, merge))
-    for node in nodes:
+    for node in other_nodes:
         lookup = explanation.look_up(node, key, merge)
-        if lookup.exists != first_lookup.exists or not is_json_equal(lookup.value, first_lookup.value):
+        if not explanation.is_same_result(lookup, first_lookup):
             raise SettingsError(
                 f"nodes {first_node.node} and {node.node} read different values for {format_key(key)}",
                 hint=f"name one node, or see all values with `configdb-sync diff --key {shlex.quote(format_key(key))}`",
@@ -321,7 +329,7 @@ def _look_up_on_nodes(
         else _build_missing_key_error(f"node {first_node.node} has no key", key, [first_node])
     )
     result = LookupResult(first_lookup.value, tuple(node_ids), unevaluated=tuple(unevaluated), error=error)
-    return first_node, result, first_lookup.unknown_variables
+    return result, first_lookup.unknown_variables
 
 
 def _build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSettings]) -> MissingKeyError:

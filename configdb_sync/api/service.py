@@ -80,7 +80,7 @@ class ServiceApi:
     def explain(self, environment_id: int, query: LookupQuery) -> Explanation:
         """Look up a key on a node, and return where its value comes from."""
         env = self.environment(environment_id)
-        explanation = env.lookup(query.key, node=query.node, merge=query.merge.value, explain=True).explanation
+        explanation = env.lookup(query.key, node=query.node, merge=query.merge, explain=True).explanation
         assert explanation is not None
         return explanation
 

@@ -15,6 +15,7 @@ from configdb_sync.cli import completion
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
+    READER_SETTINGS,
     file_option,
     read_text,
     selection_options,
@@ -39,7 +40,7 @@ from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.lookup import MergeStrategy
-from configdb_sync.queries.explanation import Explanation
+from configdb_sync.queries.explanation import Explanation, OtherResult
 from configdb_sync.queries.search import KeyMatch
 from configdb_sync.queries.stored_keys import StoredKey
 
@@ -107,17 +108,15 @@ _STORED_KEYS = Table(
 
 
 @command("lookup", example="configdb-sync lookup debug --env 1 --node 3 --explain")
-@with_environment(*QUERY_SETTINGS)
+@with_environment(*QUERY_SETTINGS, *READER_SETTINGS)
 @selection_options
 @click.argument("key", shell_complete=completion.complete_keys)
 @click.option(
     "--merge",
     type=click.Choice([strategy.value for strategy in MergeStrategy]),
-    default=MergeStrategy.FIRST.value,
-    show_default=True,
-    help="Hiera's merge behavior.",
+    help="Hiera's merge behavior.  [default: first; with --explain, that of the readers]",
 )
-@click.option("--explain", is_flag=True, help="Show all documents that have the key, and which one wins.")
+@click.option("--explain", is_flag=True, help="Show the documents that have the key, and the tasks that may read it.")
 @target_option(
     "--from", "files", type=click.Path(path_type=Path), metavar="DIR", help="Read these node trees instead of ConfigDB."
 )
@@ -145,7 +144,8 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
     show_escaped_lines((f"Hiera may give another result: {clause}." for clause in lookup.unevaluated), err=True)
     show_notes(lookup.notes)
     layers = lookup.explanation.layers if lookup.explanation else ()
-    show_masking_note([lookup.display_value, *(layer.value for layer in layers)])
+    others = lookup.explanation.other_results if lookup.explanation else ()
+    show_masking_note([lookup.display_value, [layer.value for layer in layers], [other.value for other in others]])
     if lookup.error is not None:
         raise lookup.error
 
@@ -206,8 +206,34 @@ def _build_row(match: KeyMatch | StoredKey) -> EffectiveKeyRow | StoredKeyRow:
 
 
 def _format_explanation(explanation: Explanation) -> Iterator[str]:
-    value = format_value(explanation.value) if explanation.exists else "not found"
-    yield f"{format_key(explanation.key)} on node {explanation.node}: {value}"
+    merge_label = "" if explanation.merge is MergeStrategy.FIRST else f", by {explanation.merge.label}"
+    yield f"{format_key(explanation.key)} on node {explanation.node}{merge_label}: {_format_result(explanation)}"
     for layer in explanation.layers:
         value = "(the block lacks this key)" if layer.value is msgspec.UNSET else format_value(layer.value)
         yield f"  {layer.outcome:<8} {layer.data_source}  {layer.level}  {layer.kind}: {value}"
+    for other in explanation.other_results:
+        yield f"By {other.merge.label}: {f'fails: {other.error}' if other.error else _format_result(other)}"
+    yield from _format_readers(explanation)
+    if not explanation.has_hiera_yaml:
+        yield "The node's hiera.yaml is unknown, so Fuel's default order is assumed."
+    if explanation.unresolved_levels:
+        yield f"Unresolved levels: {', '.join(explanation.unresolved_levels)}"
+
+
+def _format_result(result: Explanation | OtherResult) -> str:
+    return format_value(result.value) if result.exists else "not found"
+
+
+def _format_readers(explanation: Explanation) -> Iterator[str]:
+    if explanation.readers is None:
+        yield "The readers are unknown; give --manifests to find them."
+    elif not explanation.readers:
+        yield "No reader found among the node's tasks."
+    for merge, tasks in explanation.group_readers().items():
+        yield f"Tasks that may read it by {merge.label}: {', '.join(tasks)}"
+    if explanation.is_globals_input:
+        yield "It is an input of Fuel's globals task, which must run before the keys derived from it change."
+    if explanation.unscanned:
+        first_reason, *other_reasons = explanation.unscanned
+        remainder = f" (and {len(other_reasons)} more; see --format json)" if other_reasons else ""
+        yield f"Not scanned: {first_reason}{remainder}"

@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from enum import Enum
+from enum import StrEnum
 from typing import TypeAlias
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps_canonical
@@ -30,13 +30,18 @@ _EMPTY_EXPRESSIONS = frozenset({"", "::", '""', "''", '"::"', "'::'"})
 _MAX_INTERPOLATION_DEPTH = 50
 
 
-class MergeStrategy(Enum):
+class MergeStrategy(StrEnum):
     """A merge strategy, named as in Puppet."""
 
     FIRST = "first"
     UNIQUE = "unique"
     HASH = "hash"
     DEEP = "deep"
+
+    @property
+    def label(self) -> str:
+        """The strategy in a sentence, such as ``deep merge``."""
+        return "first match" if self is MergeStrategy.FIRST else f"{self} merge"
 
 
 class HieraLookupError(ValueError):

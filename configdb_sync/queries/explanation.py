@@ -10,7 +10,7 @@ from enum import StrEnum
 import msgspec
 from msgspec import UNSET
 
-from configdb_sync.common.jsonvalues import Document, Json, dumps
+from configdb_sync.common.jsonvalues import Document, Json, dumps, is_json_equal
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.configdb import edits
@@ -20,6 +20,7 @@ from configdb_sync.hiera.gaps import LOOKUP_OPTIONS, describe_lookup_options
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import NodeSettings
 from configdb_sync.hiera.lookup import HieraLookupError, HieraResult, MergeStrategy, lookup
+from configdb_sync.queries.key_readers import ExplainedReader, KeyReaders
 
 
 class LayerOutcome(StrEnum):
@@ -44,22 +45,45 @@ class ExplainedLayer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     value: Json = UNSET
 
 
-class Explanation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The result of a lookup on one node, and the documents that have the key. Secrets are masked.
+class OtherResult(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The different result of another merge behavior, or the error with which it fails."""
 
-    The data source is null unless the value comes from exactly one. "unevaluated" names what may give Hiera on the node
-    another result. "unresolved_levels" depend on unknown variables, whether or not that matters for this key.
+    merge: MergeStrategy
+    exists: bool
+    error: str | None = None
+    value: Json = UNSET
+
+
+class Explanation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The result of a lookup on one node, the documents that have the key, and its readers. Secrets are masked.
+
+    The data source is null unless the value comes from exactly one. The readers are null without manifests.
+    "unevaluated" names what may give Hiera on the node another result. "unresolved_levels" depend on unknown
+    variables, whether or not that matters for this key. Without a hiera.yaml, Fuel's default order is assumed.
     """
 
     node: str
     key: KeyPath
+    merge: MergeStrategy
     exists: bool
     data_source: str | None
     layers: tuple[ExplainedLayer, ...]
+    other_results: tuple[OtherResult, ...]
+    readers: tuple[ExplainedReader, ...] | None
+    unscanned: tuple[str, ...]
+    is_globals_input: bool
+    has_hiera_yaml: bool
     unknown_variables: tuple[str, ...]
     unevaluated: tuple[str, ...]
     unresolved_levels: tuple[str, ...]
     value: Json = UNSET
+
+    def group_readers(self) -> dict[MergeStrategy, list[str]]:
+        """Return the tasks by merge behavior."""
+        tasks_by_merge: dict[MergeStrategy, list[str]] = {}
+        for reader in self.readers or ():
+            tasks_by_merge.setdefault(reader.merge, []).append(reader.task)
+        return tasks_by_merge
 
 
 def look_up(settings: NodeSettings, path: KeyPath, merge: MergeStrategy) -> HieraResult:
@@ -72,6 +96,11 @@ def look_up(settings: NodeSettings, path: KeyPath, merge: MergeStrategy) -> Hier
     if hiera_result.exists and edits.has_key(block, path):
         return replace(hiera_result, value=edits.get_value(block, path))
     return replace(hiera_result, exists=False, value=None)
+
+
+def is_same_result(first: HieraResult, second: HieraResult) -> bool:
+    """Return whether two lookups found the same value, or both none."""
+    return first.exists == second.exists and is_json_equal(first.value, second.value)
 
 
 def look_up_masked(settings: NodeSettings, path: KeyPath, merge: MergeStrategy, masker: Masker) -> Json:
@@ -118,6 +147,7 @@ def explain(
     path: KeyPath,
     merge: MergeStrategy,
     *,
+    key_readers: KeyReaders,
     masker: Masker,
 ) -> Explanation:
     """Look a key up on a node and explain the result. Without a client, each layer is one of the node's files.
@@ -146,17 +176,46 @@ def explain(
                 outcome = LayerOutcome.COVERED
     used_layers = (layer for layer in layers if layer.outcome in {LayerOutcome.WINS, LayerOutcome.MERGED})
     sources = {layer.data_source for layer in used_layers if layer.value is not UNSET}
+    other_results, other_clauses = _try_other_merges(settings, path, hiera_result, key_readers, masker)
     return Explanation(
         node=settings.node,
         key=path,
+        merge=merge,
         exists=hiera_result.exists,
         data_source=sources.pop() if len(sources) == 1 else None,
         layers=tuple(layers),
+        other_results=tuple(other_results),
+        readers=key_readers.readers,
+        unscanned=key_readers.unscanned,
+        is_globals_input=key_readers.is_globals_input,
+        has_hiera_yaml=bool(settings.hierarchy.levels),
         unknown_variables=mask_variable_names(hiera_result.unknown_variables, settings, masker),
-        unevaluated=list_unevaluated(settings, hiera_result, merge),
+        unevaluated=tuple(dict.fromkeys([*list_unevaluated(settings, hiera_result, merge), *other_clauses])),
         unresolved_levels=settings.order.unresolved_levels,
         value=look_up_masked(settings, path, merge, masker) if hiera_result.exists else UNSET,
     )
+
+
+def _try_other_merges(
+    settings: NodeSettings, path: KeyPath, main_result: HieraResult, key_readers: KeyReaders, masker: Masker
+) -> tuple[list[OtherResult], list[str]]:
+    """Return the readers' results that differ from ``main_result``, and what their lookups did not evaluate."""
+    other_results: list[OtherResult] = []
+    clauses: list[str] = []
+    for merge, type_error in key_readers.errors_by_merge.items():
+        if type_error is not None:
+            other_results.append(OtherResult(merge, exists=False, error=type_error))
+            continue
+        try:
+            result = look_up(settings, path, merge)
+        except HieraLookupError as error:
+            other_results.append(OtherResult(merge, exists=False, error=str(error)))
+            continue
+        clauses += list_unevaluated(settings, result, merge)
+        if not is_same_result(result, main_result):
+            value = look_up_masked(settings, path, merge, masker) if result.exists else UNSET
+            other_results.append(OtherResult(merge, result.exists, value=value))
+    return other_results, clauses
 
 
 def _iter_documents_by_priority(

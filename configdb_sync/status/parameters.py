@@ -29,8 +29,8 @@ class OverridesQuery(SearchQuery, frozen=True, kw_only=True):
 
 
 class LookupQuery(Query, frozen=True, kw_only=True):
-    """A Hiera lookup on a node."""
+    """A Hiera lookup on a node. By default, it merges as the tasks that may read the key do."""
 
     node: RequiredText
     key: RequiredText
-    merge: MergeStrategy = MergeStrategy.FIRST
+    merge: MergeStrategy | None = None

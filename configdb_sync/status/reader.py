@@ -259,7 +259,7 @@ class StatusReader:
     def lookup(self, environment_id: int, query: LookupQuery) -> LookupView:
         """Return the value that Puppet reads for a key on a node, and where it comes from (U24). For operators only."""
         explanation = self.require_document_reader().explain(environment_id, query)
-        return LookupView(**msgspec.structs.asdict(explanation), environment=environment_id, merge=query.merge.value)
+        return LookupView(**msgspec.structs.asdict(explanation), environment=environment_id)
 
     def get_layers(self, path: ResourcePath, resource: Resource, query: DataSourceQuery) -> LayersView:
         """Return a page of a data source's keys at a level, each with its value, override and effective value."""

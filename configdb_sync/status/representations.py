@@ -231,7 +231,6 @@ class LookupView(Explanation, frozen=True, kw_only=True):
     """The result of a lookup on one node, and the documents that have the key. Secrets are masked."""
 
     environment: Count
-    merge: str
 
 
 class LeafItem(Body, kw_only=True):

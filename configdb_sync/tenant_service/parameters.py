@@ -64,7 +64,7 @@ class LookupFormQuery(Query, frozen=True, kw_only=True):
 
     node: Text | None = None
     key: Text | None = None
-    merge: MergeStrategy = MergeStrategy.FIRST
+    merge: MergeStrategy | None = None
 
 
 class SignInQuery(Query, frozen=True, kw_only=True):

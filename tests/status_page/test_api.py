@@ -308,3 +308,9 @@ def test_tenant_sees_only_its_own_data(site: StatusSite) -> None:
 def test_tenant_token_cannot_read_operator_or_other_tenant_routes(site: StatusSite, target: str) -> None:
     assert create_tenant_client(site, TENANT).get(target).status in {401, 404}
     assert site.admin.get(target, "X-Auth-Token: x").status == 401
+
+
+def test_lookup_page_leaves_the_merge_to_the_readers(site: StatusSite) -> None:
+    page = site.admin.get(f"/status{LOOKUP}?node=2&key=debug&merge=")
+    assert page.status == 200
+    assert all(text in page.body for text in (b"Unknown without", b"globals task", b"class/%{calling_class}"))
