@@ -10,6 +10,7 @@ import msgspec
 
 from configdb_sync.api import sources
 from configdb_sync.api.arguments import Names
+from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.backup.state_copy import verify_secrets
@@ -37,6 +38,7 @@ DISCOVERY_TIMEOUT_SECONDS = 5.0
 _MAX_AGENT_TIMEOUT_SECONDS = 20.0
 _MAX_CLOCK_SKEW_SECONDS = 30.0
 _MAX_LISTED_NODES = 5
+_MAX_LISTED_REASONS = 3
 _KEYSTONE_LIMITS = TransferLimits(connect=5.0, read=20.0, total=30.0)
 _NO_REPLY_HINT = "check that the node is powered on, and that mcollective runs on it with the master's psk"
 _UNVERIFIED_NOTE = " (certificate not verified)"
@@ -107,6 +109,7 @@ def run_checks(
     yield _run_check("Keystone", lambda: _check_keystone(session))
     yield _run_check("ConfigDB", lambda: _check_configdb(session, environment_id))
     yield _run_check("Nailgun", lambda: _check_nailgun(session, environment_id))
+    yield _check_manifests(session, environment_id)
     uses_bus = node is not None or role is not None or _is_bus_configured(session)
     broker_check = _run_check("broker", lambda: _check_brokers(session) if uses_bus else None)
     yield broker_check
@@ -222,6 +225,25 @@ def _check_nailgun(session: Session, environment_id: int | None) -> str | None:
         nodes = client.list_nodes(environment_id)
     ready_count = sum(get_skip_reason(node) is None for node in nodes)
     return f"{description}; environment {environment_id}: {ready_count} of {len(nodes)} nodes can be synced"
+
+
+def _check_manifests(session: Session, environment_id: int | None) -> HealthCheck:
+    """Scan the manifests and say how complete the result is (U33). It is no failure to have none."""
+    releases = ", ".join(sorted(session.master.list_release_modules()))
+    if releases and environment_id is None and session.settings.manifests is None:
+        return HealthCheck("manifests", "ok", f"found for {releases}", "give `env` to scan them")
+    try:
+        reader_map = load_reader_map(session, environment_id)
+    except ConfigDBSyncError as error:
+        return _build_failed_check("manifests", error)
+    if reader_map is None:
+        return HealthCheck("manifests", "skipped", "not found, so readers are unknown", "set `manifests`")
+    phrases = [f"{len(reader_map.tasks)} tasks in {reader_map.directory}"]
+    if reasons := list(dict.fromkeys(place.reason for place in reader_map.unscanned)):
+        phrases.append(f"not scanned: {'; '.join(reasons[:_MAX_LISTED_REASONS])}")
+    if len(reasons) > _MAX_LISTED_REASONS:
+        phrases.append(f"and {len(reasons) - _MAX_LISTED_REASONS} more")
+    return HealthCheck("manifests", "ok", "; ".join(phrases))
 
 
 def _is_bus_configured(session: Session) -> bool:

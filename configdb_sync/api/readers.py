@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import os
 from contextlib import suppress
 from pathlib import Path
 
@@ -20,7 +19,7 @@ _LOG = logging.getLogger(__name__)
 _NO_PLUGIN_TASKS = "the plugins' tasks are unknown without Nailgun"
 
 
-def load_reader_map(session: Session, environment_id: int) -> ReaderMap | None:
+def load_reader_map(session: Session, environment_id: int | None) -> ReaderMap | None:
     """Return the readers of an environment's keys, or None if there are no manifests (U33).
 
     The ``manifests`` setting names a modules directory with task files. Without it, a Fuel master scans the
@@ -30,9 +29,9 @@ def load_reader_map(session: Session, environment_id: int) -> ReaderMap | None:
     Raises ``SettingsError`` only if ``manifests`` is set but has no tasks.
     """
     if session.settings.manifests is not None:
-        return load_configured_reader_map(session, session.settings.manifests)
+        return _load_configured_reader_map(session, session.settings.manifests)
     modules_by_release = session.master.list_release_modules()
-    if not modules_by_release:
+    if environment_id is None or not modules_by_release:
         return None
     cache_file = _find_cache_file(session, environment_id)
     cached_scan = read_cache(cache_file) if cache_file else None
@@ -54,21 +53,16 @@ def load_reader_map(session: Session, environment_id: int) -> ReaderMap | None:
     return reader_map
 
 
-def load_configured_reader_map(session: Session, directory: Path) -> ReaderMap:
+def _load_configured_reader_map(session: Session, directory: Path) -> ReaderMap:
     """Return the readers for the ``manifests`` setting's ``directory``. Raises ``SettingsError`` if it has no tasks."""
     cache_file = _find_cache_file(session, None)
     cached_scan = read_cache(cache_file) if cache_file else None
     reader_map = _scan_if_changed(ManifestLocations(str(directory.absolute())), None, cached_scan, cache_file)
     if not reader_map.tasks:
-        is_readable = os.path.isdir(directory) and os.access(directory, os.R_OK | os.X_OK)  # noqa: PTH112  # never raises
-        fault = "has no tasks" if is_readable else "is not a readable directory"
+        origin = session.settings.origins["manifests"]
+        causes = "".join(f"; {problem}" for problem in reader_map.problems[:1])
         raise SettingsError(
-            "; ".join(
-                (
-                    f"{session.settings.origins['manifests']}: 'manifests' points to {directory}, which {fault}",
-                    *reader_map.problems[:1],
-                )
-            ),
+            f"{origin}: 'manifests' points to {directory}, which is not a directory with tasks{causes}",
             hint="use a directory of Puppet modules with tasks.yaml files, such as fuel-library's deployment/puppet",
         )
     return reader_map

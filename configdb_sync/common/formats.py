@@ -58,7 +58,6 @@ LEDGER = StoredFormat("the node's ledger in ConfigDB", 1)
 STATE_DIRECTORY = StoredFormat("the state directory", 1)
 SERVICE_FINGERPRINTS = StoredFormat("the file of the services' fingerprints", 1)
 USAGE_LOG = StoredFormat("the usage log", 1)
-READER_CACHE = StoredFormat("the cache of readers", 1)
 KEY_FILE = StoredFormat("the key file", 1)
 CIPHERTEXT = StoredFormat("the encrypted data", 1)
 

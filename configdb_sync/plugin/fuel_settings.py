@@ -99,7 +99,7 @@ class Master:
 
     def list_release_modules(self) -> dict[str, Path]:
         """Return the modules directory of each installed release by its version, such as ``mitaka-9.0``."""
-        return {path.parent.name: path for path in (self.root / "etc/puppet").glob("*/modules")}
+        return {path.parent.name: path for path in (self.root / "etc/puppet").glob("*[0-9]*/modules")}
 
     def read_release_version(self, env: int) -> str | None:
         """Return the version of an environment's release, or None if it is not on file. Raises ``SettingsError``."""

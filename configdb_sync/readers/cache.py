@@ -7,7 +7,6 @@ from pathlib import Path
 
 import msgspec
 
-from configdb_sync.common import formats
 from configdb_sync.common.package import __version__
 from configdb_sync.common.private_files import write_file_atomically
 from configdb_sync.readers.files import FileStamp, ManifestLocations, read_stamp
@@ -15,7 +14,8 @@ from configdb_sync.readers.model import ReaderMap
 from configdb_sync.readers.tasks import TaskList
 
 _LOG = logging.getLogger(__name__)
-_VERSION = (formats.READER_CACHE.version, __version__)
+_VERSION = (1, __version__)
+"""Raise the number whenever the scan or the format changes. Unlike stored data, any other version is just replaced."""
 
 
 class CachedScan(msgspec.Struct, frozen=True):
@@ -24,7 +24,6 @@ class CachedScan(msgspec.Struct, frozen=True):
     Attributes:
         nailgun_tasks: The tasks if they came from Nailgun, None if they came from task files.
         stamps: Every file and directory that the scan used or looked for.
-        version: The format and the release. Another release may scan differently.
     """
 
     reader_map: ReaderMap

@@ -6,7 +6,6 @@ import os
 import posixpath
 import stat
 from collections.abc import Mapping
-from contextlib import suppress
 from typing import TypeAlias
 
 import msgspec
@@ -50,11 +49,13 @@ class ManifestLocations(msgspec.Struct, frozen=True):
 class ManifestFiles:
     """Access to files and directories. ``stamps`` has every path that was used, even if it does not exist.
 
-    Paths are strings, because a cached lookup checks thousands of them.
+    ``problems`` names the directories that exist but could not be listed. Paths are strings, because a cached lookup
+    checks thousands of them.
     """
 
     def __init__(self) -> None:
         self.stamps: dict[str, FileStamp] = {}
+        self.problems: list[str] = []
         self._listings: dict[str, dict[str, bool]] = {}
 
     def list_directory(self, path: str) -> Mapping[str, bool]:
@@ -65,9 +66,14 @@ class ManifestFiles:
         if path not in self._listings:
             self._record(path)
             self._listings[path] = {}
-            with suppress(OSError, ValueError), os.scandir(path) as entries:
-                names = sorted((entry.name, entry.is_dir(follow_symlinks=False)) for entry in entries)
+            try:
+                with os.scandir(path) as entries:
+                    names = sorted((entry.name, entry.is_dir(follow_symlinks=False)) for entry in entries)
                 self._listings[path] = {name: is_directory for name, is_directory in names if name.isprintable()}
+            except (FileNotFoundError, NotADirectoryError, ValueError):
+                pass
+            except OSError as error:
+                self.problems.append(f"cannot read {escape_name(path)}: {error.strerror}")
         return self._listings[path]
 
     def has_entry(self, path: str) -> bool:

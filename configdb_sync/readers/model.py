@@ -67,7 +67,7 @@ class ScannedTask(msgspec.Struct, frozen=True):
         roles: The roles and tags that it runs on: names, ``/patterns/`` or ``*``.
         classes: The classes that it reaches, including those that are not on disk.
         resource_types: The types of the resources that it declares.
-        follows_configuration: Whether Fuel runs it when ``configuration`` changes.
+        triggers: The keys of ``configuration`` whose change makes Fuel run it. None stands for all.
         unscanned: The reasons why it may read more than was found.
     """
 
@@ -76,7 +76,7 @@ class ScannedTask(msgspec.Struct, frozen=True):
     calls: frozenset[HieraCall] = frozenset()
     classes: frozenset[str] = frozenset()
     resource_types: frozenset[str] = frozenset()
-    follows_configuration: bool = True
+    triggers: tuple[str, ...] | None = None
     unscanned: tuple[str, ...] = ()
 
     def is_for(self, roles: Collection[str] | None) -> bool:
@@ -165,11 +165,13 @@ def _may_update(task: ScannedTask, resource_type: str | None) -> bool:
     From Fuel 9.2 on nearly every task reads that key, but changes only its own resources with it.
     """
     if resource_type is None:
-        return task.follows_configuration
+        return task.triggers != ()
+    is_trigger = task.triggers is None or resource_type in task.triggers
     if resource_type in task.resource_types:
         # Few tasks have a service's type such as nova_config, but most have Puppet's own: file, service, package.
-        return task.follows_configuration or "_" in resource_type
-    return task.follows_configuration and bool(task.unscanned)
+        return is_trigger or "_" in resource_type
+    # The type may be in a part that was not scanned. A condition says "cinder" where the type is cinder_config.
+    return bool(task.unscanned) and (is_trigger or resource_type.removesuffix("_config") in (task.triggers or ()))
 
 
 def is_role_match(pattern: str, role: str) -> bool:

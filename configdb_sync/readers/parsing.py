@@ -224,6 +224,7 @@ class _ManifestParser:
         name = self._tokens[index + 1].text.removeprefix("::").lower()
         if not is_nested:
             self._outer_class = name
+            self._constants["module_name"] = name.partition("::")[0]
         elif self._outer_class:
             name = f"{self._outer_class}::{name}"
         parameter_indexes = self._iter_children(index + 2) if self._get(index + 2).text == "(" else ()

@@ -24,7 +24,7 @@ def scan_tasks(files: ManifestFiles, locations: ManifestLocations, task_list: Ta
     """Return the readers among the tasks (U33). What cannot be scanned is named in the result, and is no error."""
     scanner = _TaskScanner(files, locations)
     scanned_tasks = tuple(map(scanner.scan, task_list.tasks))
-    return ReaderMap(locations.modules, scanned_tasks, scanner.class_parameters, task_list.problems)
+    return ReaderMap(locations.modules, scanned_tasks, scanner.class_parameters, (*task_list.problems, *files.problems))
 
 
 @dataclass
@@ -66,7 +66,7 @@ class _TaskScanner:
             calls=frozenset().union(*(file.calls for file in reached_files)),
             classes=frozenset().union(*(file.classes for file in reached_files)),
             resource_types=frozenset().union(*(file.resource_types for file in reached_files)),
-            follows_configuration=task.follows_configuration,
+            triggers=task.triggers,
             unscanned=tuple(sorted({problem for file in reached_files for problem in file.problems})),
         )
 
@@ -151,7 +151,7 @@ class _TaskScanner:
         names.add(name)
         module = name.partition("::")[0]
         # A type without a module in its name is usually written in Ruby.
-        if is_class or module != name:
+        if is_class or module != name or problems:
             missing = f"the module {module}" if module not in modules else f"the definition of {name}"
             resolved.problems.update(problems or [f"{escape_name(missing)} was not found"])
 

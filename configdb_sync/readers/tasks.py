@@ -20,7 +20,10 @@ HIERA_MENTION = re.compile(r"(?<![a-z])hiera(?![a-z])", re.IGNORECASE)
 _TASK_FILE_SUFFIX = "tasks.yaml"
 _MAX_DIRECTORY_DEPTH = 5
 _SCRIPT_PATH = re.compile(r"[\w./-]+")
-_CONFIGURATION_CONDITION = re.compile(r"""\$\.(?:get\(\s*['"]?)?configuration\b|\(\s*\$\s*\)""")
+_WHOLE_DATA_CONDITION = re.compile(r"changed\(\s*\$\s*\)")
+_CONFIGURATION_CONDITION = re.compile(
+    r"""\$\.(?:configuration\b|get\(\s*['"]configuration['"])(?:\.get\(\s*['"](?P<sub_key>\w+)['"])?"""
+)
 
 
 class TaskSource(msgspec.Struct, frozen=True):
@@ -31,7 +34,7 @@ class TaskSource(msgspec.Struct, frozen=True):
         manifest: A Puppet task's manifest. Like the other paths, it is an absolute path on the node.
         module_path: A Puppet task's modules directories.
         scripts: The words of a shell task's command, as paths.
-        follows_configuration: Whether Fuel runs it when ``configuration`` changes.
+        triggers: The keys of ``configuration`` whose change makes Fuel run it. None stands for all.
         problem: Why it cannot be scanned.
     """
 
@@ -40,7 +43,7 @@ class TaskSource(msgspec.Struct, frozen=True):
     manifest: str | None = None
     module_path: tuple[str, ...] = ()
     scripts: tuple[str, ...] = ()
-    follows_configuration: bool = True
+    triggers: tuple[str, ...] | None = None
     problem: str | None = None
 
 
@@ -121,8 +124,16 @@ def _build_task(definition: DeploymentTask, groups: list[DeploymentTask]) -> Tas
         task,
         manifest=resolve(parameters.puppet_manifest),
         module_path=tuple(resolve(path) for path in parameters.puppet_modules.split(":") if path),
-        follows_configuration=not definition.condition or bool(_CONFIGURATION_CONDITION.search(definition.condition)),
+        triggers=_find_triggers(definition.condition),
     )
+
+
+def _find_triggers(condition: str | None) -> tuple[str, ...] | None:
+    """Return the keys of ``configuration`` that a YAQL condition watches, or None if it watches all of them."""
+    if not condition or _WHOLE_DATA_CONDITION.search(condition):
+        return None
+    sub_keys = {match["sub_key"] for match in _CONFIGURATION_CONDITION.finditer(condition)}
+    return None if None in sub_keys else tuple(sorted(sub_keys))
 
 
 def _is_path_like(word: str) -> bool:
