@@ -99,13 +99,13 @@ def _measure_accuracy(session: Session) -> Iterator[Measurement]:
     reader_map = load_reader_map(session, None)
     assert reader_map is not None
     # Not find_readers, which leaves out most of the tasks that look up `configuration`.
-    found = {
+    scanned = {
         (task.id, call.key, call.lookup_type)
         for task in reader_map.tasks
         if task.id in lookups_by_task and task.is_for(["compute"])
         for call in task.calls
     }
-    found_count, extra_count, total = len(found & expected), len(found - expected), len(expected)
+    found_count, extra_count, total = len(scanned & expected), len(scanned - expected), len(expected)
     yield Measurement("lookups found", 100 * found_count / total, "%", minimum=99, detail=f"{found_count} of {total}")
     yield Measurement("extra lookups", 100 * extra_count / total, "%", maximum=15, detail=f"{extra_count}")
 

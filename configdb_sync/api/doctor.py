@@ -239,7 +239,7 @@ def _check_manifests(session: Session, environment_id: int | None) -> HealthChec
     if reader_map is None:
         return HealthCheck("manifests", "skipped", "not found, so readers are unknown", "set `manifests`")
     phrases = [f"{len(reader_map.tasks)} tasks in {reader_map.directory}"]
-    if reasons := list(dict.fromkeys(place.reason for place in reader_map.unscanned)):
+    if reasons := list(dict.fromkeys(gap.reason for gap in reader_map.unscanned)):
         phrases.append(f"not scanned: {'; '.join(reasons[:_MAX_LISTED_REASONS])}")
     if len(reasons) > _MAX_LISTED_REASONS:
         phrases.append(f"and {len(reasons) - _MAX_LISTED_REASONS} more")

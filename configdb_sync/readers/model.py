@@ -65,9 +65,9 @@ class ScannedTask(msgspec.Struct, frozen=True):
 
     Attributes:
         roles: The roles and tags that it runs on: names, ``/patterns/`` or ``*``.
-        classes: The classes that it reaches, including those that are not on disk.
+        classes, missing_classes: The classes that it reaches, on disk and not.
         resource_types: The types of the resources that it declares.
-        triggers: The keys of ``configuration`` whose change makes Fuel run it. None stands for all.
+        triggers: The keys of ``configuration`` that its condition names. None stands for all.
         unscanned: The reasons why it may read more than was found.
     """
 
@@ -75,6 +75,7 @@ class ScannedTask(msgspec.Struct, frozen=True):
     roles: tuple[str, ...]
     calls: frozenset[HieraCall] = frozenset()
     classes: frozenset[str] = frozenset()
+    missing_classes: frozenset[str] = frozenset()
     resource_types: frozenset[str] = frozenset()
     triggers: tuple[str, ...] | None = None
     unscanned: tuple[str, ...] = ()
@@ -151,12 +152,10 @@ class ReaderMap(msgspec.Struct, frozen=True):
     def _is_class_parameter(self, task: ScannedTask, key: str) -> bool:
         """Return whether Puppet may ask for ``key`` as ``<class>::<parameter>``."""
         class_name, _, parameter = key.rpartition("::")
-        if class_name in self.class_parameters:
-            return class_name in task.classes and parameter in self.class_parameters[class_name]
+        if class_name in task.classes:
+            return parameter in self.class_parameters.get(class_name, ())
         # A class that is not on disk may have any parameter, and include the classes below it: nova, nova::logging.
-        return bool(class_name) and any(
-            f"{class_name}::".startswith(f"{name}::") and name not in self.class_parameters for name in task.classes
-        )
+        return any(key.startswith(f"{name}::") for name in task.missing_classes)
 
 
 def _may_update(task: ScannedTask, resource_type: str | None) -> bool:

@@ -32,7 +32,7 @@ _VARIABLE_IN_STRING = re.compile(r"\$\{(\w+)\}|\$(\w+)")
 _RUBY_COMMENT = re.compile(r"^[ \t]*#.*", re.MULTILINE)
 _RUBY_CALL = re.compile(
     r"""\b(?:function_(?P<method>\w+)|call_function[\s(]++['":](?P<name>\w+)['"]?\s*+,)"""
-    r"""[\s(\[]*+(?:['"](?P<argument>[^'"#\n]*+)['"]\s*+[,\])])?"""
+    r"""[\s(\[]*+(?:['"](?P<argument>[^'"#\n]*+)['"][ \t]*+(?:[,\])}#\r\n]|-?%>|\Z))?"""
 )
 
 

@@ -15,6 +15,7 @@ from configdb_sync.readers.parsing import FileReferences, parse_manifest, parse_
 from configdb_sync.readers.tasks import HIERA_MENTION, TaskList, TaskSource
 
 _FUNCTION_DIRECTORIES = ("lib/puppet/parser/functions", "lib/puppet/functions")
+_MAX_NAME_DEPTH = 20
 
 _Parser: TypeAlias = Callable[[str], FileReferences]
 _SourceFile: TypeAlias = tuple[str, _Parser]
@@ -33,6 +34,7 @@ class _ResolvedFile:
 
     calls: set[HieraCall] = field(default_factory=set)
     classes: set[str] = field(default_factory=set)
+    missing_classes: set[str] = field(default_factory=set)
     resource_types: set[str] = field(default_factory=set)
     used_files: set[_SourceFile] = field(default_factory=set)
     problems: set[str] = field(default_factory=set)
@@ -65,6 +67,7 @@ class _TaskScanner:
             task.roles,
             calls=frozenset().union(*(file.calls for file in reached_files)),
             classes=frozenset().union(*(file.classes for file in reached_files)),
+            missing_classes=frozenset().union(*(file.missing_classes for file in reached_files)),
             resource_types=frozenset().union(*(file.resource_types for file in reached_files)),
             triggers=task.triggers,
             unscanned=tuple(sorted({problem for file in reached_files for problem in file.problems})),
@@ -133,22 +136,23 @@ class _TaskScanner:
         is_class: bool,
     ) -> None:
         """Add the first of the candidate names that is defined, else the last one as missing."""
-        names = resolved.classes if is_class else resolved.resource_types
         problems = []
         for name in candidates:
             for path in (*loaded_paths, *self._list_autoload_paths(name, modules)):
                 references, file_problems = self._parse(path, parse_manifest)
                 parameters = references.definitions.get(name)
                 if name in references.definitions and (parameters is not None) == is_class:
-                    names.add(name)
                     resolved.used_files.add((path, parse_manifest))
-                    if parameters is not None:
+                    if parameters is None:
+                        resolved.resource_types.add(name)
+                    else:
+                        resolved.classes.add(name)
                         self.class_parameters[name] = self.class_parameters.get(name, frozenset()) | parameters
                     return
                 if not references.definitions:
                     problems += file_problems
         name = candidates[-1]
-        names.add(name)
+        (resolved.missing_classes if is_class else resolved.resource_types).add(name)
         module = name.partition("::")[0]
         # A type without a module in its name is usually written in Ruby.
         if is_class or module != name or problems:
@@ -157,7 +161,7 @@ class _TaskScanner:
 
     def _list_autoload_paths(self, name: str, modules: dict[str, str]) -> Iterator[str]:
         """Yield the manifests that may define ``a::b::c``: ``b/c.pp``, ``b.pp`` and ``init.pp`` of the module."""
-        module, *segments = name.split("::")
+        module, *segments = name.split("::", _MAX_NAME_DEPTH)
         if module in modules:
             for length in range(len(segments), -1, -1):
                 path = f"{modules[module]}/manifests/{'/'.join(segments[:length]) or 'init'}.pp"
@@ -186,5 +190,5 @@ def _list_absolute_names(name: str, references: FileReferences) -> list[str]:
     """Return what a name may mean: inside ``a::b``, ``c`` is ``a::b::c``, else ``a::c``, else ``c``."""
     if name.startswith("::"):
         return [name.removeprefix("::")]
-    namespace = next(iter(references.definitions), "").split("::") if references.definitions else []
+    namespace = next(iter(references.definitions)).split("::", _MAX_NAME_DEPTH) if references.definitions else []
     return ["::".join([*namespace[:length], name]) for length in range(len(namespace), -1, -1)]

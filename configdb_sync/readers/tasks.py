@@ -15,12 +15,12 @@ from configdb_sync.nodes.node_files import escape_name
 from configdb_sync.readers.files import NODE_MODULES, ManifestFiles, UnreadableFileError
 from configdb_sync.readers.model import ALL_ROLES, is_role_match
 
-HIERA_MENTION = re.compile(r"(?<![a-z])hiera(?![a-z])", re.IGNORECASE)
+HIERA_MENTION = re.compile(r"(?<![a-z])hiera(?![a-z/])", re.IGNORECASE)
+"""Finds Hiera as a command or a library, but not as a directory."""
 
 _TASK_FILE_SUFFIX = "tasks.yaml"
 _MAX_DIRECTORY_DEPTH = 5
 _SCRIPT_PATH = re.compile(r"[\w./-]+")
-_WHOLE_DATA_CONDITION = re.compile(r"changed\(\s*\$\s*\)")
 _CONFIGURATION_CONDITION = re.compile(
     r"""\$\.(?:configuration\b|get\(\s*['"]configuration['"])(?:\.get\(\s*['"](?P<sub_key>\w+)['"])?"""
 )
@@ -34,7 +34,7 @@ class TaskSource(msgspec.Struct, frozen=True):
         manifest: A Puppet task's manifest. Like the other paths, it is an absolute path on the node.
         module_path: A Puppet task's modules directories.
         scripts: The words of a shell task's command, as paths.
-        triggers: The keys of ``configuration`` whose change makes Fuel run it. None stands for all.
+        triggers: The keys of ``configuration`` that its condition names. None stands for all.
         problem: Why it cannot be scanned.
     """
 
@@ -129,8 +129,11 @@ def _build_task(definition: DeploymentTask, groups: list[DeploymentTask]) -> Tas
 
 
 def _find_triggers(condition: str | None) -> tuple[str, ...] | None:
-    """Return the keys of ``configuration`` that a YAQL condition watches, or None if it watches all of them."""
-    if not condition or _WHOLE_DATA_CONDITION.search(condition):
+    """Return the keys of ``configuration`` that a YAQL condition names. None stands for all.
+
+    ``changed($)`` names none: it belongs to tasks such as ``globals``, which have nothing to do with services.
+    """
+    if not condition:
         return None
     sub_keys = {match["sub_key"] for match in _CONFIGURATION_CONDITION.finditer(condition)}
     return None if None in sub_keys else tuple(sorted(sub_keys))

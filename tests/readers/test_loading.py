@@ -170,15 +170,15 @@ def test_last_tasks_are_used_while_nailgun_is_down(master: Path, nailgun: Nailgu
 
 
 @pytest.mark.parametrize("nailgun_url", [None, NAILGUN_DOWN])
-def test_task_files_are_used_if_nailgun_never_answered(master: Path, tmp_path: Path, nailgun_url: str | None) -> None:
+def test_task_files_are_used_if_nailgun_never_responded(master: Path, tmp_path: Path, nailgun_url: str | None) -> None:
     assert load_on_master(tmp_path, nailgun_url) is None, "the release is unknown"
     write_files(master, {"etc/fuel/cluster/1/astute.yaml": "openstack_version: mitaka-9.0\n"})
     for _ in range(2):
         reader_map = load_on_master(tmp_path, nailgun_url)
         assert reader_map is not None
         assert list_readers(reader_map, "k") == ["core", "replaced", "skipped"]
-        (place,) = reader_map.unscanned
-        assert "plugins" in place.reason
+        (gap,) = reader_map.unscanned
+        assert "plugins" in gap.reason
 
 
 def test_readers_are_unknown_without_the_releases_manifests(master: Path, nailgun: Nailgun, tmp_path: Path) -> None:

@@ -70,6 +70,7 @@ OLD_CONSTRUCTS = {
     "if false { $x = hiera('k') }": "k",
     "ensure_resource('m::thing', 'x', {}) ensure_resource('class', 'm::a')": "in_a in_thing",
     "class m::local { include a } include m::local": "in_a",
+    "$x = inline_template(\"<% call_function 'hiera', 'k' %><% call_function :hiera, 'l'\n%>\")": "k l",
     "class local { class m { } include m } include local": "",
     "$x = inline_template(\"<%= scope.function_hiera_hash ['k'] %>\")": "k",
 }
@@ -87,7 +88,8 @@ def test_puppet_asks_for_the_expected_keys(modules: Path, tmp_path: Path) -> Non
     require_programs("ruby", "puppet")
     write_files(modules, LIBRARY)
     manifests = write_files(tmp_path / "cases", {f"{index:02}.pp": text for index, text in enumerate(CONSTRUCTS)})
-    command = ["ruby", Path(__file__).with_name("log_lookups.rb"), tmp_path, modules, *sorted(manifests.iterdir())]
+    script = Path(__file__).with_name("log_lookups.rb")
+    command: list[str | Path] = ["ruby", script, tmp_path, modules, *sorted(manifests.iterdir())]
     output = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
     assert dict(zip(CONSTRUCTS, output.splitlines(), strict=True)) == CONSTRUCTS
 
@@ -124,6 +126,7 @@ def test_class_parameters_are_read_by_the_tasks_that_reach_the_class(
         "m/manifests/thing.pp": "define m::thing ($size) { }",
     }
     manifests = {"present": "include m::a m::thing { 'x': }", "absent": "class { '::nova': } include glance::api"}
+    manifests["stub"] = "class nova { } include nova"
     assert list_readers(scan(write_modules(modules, manifests, files=files)), key) == tasks
 
 
@@ -137,6 +140,7 @@ def test_class_parameters_are_read_by_the_tasks_that_reach_the_class(
         ("class c ($k = 'a') { $x = hiera($k) }", "a key is computed"),
         ("$x = hiera(downcase('K'))", "a key is computed"),
         ("$x = inline_template('<%= scope.function_hiera([@key]) %>')", "a key is computed"),
+        ("$x = inline_template('<%= scope.function_hiera([\"a\" + b]) %>')", "a key is computed"),
         ("$x = inline_template('<%= Hiera.new %>')", "Hiera is called directly"),
         ('class { "m::${backend}": }', "a class name is computed"),
         ("hiera_include('classes')", "a class name is computed"),
@@ -156,9 +160,9 @@ def test_class_parameters_are_read_by_the_tasks_that_reach_the_class(
 def test_what_cannot_be_followed_is_named(scan: Scan, modules: Path, manifest: str, reason: str) -> None:
     write_modules(modules, {"task": manifest, "other": ""}, roles={"task": ["compute"]}, files=LIBRARY)
     reader_map = scan(modules)
-    (place,) = reader_map.list_unscanned(["compute"])
-    assert place.task == "task"
-    assert reason.format(modules) in place.reason
+    (gap,) = reader_map.list_unscanned(["compute"])
+    assert gap.task == "task"
+    assert reason.format(modules) in gap.reason
     assert reader_map.list_unscanned(["controller"]) == ()
 
 
@@ -180,9 +184,9 @@ def test_unreadable_file_is_named_and_the_rest_is_scanned(scan: Scan, modules: P
     DAMAGES[reason](modules / name)
     reader_map = scan(modules)
     assert list_readers(reader_map, "k") == ["task"]
-    (place,) = reader_map.unscanned
-    assert reason in place.reason
-    assert name in place.reason
+    (gap,) = reader_map.unscanned
+    assert reason in gap.reason
+    assert name in gap.reason
 
 
 def test_directory_that_cannot_be_listed_is_named(scan: Scan, modules: Path) -> None:

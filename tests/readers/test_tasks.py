@@ -70,9 +70,9 @@ def test_task_that_cannot_be_scanned_is_named(
     scan: Scan, modules: Path, tmp_path: Path, fields: dict[str, Any], reason: str | None
 ) -> None:
     write_tasks(modules, build_puppet_task("task") | fields)
-    write_files(modules, {"m/a.rb": "require 'hiera'", "m/b.sh": "# A hierarchy"})
-    places = scan(modules).list_unscanned(["compute"])
-    assert [(place.task, str(reason) in place.reason) for place in places] == ([("task", True)] if reason else [])
+    write_files(modules, {"m/a.rb": "require 'hiera'", "m/b.sh": "rm /etc/hiera/hierarchy"})
+    gaps = scan(modules).list_unscanned(["compute"])
+    assert [(gap.task, str(reason) in gap.reason) for gap in gaps] == ([("task", True)] if reason else [])
     assert "CANARY" not in (tmp_path / "state/readers.json").read_text()
 
 
@@ -80,10 +80,10 @@ def test_task_that_cannot_be_scanned_is_named(
 def test_invalid_task_file_is_named_and_the_others_count(scan: Scan, modules: Path, content: str) -> None:
     reader_map = scan(write_modules(modules, {"task": ""}, files={"m/a/b/tasks.yaml": content, "n/tasks.yaml": ""}))
     assert reader_map.list_tasks(["compute"]) == ("task",)
-    (place,) = reader_map.list_unscanned(["compute"])
-    assert place.task is None
-    assert "m/a/b/tasks.yaml" in place.reason
-    assert "CANARY" not in place.reason
+    (gap,) = reader_map.list_unscanned(["compute"])
+    assert gap.task is None
+    assert "m/a/b/tasks.yaml" in gap.reason
+    assert "CANARY" not in gap.reason
 
 
 def test_configuration_is_read_for_fixed_types_in_fuel_9_0(scan: Scan, modules: Path) -> None:
@@ -124,6 +124,7 @@ def test_configuration_concerns_few_of_its_readers_from_fuel_9_2(
         "logging": ("file { 'a': } include rsyslog", "changed($.neutron_advanced_configuration)"),
         "partly-scanned": ("include heat", "changed($.get('configuration', {}))"),
         "cinder": ("include cinder", "changed($.configuration.get('cinder'))"),
+        "globals": ("$x = hiera($key)", "changed($)"),
         "unconditional": ("package { 'a': }", None),
     }
     manifests = {task: f"{manifest} include ::overrides" for task, (manifest, _) in cases.items()}
