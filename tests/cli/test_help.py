@@ -22,6 +22,7 @@ HEADINGS = [
     "ConfigDB",
     "State and database",
     "Nailgun",
+    "Puppet",
     "MCollective",
     "General",
     "Example",
