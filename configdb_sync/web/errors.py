@@ -12,7 +12,8 @@ INTERNAL_ERROR_MESSAGE = "internal server error; see the service log for details
 """The message that clients get for an unexpected exception."""
 MAX_METHOD_LENGTH = 20
 """How much of a client's method is repeated in messages and logs."""
-_MAX_CAUSES = 2
+_MAX_CAUSES = 3
+"""Enough to reach the database driver's error, behind ours and SQLAlchemy's."""
 
 
 @dataclass(eq=False)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
+import sqlite3
 
 from configdb_sync.errors import StateError
 from configdb_sync.tenant_service.app import ANONYMOUS_RECORDS_BURST
@@ -51,8 +52,10 @@ def test_requests_succeed_while_the_usage_log_cannot_be_written(plain_tenant_ser
 
 def test_log_line_of_an_expected_error_omits_the_message_of_a_library() -> None:
     error = http_error(503, "try again later")
-    error.__cause__ = StateError("the database is unavailable")
+    error.__cause__ = StateError("the database is unavailable", hint="start it")
     error.__cause__.__cause__ = ValueError("invalid value: hunter2")
+    error.__cause__.__cause__.__cause__ = sqlite3.OperationalError("database is locked")
     line = describe_with_causes(error)
-    assert "the database is unavailable: ValueError" in line
+    assert "(start it): ValueError" in line
+    assert line.endswith("database is locked")
     assert "hunter2" not in line
