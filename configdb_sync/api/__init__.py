@@ -32,6 +32,7 @@ from configdb_sync.overrides.results import (
     ChangeResult,
     ExportResult,
     OverrideStatus,
+    RemovedOverride,
     ValueChange,
 )
 from configdb_sync.overrides.rules import Change, DamagedRulesError, Rule, Scope
@@ -96,6 +97,7 @@ __all__ = [
     "PlanChangedError",
     "RawOverride",
     "RawResult",
+    "RemovedOverride",
     "Replacement",
     "Report",
     "Rule",

@@ -132,6 +132,7 @@ class Environment:
             runs.open_run(session, source, options, listener, on_note, selection=selection) as run,
         ):
             report = replace(job.execute(run), default_source=self._format_default_source(source))
+        report = replace(report, deployment=job.summarize_deployment(report))
         job.update_dashboard_link()
         return runs.PrintableReport(**vars(report))
 

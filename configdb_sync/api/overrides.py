@@ -19,6 +19,7 @@ from configdb_sync.api.override_file import (
 )
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
+from configdb_sync.api.tracking import refresh_deployments
 from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.model import OVERRIDES, DocumentVersion
@@ -31,6 +32,7 @@ from configdb_sync.overrides.expiry import format_time, parse_duration, parse_ex
 from configdb_sync.overrides.file import OverridesFile
 from configdb_sync.overrides.legacy import LegacyStore
 from configdb_sync.overrides.manager import ChangeRequest
+from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.raw_documents import RawDocuments
 from configdb_sync.overrides.results import AdoptionResult, ApplyResult, ChangeResult, ExportResult, OverrideStatus
 from configdb_sync.overrides.rules import Rule
@@ -248,6 +250,8 @@ class Overrides:
         expiring: str | timedelta | None = None,
         data_sources: Collection[str] | None = None,
         show_secrets: bool = False,
+        include_removed: bool = False,
+        refresh: bool = True,
     ) -> Sequence[OverrideStatus]:
         """Return the rules, followed by the raw overrides, each with its state on every node.
 
@@ -256,13 +260,19 @@ class Overrides:
             expiring: Only the rules that have expired, or expire within this time.
             data_sources: Only the overrides that apply to these data sources.
             show_secrets: Do not mask the values.
+            include_removed: Append a ``RemovedOverride`` for each key whose override was removed or has expired, until
+                the nodes' files have lost it and its readers have run.
+            refresh: Ask Nailgun which tasks have run, instead of using the last result (U34). Without Nailgun or
+                manifests, no override counts as deployed.
         """
         names, roles = parse_names(node, "node"), parse_names(role, "role")
+        if refresh:
+            refresh_deployments(self.session, self.environment_id)
         session = replace(self.session, show_secrets=show_secrets)
         with open_manager(session, self.environment_id) as manager:
             expiry_cutoff = _compute_expiry(None, expiring, manager.now)
             nodes = manager.inventory.select(names, roles) if names or roles else None
-            statuses = manager.list_overrides(nodes, data_sources)
+            statuses = manager.list_overrides(nodes, data_sources, include_removed=include_removed)
             if expiry_cutoff is None:
                 history_provider = get_history_provider(manager.storage.client, session.versions)
                 return _add_last_write_to_raw_overrides(statuses, RawDocuments(manager), history_provider)
@@ -284,7 +294,7 @@ def _add_last_write_to_raw_overrides(
         return version if version and version.comment != EXTERNAL_CHANGE_COMMENT else None
 
     def add_last_write(status: OverrideStatus) -> OverrideStatus:
-        if isinstance(status.override, Rule):
+        if not isinstance(status.override, RawOverride):
             return status
         address = status.override.address
         return replace(status, last_write=read_last_write(address.data_source, address.levels))

@@ -14,12 +14,13 @@ from configdb_sync.api.arguments import Selection
 from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import can_forget_nodes, get_provider, open_source
-from configdb_sync.api.tracking import SyncTracker
+from configdb_sync.api.tracking import SyncTracker, load_deployments, log_tracking_errors, refresh_deployments
 from configdb_sync.common.masking import is_secret_path
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.nailgun.roster import Roster
+from configdb_sync.overrides.progress import DeploymentSummary
 from configdb_sync.plugin.dashboard_link import update_link
 from configdb_sync.settings.loader import Settings
 from configdb_sync.store.runs import RunInfo
@@ -35,6 +36,8 @@ from configdb_sync.tenants.task import TaskOwners
 _LOG = logging.getLogger(__name__)
 _LINK_UPDATE_SECONDS = 75.0
 """The longest that a dashboard link update can take: seven requests to a slow Keystone and a slow Nailgun."""
+_REFRESH_SECONDS = 120.0
+"""The time to allow for scanning the manifests and reading a large environment's history."""
 _ACCEPT_BY_NAME = {None: Accept.NEITHER, "node": Accept.NODE, "configdb": Accept.CONFIGDB}
 
 
@@ -179,6 +182,22 @@ class SyncJob:
         if self._run_session is not None:
             with suppress(ConfigDBSyncError):
                 self._run_session.save_partial_report(self._progress.build_report())
+
+    def summarize_deployment(self, report: Report) -> DeploymentSummary | None:
+        """Return which keys are deployed, after the ``post`` stage or a manual sync that changed overridden keys.
+
+        Failures are only logged.
+        """
+        stage, environment_id = self._options.stage, self._options.environment
+        if stage is not Stage.POST and (stage is not None or not report.changed_keys):
+            return None
+        summary = None
+        with log_tracking_errors():
+            if self.deadline.remaining_seconds >= _REFRESH_SECONDS:
+                summary = refresh_deployments(self._session, environment_id)
+            elif keys := load_deployments(self._session, environment_id):
+                summary = DeploymentSummary(keys, "there was no time left to ask Nailgun")
+        return summary
 
     def update_dashboard_link(self) -> None:
         """During a deployment, make the link in the Fuel UI match ``page_url``. Failures are only logged.

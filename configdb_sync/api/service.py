@@ -75,7 +75,9 @@ class ServiceApi:
         self, environment_id: int, *, expiring: str | None, data_sources: Collection[str] | None
     ) -> Sequence[OverrideStatus]:
         """Return the rules and raw overrides with their states."""
-        return self.environment(environment_id).overrides.list(expiring=expiring, data_sources=data_sources)
+        return self.environment(environment_id).overrides.list(
+            expiring=expiring, data_sources=data_sources, refresh=False
+        )
 
     def explain(self, environment_id: int, query: LookupQuery) -> Explanation:
         """Look up a key on a node, and return where its value comes from."""

@@ -6,11 +6,16 @@ from contextlib import closing, suppress
 from dataclasses import replace
 from datetime import timedelta
 
+from configdb_sync.api.override_manager import build_manager
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
-from configdb_sync.errors import ConfigDBError
+from configdb_sync.api.tracking import refresh_deployments
+from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
+from configdb_sync.http.session import NO_RETRIES
+from configdb_sync.overrides.progress import DeploymentSummary, KeyProgress
 from configdb_sync.status.export import StatusExport, build_export
 from configdb_sync.status.history import StatusHistory
+from configdb_sync.store.runs import RunStore
 
 
 def export_status(
@@ -22,6 +27,12 @@ def export_status(
     """
     session.open_database().close()  # Creates or migrates the tables.
     with closing(session.open_registry()) as registry, session.open_client() as client:
+        run_store = RunStore(registry.database, session.clock)
+        deployments = {
+            synced_id: refresh_deployments(session, synced_id)
+            for synced_id in run_store.list_environments()
+            if environment_id in {None, synced_id}
+        }
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
         service_api = ServiceApi(session, lambda: client)
         export = build_export(
@@ -31,4 +42,25 @@ def export_status(
             with suppress(ConfigDBError):  # The status must be available without ConfigDB.
                 stored_ids = sorted(environment.id for environment in client.list_environments() if environment.id > 0)
                 return replace(export, unlisted_ids=tuple(stored_ids))
-        return export
+        progress = {
+            synced_id: _count_keys(session, run_store, synced_id, summary) for synced_id, summary in deployments.items()
+        }
+        return replace(
+            export, deployments=deployments, progress={key: counts for key, counts in progress.items() if counts}
+        )
+
+
+def _count_keys(
+    session: Session, run_store: RunStore, environment_id: int, summary: DeploymentSummary
+) -> KeyProgress | None:
+    """Return the progress of an environment's overridden keys, or None if it is not known to have any."""
+    try:
+        with session.open_client(policy=NO_RETRIES) as client:
+            manager = build_manager(session, client, environment_id)
+            pending = manager.list_pending_keys(run_store.get_last_sync_times(environment_id))
+    except ConfigDBSyncError:  # The status must be available without ConfigDB.
+        pending = None
+    if summary.keys:
+        return summary.count(pending)
+    # Nothing is tracked before the first sync of an override, so Nailgun has not been asked.
+    return KeyProgress(len(pending), synced=0, deployed=None) if pending else None

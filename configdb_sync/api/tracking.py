@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Mapping
-from contextlib import closing
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
-from configdb_sync.deploy.summary import DeploymentSummary
 from configdb_sync.deploy.tracker import Deployments, DeploymentTracker, cache_required_tasks
 from configdb_sync.deploy.tracking import has_news
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.nailgun.transactions import Transaction
+from configdb_sync.overrides.progress import DeploymentSummary
+from configdb_sync.overrides.states import Deployment
+from configdb_sync.store.findings import FindingKind, FindingStore
 from configdb_sync.sync.observations import NodeObservation
 from configdb_sync.sync.run_options import Stage
 
@@ -35,16 +37,43 @@ def refresh_deployments(session: Session, environment_id: int) -> DeploymentSumm
     """
     with closing(session.open_database()) as database:
         tracker = DeploymentTracker(database, environment_id)
-        if not any(tracker.store.count_keys()):
-            return DeploymentSummary({})
         try:
-            return DeploymentSummary(_refresh(session.for_environment(environment_id), tracker))
+            summary = DeploymentSummary(_refresh(session, tracker))
         except ConfigDBSyncError as error:
             tracker.mark_unknown()
             return DeploymentSummary(tracker.list_keys(), error.message)
+        resolve_findings(session, tracker, summary.keys)
+        return summary
+
+
+def resolve_findings(session: Session, tracker: DeploymentTracker, deployments: Deployments) -> None:
+    """Close the watch's findings for the keys that no longer wait for any task."""
+    open_keys = {
+        format_key(entry.key)
+        for entries in deployments.values()
+        for entry in entries
+        if entry.state in {Deployment.WAITING, Deployment.UNKNOWN}
+    }
+    FindingStore(tracker.database, session.clock).resolve(
+        tracker.environment_id, {FindingKind.NOT_DEPLOYED}, except_keys=open_keys
+    )
+
+
+@contextmanager
+def log_tracking_errors() -> Iterator[None]:
+    """Log any error instead of raising it, because tracking must not fail a sync."""
+    try:
+        yield
+    except ConfigDBSyncError as error:
+        _LOG.warning("cannot track which keys are deployed: %s", error)
+    except Exception as error:
+        # A stage's log is world-readable, and the message of an unexpected error may contain a secret.
+        _LOG.warning("cannot track which keys are deployed: %s", type(error).__name__)
 
 
 def _refresh(session: Session, tracker: DeploymentTracker) -> Deployments:
+    if not tracker.store.read_stamp():
+        return {}
     nailgun = session.connect_nailgun(fail_fast=True)
     if nailgun is None:
         raise ConfigDBSyncError("Nailgun is not configured")
@@ -66,15 +95,14 @@ class SyncTracker:
 
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
         """Return the digest that each tracked key should have, by node ID."""
-        try:
-            return {node_id: tracked.expected_digests for node_id, tracked in self.tracker.load().items()}
-        except ConfigDBSyncError as error:
-            _LOG.warning("cannot read which keys are deployed: %s", error)
-            return {}
+        nodes = {}
+        with log_tracking_errors():
+            nodes = self.tracker.load()
+        return {node_id: tracked.expected_digests for node_id, tracked in nodes.items()}
 
     def record(self, observations: Collection[NodeObservation]) -> None:
         """Store the observations that tell something new. Nailgun is contacted only if there are any."""
-        try:
+        with log_tracking_errors():
             nodes = self.tracker.load() if observations else {}
             # A stage always reports, as proof that the files were right after Fuel had rewritten them.
             news = [
@@ -84,8 +112,6 @@ class SyncTracker:
             ]
             if news:
                 self.tracker.record(news, self.stage, self._list_transactions())
-        except ConfigDBSyncError as error:
-            _LOG.warning("cannot record which keys need a deployment: %s", error)
 
     def _list_transactions(self) -> tuple[Transaction, ...] | None:
         try:

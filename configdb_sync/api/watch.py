@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import socket
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from pathlib import Path
@@ -14,14 +14,17 @@ from configdb_sync.api.environment import Environment
 from configdb_sync.api.runs import build_run_options, open_run
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import MCOLLECTIVE, find_last_source
+from configdb_sync.api.tracking import refresh_deployments
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.errors import ConfigDBSyncError, EnvironmentMismatchError, SettingsError
+from configdb_sync.overrides.progress import DeploymentSummary
 from configdb_sync.plugin.dashboard_link import update_link
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import FindingStore
 from configdb_sync.store.gauges import render_gauges
 from configdb_sync.store.runs import RunStore
+from configdb_sync.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.sync.report import ProgressListener, Report
 from configdb_sync.sync.run import Run
 from configdb_sync.watch.findings import get_findings_exit_code
@@ -93,7 +96,7 @@ class Watcher:
         """Check each environment once. Raises ``BusyError`` if another watch is running, and ``StateError``."""
         checks = []
         with closing(self.session.open_database()) as database:
-            watch = Watch(database, self._open_run, self.session.clock, self.limits)
+            watch = Watch(database, self._open_run, self.session.clock, self.limits, self._refresh_deployments)
             with watch.lock(self.session.run_id, socket.gethostname()):
                 for environment_id in self.environment_ids or self._list_environments_and_forget_removed(database):
                     checks.append(self._check_and_sync_if_needed(watch, environment_id))
@@ -178,6 +181,12 @@ class Watcher:
         with self.create_plan_listener() as listener, open_run(session, source, options, listener) as run:
             yield run
 
+    def _refresh_deployments(self, environment_id: int) -> DeploymentSummary:
+        session = self.session
+        with suppress(SettingsError):  # The check reports invalid plugin settings.
+            session = session.for_environment(environment_id)
+        return refresh_deployments(session, environment_id)
+
     def _notify_fuel(self, database: Database, environment_id: int, finding_count: int) -> None:
         """Update the notifications and the dashboard link. A failure is only logged, because the next round retries."""
         try:
@@ -207,6 +216,7 @@ class Watcher:
         removed_ids = set(filter(self._is_removed_from_fuel, environment_ids))
         for environment_id in removed_ids:
             FindingStore(database, self.session.clock).forget_environment(environment_id)
+            TrackedNodeStore(database, environment_id).delete()
         return sorted(environment_ids - removed_ids)
 
     def _is_removed_from_fuel(self, environment_id: int) -> bool:

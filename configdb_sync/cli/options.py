@@ -129,7 +129,7 @@ PLAN_SETTINGS = (
     *NAILGUN_SETTINGS,
     *BUS_SETTINGS,
 )
-SYNC_SETTINGS = (*PLAN_SETTINGS, "wait", "time_limit", "failure_policy", "keep_runs", "page_url")
+SYNC_SETTINGS = (*PLAN_SETTINGS, "wait", "time_limit", "failure_policy", "keep_runs", "page_url", "manifests")
 
 
 def with_session(*setting_names: str, needs_state: bool = True) -> Callable[[F], F]:

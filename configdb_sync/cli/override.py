@@ -18,6 +18,7 @@ from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
     BUS_SETTINGS,
     NAILGUN_SETTINGS,
+    READER_SETTINGS,
     read_text,
     reason_option,
     selection_options,
@@ -55,26 +56,27 @@ _SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_ru
 
 
 class OverrideList(msgspec.Struct):
-    """The rules of an environment, followed by its raw overrides."""
+    """The rules of an environment, followed by its raw overrides and its removed overrides."""
 
     environment: int
     overrides: list[OverrideRecord]
 
 
-def _format_state_cell(record: OverrideRecord) -> str:
-    """Return the distinct states that an override has on its nodes, as a table cell."""
-    return ", ".join(dict.fromkeys(group.state.value for group in record.states)) or record.state
+def _format_value_cell(record: OverrideRecord) -> str:
+    if record.kind == "removed":
+        return "(no longer overridden)"
+    return "(removed)" if record.remove else format_value(record.value)
 
 
 _OVERRIDES = Table(
     "overrides",
     OverrideRecord,
     ("key", "value", "applies_to", "state", "expires_at", "reason"),
-    truncate=("value", "state", "reason"),
+    truncate=("value", "reason"),
     formatters={
-        "value": lambda record: "(removed)" if record.remove else format_value(record.value),
+        "value": _format_value_cell,
         "applies_to": lambda record: f"{record.level} (raw)" if record.kind == "raw" else record.applies_to,
-        "state": _format_state_cell,
+        "state": lambda record: record.progress,
     },
     headings={"applies_to": "for", "expires_at": "expires"},
     omit_if_empty=("expires_at", "reason"),
@@ -177,7 +179,7 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
 
 
 @override.command("list", example="configdb-sync override list --node 2")
-@with_environment(*READ_SETTINGS, min_id=0)
+@with_environment(*READ_SETTINGS, *READER_SETTINGS, min_id=0)
 @selection_options
 @click.option("--expiring", metavar="DURATION", help="Only rules that have expired, or expire within this time.")
 @click.option("--details", is_flag=True, help="Show each override's author, reason, and state on each node.")
@@ -186,9 +188,10 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
 def list_overrides(env: Environment, *, details: bool, show_secrets: bool, output: TableOutput, **filters: Any) -> None:
     """List rules and raw overrides, with their state.
 
-    On each node an override is pending (the file does not have it yet), synced, shadowed or blocked.
+    On each node an override is pending (the file does not have it yet), synced, deployed (the tasks that read it have
+    run), shadowed or blocked. A removed override is listed until its removal is deployed.
     """
-    statuses = env.overrides.list(show_secrets=show_secrets, **filters)
+    statuses = env.overrides.list(show_secrets=show_secrets, include_removed=True, **filters)
     if details and statuses and output.is_text:
         show_escaped_lines(line for status in statuses for line in format_override_status(status))
     else:

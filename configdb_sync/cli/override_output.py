@@ -16,7 +16,7 @@ from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.raw_documents import RawResult
-from configdb_sync.overrides.results import AdoptionResult, ChangeResult, OverrideStatus, ValueChange
+from configdb_sync.overrides.results import AdoptionResult, ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.states import State
 from configdb_sync.sync.render.wording import format_count, format_node_ids
@@ -133,6 +133,8 @@ def format_override_status(status: OverrideStatus) -> Iterator[str]:
     if isinstance(override, Rule):
         yield format_assignment(override, status.value)
         yield f"  {format_rule_author(override)}"
+    elif isinstance(override, RemovedOverride):
+        yield f"{format_key(status.key)} is no longer overridden"
     else:
         yield f"{format_key(status.key)} = {format_value(status.value)} {override.address.location} (raw)"
         if version := status.last_write:
@@ -165,7 +167,10 @@ def _format_states(status: OverrideStatus) -> list[str]:
     """Return one line for each state of an override, with the nodes that are in that state."""
     if not status.nodes:
         return ["expired" if status.is_expired else "applies to no known node"]
-    return [f"{format_node_ids(node_ids)}: {state}" for state, node_ids in status.group_nodes().items()]
+    return [
+        f"{format_node_ids(node_ids)}: {state}{f', {state.deployment}' if state.deployment else ''}"
+        for state, node_ids in status.group_nodes().items()
+    ]
 
 
 def _format_value_changes(changes: Sequence[ValueChange], limit: int) -> Iterator[str]:

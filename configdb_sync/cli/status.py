@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 
 import click
@@ -10,34 +11,49 @@ import msgspec
 from configdb_sync.api.session import Session
 from configdb_sync.api.status import export_status
 from configdb_sync.cli.help import command
-from configdb_sync.cli.options import CONNECTION_SETTINGS, env_option, file_option, with_session
+from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS, env_option, file_option, with_session
 from configdb_sync.cli.output import show_note, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.errors import SettingsError
 from configdb_sync.overrides.expiry import parse_duration
+from configdb_sync.overrides.progress import KeyProgress
 from configdb_sync.status.export import StatusExport
 from configdb_sync.status.representations import EnvironmentStatus
+
+
+class EnvironmentRow(EnvironmentStatus, kw_only=True):
+    """The status of an environment, with the progress of its overridden keys. That is null if it has none."""
+
+    overridden_keys: KeyProgress | None
 
 
 class StatusOutput(msgspec.Struct):
     """The status of environments."""
 
-    environments: list[EnvironmentStatus]
+    environments: list[EnvironmentRow]
 
 
+def _format_key_count(state: str, row: EnvironmentRow) -> str:
+    count = getattr(row.overridden_keys, state, "")
+    return "unknown" if count is None else str(count)
+
+
+_KEY_COLUMNS = {f"overridden_keys.{state}": state for state in ("pending", "synced", "deployed")}
 _ENVIRONMENTS = Table(
     "environments",
-    EnvironmentStatus,
+    EnvironmentRow,
     (
         *("environment", "status", "last_run.started_at", "last_run.outcome", "last_run.node_count"),
-        *("last_run.failed_node_count", "finding_count", "status_details"),
+        *("last_run.failed_node_count", "finding_count", *_KEY_COLUMNS, "status_details"),
     ),
     truncate=("status_details",),
     formatters={
         "status": lambda row: row.status or "unknown",
         "last_run.failed_node_count": lambda row: str(row.last_run.failed_node_count or "") if row.last_run else "",
         "status_details": lambda row: "" if row.status == "ACTIVE" else row.status_details or "",
+        **{column: partial(_format_key_count, state) for column, state in _KEY_COLUMNS.items()},
     },
     headings={
         "environment": "env",
@@ -47,13 +63,14 @@ _ENVIRONMENTS = Table(
         "last_run.failed_node_count": "failed",
         "finding_count": "findings",
         "status_details": "details",
+        **_KEY_COLUMNS,
     },
-    omit_if_empty=("last_run.failed_node_count", "status_details"),
+    omit_if_empty=("last_run.failed_node_count", *_KEY_COLUMNS, "status_details"),
 )
 
 
 @command("status", example="configdb-sync status --env 1 --html status.html")
-@with_session(*CONNECTION_SETTINGS, "levels")
+@with_session(*CONNECTION_SETTINGS, *READER_SETTINGS, "levels")
 @env_option("Only this environment.  [default: the setting env, else all]", required=False)
 @file_option("--html", "html_file", text="Also write a page with nodes, runs and documents to FILE (mode 0600).")
 @file_option("--report", "report_file", text="Also write a Markdown summary of recent events to FILE (mode 0600).")
@@ -72,7 +89,8 @@ def status(
 ) -> ExitCode:
     """Show the status and the last run of environments.
 
-    Also shows the number of open findings, which `configdb-sync watch --last` lists.
+    Also shows the number of open findings, which `configdb-sync watch --last` lists, and how many overridden keys
+    are pending, synced and deployed. A key counts once per node.
     """
     if since is not None and report_file is None:
         raise SettingsError("--since has no effect without --report", hint="add --report FILE, or omit --since")
@@ -82,13 +100,29 @@ def status(
         with_html=html_file is not None,
         summary_period=None if report_file is None else parse_duration(since or "7d", "--since"),
     )
-    output.show(StatusOutput(export.environments), empty_message="No environment has a status yet.")
+    rows = [
+        EnvironmentRow(**msgspec.structs.asdict(row), overridden_keys=export.progress.get(row.environment))
+        for row in export.environments
+    ]
+    output.show(StatusOutput(rows), empty_message="No environment has a status yet.")
     _explain_missing_status(export)
+    _explain_undeployed_keys(export)
     for path, text, flag in ((html_file, export.html, "--html"), (report_file, export.summary, "--report")):
         if path is not None and text is not None:
             write_output_file(path, text, flag)
             show_note(f"Wrote {path}.")
     return export.exit_code if exit_code else ExitCode.OK
+
+
+def _explain_undeployed_keys(export: StatusExport) -> None:
+    for environment_id, summary in export.deployments.items():
+        if summary.unknown_reason:
+            note = f"it is unknown which overrides are deployed: {summary.unknown_reason}."
+        elif names := summary.list_waiting_names():
+            note = f"not deployed: {format_names(names)}. Run `configdb-sync deploy --env {environment_id}`."
+        else:
+            continue
+        show_note(sanitize_line(f"Environment {environment_id}: {note}"))
 
 
 def _explain_missing_status(export: StatusExport) -> None:

@@ -84,7 +84,7 @@ _FINDINGS = Table(
 
 
 @command("watch", example="configdb-sync watch --env 1 --from mcollective")
-@with_session(*PLAN_SETTINGS, "wait", "time_limit", "keep_runs", "page_url", needs_state=False)
+@with_session(*PLAN_SETTINGS, "wait", "time_limit", "keep_runs", "page_url", "manifests", needs_state=False)
 @with_service_options("watch", only_with="service", exclude="interval")
 @env_option(
     "An environment to check; may be repeated.  [default: the setting env, else all]", required=False, multiple=True
@@ -127,7 +127,7 @@ def watch(
     """Check for drift and other problems.
 
     Plans each environment and stores the findings. Exits with 10 if there are findings, and with another code if an
-    environment could not be checked. Changes neither the nodes nor ConfigDB, unless --apply is given.
+    environment could not be checked. Changes neither the nodes nor ConfigDB, unless --apply is given. Never deploys.
     """
     # The service watches all environments, whichever one the settings name as the default for commands.
     default_ids = [session.settings.env] if session.settings.env and not options["service"] else []

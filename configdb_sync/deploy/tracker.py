@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import zlib
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
@@ -18,6 +18,7 @@ from configdb_sync.deploy.required_tasks import find_required_tasks
 from configdb_sync.deploy.tracking import FindTasks, Marker, TrackedNode, TransactionRuns
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.transactions import TaskRun, Transaction
+from configdb_sync.overrides.progress import DeploymentSummary
 from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.states import Deployment, KeyDeployment
 from configdb_sync.readers.model import ReaderMap
@@ -138,8 +139,7 @@ class DeploymentTracker:
                 for node_id, tracked in _decode_nodes(bodies).items()
             }
 
-        counts = self.store.count_keys()
-        if sum(counts) > counts.unknown:
+        if any(key.is_known for keys in self.list_keys().values() for key in keys):
             self.store.update(mark_nodes)
 
     def _replay(
@@ -187,15 +187,16 @@ def list_undeployed(deployments: Deployments) -> Deployments:
     return {node_id: keys for node_id, keys in undeployed.items() if keys}
 
 
-def count_keys(keys: Iterable[KeyDeployment]) -> KeyCounts:
-    """Count keys by their progress. A removed override counts only until it is known to need no task."""
-    counts: Counter[str] = Counter()
-    for key in keys:
-        if not key.is_removed or key.state is Deployment.UNKNOWN:
-            counts[key.state.name.lower()] += 1
-        elif key.remaining:
-            counts["removed"] += 1
-    return KeyCounts(**counts)
+def _count_keys(keys: Sequence[KeyDeployment]) -> KeyCounts:
+    progress = DeploymentSummary({"": keys}).count(())
+    waiting = [key for key in keys if key.state is Deployment.WAITING]
+    return KeyCounts(
+        synced=progress.synced,
+        deployed=progress.deployed or 0,
+        waiting=len(waiting),
+        removed=sum(key.is_removed for key in waiting),
+        unknown=sum(not key.is_known for key in keys),
+    )
 
 
 def _find_disabled_tasks(
@@ -259,7 +260,7 @@ def _get_newest_id(transactions: Sequence[Transaction]) -> int:
 def _encode_node(tracked: TrackedNode) -> TrackedRow | None:
     if not tracked.results:
         return None
-    return TrackedRow(zlib.compress(msgspec.json.encode(tracked, order="deterministic")), count_keys(tracked.results))
+    return TrackedRow(zlib.compress(msgspec.json.encode(tracked, order="deterministic")), _count_keys(tracked.results))
 
 
 def _decode_nodes(bodies: Mapping[str, bytes]) -> dict[str, TrackedNode]:

@@ -16,6 +16,7 @@ from configdb_sync.common.masking import Masker, is_secret_path
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.model import OVERRIDES
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
@@ -23,9 +24,9 @@ from configdb_sync.overrides import validation
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import Rendering, find_target_sources, render
-from configdb_sync.overrides.results import ChangeResult, OverrideStatus, ValueChange
+from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.overrides.rules import NO_RULES, BlockChange, Change, DamagedRulesError, Rule, RuleSet, Scope
-from configdb_sync.overrides.states import KeyDeployment, NodeState, compute_state
+from configdb_sync.overrides.states import KeyDeployment, NodeState, State, compute_removed_states, compute_state
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal
 from configdb_sync.overrides.warnings import (
@@ -108,13 +109,22 @@ class OverrideManager:
         return self.storage.read_nodes(nodes, LayerBuilder(self.inventory.data_sources), keys)
 
     def list_overrides(
-        self, nodes: Sequence[Node] | None = None, sources: Collection[str] | None = None
+        self,
+        nodes: Sequence[Node] | None = None,
+        sources: Collection[str] | None = None,
+        *,
+        include_removed: bool = False,
     ) -> list[OverrideStatus]:
-        """Return all rules and then all raw overrides, or only those that apply to ``nodes`` and ``sources``."""
+        """Return all rules and then all raw overrides, or only those that apply to ``nodes`` and ``sources``.
+
+        ``include_removed`` appends the removed overrides whose old values are still in use. They have no data source,
+        so ``sources`` excludes them.
+        """
         rule_set = self.storage.read_rules()
         masker = self.storage.load_masker(self.base_masker, rule_set)
         node_states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
         raw_overrides: dict[RawAddress, RawOverride] = {}
+        removed_states: dict[KeyPath, dict[str, NodeState]] = defaultdict(dict)
         for data in self.read_nodes(self.inventory.nodes if nodes is None else nodes):
             check_rules_exist(rule_set, data.ledger)
             rendering = render(data, rule_set.rules, self.now)
@@ -129,6 +139,9 @@ class OverrideManager:
             for override in data.raw:
                 raw_overrides[override.address] = replace(override, hidden_by=None)
                 node_states[override.address][data.node.id] = self._compute_state(rendering, override)
+            if include_removed and sources is None and data.node.id not in self.inventory.missing_ids:
+                for key, state in compute_removed_states(rendering, self._deployments.get(data.node.id, ())).items():
+                    removed_states[key][data.node.id] = state
         if nodes is None:
             for levels in ((), *self.inventory.vacant_levels):
                 raw_overrides |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
@@ -138,10 +151,30 @@ class OverrideManager:
             raw_overrides = {
                 address: override for address, override in raw_overrides.items() if address.data_source in sources
             }
-        return [self._build_status(rule, node_states[rule], masker) for rule in rules] + [
-            OverrideStatus(override, masker.mask((address.key,), override.value), node_states[address])
-            for address, override in raw_overrides.items()
+        return (
+            [self._build_status(rule, node_states[rule], masker) for rule in rules]
+            + [
+                OverrideStatus(override, masker.mask((address.key,), override.value), node_states[address])
+                for address, override in raw_overrides.items()
+            ]
+            + [OverrideStatus(RemovedOverride(key), ABSENT, states) for key, states in sorted(removed_states.items())]
+        )
+
+    def list_pending_keys(self, sync_times: Mapping[str, datetime]) -> set[tuple[str, KeyPath]]:
+        """Return the node IDs and keys of the pending overrides and removals, given each node's last sync.
+
+        Only the nodes that a later change or expiry concerns are read. So this misses what other tools have written.
+        """
+        rule_set = self.storage.read_rules()
+        nodes = [
+            node for node in self.inventory.nodes if rule_set.may_have_changed(node, sync_times.get(node.id), self.now)
         ]
+        return {
+            (node_id, status.key)
+            for status in (self.list_overrides(nodes, include_removed=True) if nodes else ())
+            for node_id, node_state in status.nodes.items()
+            if node_state.state is State.PENDING
+        }
 
     def change(self, request: ChangeRequest, *, dry_run: bool = False) -> ChangeResult:
         """Change the rules in one conditional write, and render them for the known nodes.

@@ -17,29 +17,35 @@ from configdb_sync.configdb.model import DocumentVersion
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.overrides.node_data import RawAddress, RawOverride
+from configdb_sync.overrides.progress import format_progress
 from configdb_sync.overrides.rules import Change, Rule, Scope
-from configdb_sync.overrides.states import NodeState, State
+from configdb_sync.overrides.states import Deployment, NodeState, State
 from configdb_sync.overrides.warnings import OverrideWarning
 
 
 class NodeStateRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The nodes on which an override has the same state."""
+    """The nodes on which an override has the same state. For a synced one, deployment says why it is not deployed."""
 
     state: State
     cause: str | None
     nodes: list[str]
+    deployment: Deployment | None = None
 
 
 class OverrideRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A rule or raw override with its masked value. Only a rule has a scope, and only a raw override has a level."""
+    """A rule or raw override with its masked value. Only a rule has a scope, and only a raw override has a level.
 
-    kind: Literal["rule", "raw"]
+    The kind "removed" is a key whose override is gone, but whose old value some nodes still use.
+    """
+
+    kind: Literal["rule", "raw", "removed"]
     key: KeyPath
     value: Json
     remove: bool
     applies_to: str
     data_source: str | None
     state: str
+    progress: str
     states: list[NodeStateRecord]
     expired: bool
     ineffective: bool
@@ -53,6 +59,13 @@ class OverrideRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 @dataclass(frozen=True)
+class RemovedOverride:
+    """A key whose override was removed or has expired. Its states tell how far the removal has got (U34)."""
+
+    key: KeyPath
+
+
+@dataclass(frozen=True)
 class OverrideStatus:
     """A rule or raw override with its state on each node.
 
@@ -62,7 +75,7 @@ class OverrideStatus:
         last_write: For a raw override in ``Overrides.list``, the newest version of its document, if one is recorded.
     """
 
-    override: Rule | RawOverride
+    override: Rule | RawOverride | RemovedOverride
     value: JsonOrAbsent
     nodes: Mapping[str, NodeState]
     is_expired: bool = False
@@ -71,7 +84,12 @@ class OverrideStatus:
     @property
     def key(self) -> KeyPath:
         """The overridden key."""
-        return self.override.key if isinstance(self.override, Rule) else (self.override.address.key,)
+        return (self.override.address.key,) if isinstance(self.override, RawOverride) else self.override.key
+
+    @property
+    def progress(self) -> str:
+        """How far it has got, such as ``deployed on 12 of 14, pending on 2`` (U34)."""
+        return "expired" if self.is_expired and not self.nodes else format_progress(self.nodes.values())
 
     @property
     def has_effect(self) -> bool:
@@ -100,10 +118,17 @@ class OverrideStatus:
             value=None if self.value is ABSENT else self.value,
             remove=self.value is ABSENT,
             state=summary or ("expired" if self.is_expired else "no node"),
-            states=[NodeStateRecord(state.state, state.cause, node_ids) for state, node_ids in groups.items()],
+            progress=self.progress,
+            states=[
+                NodeStateRecord(state.state, state.cause, node_ids, state.deployment)
+                for state, node_ids in groups.items()
+            ],
             expired=self.is_expired,
             ineffective=self.is_ineffective,
         )
+        if isinstance(self.override, RemovedOverride):
+            applies_to = f"{'node' if len(self.nodes) == 1 else 'nodes'} {format_names(self.nodes)}"
+            return build_record(kind="removed", remove=False, applies_to=applies_to, data_source=None)
         if isinstance(self.override, RawOverride):
             address = self.override.address
             level = format_level_path(address.levels)

@@ -135,6 +135,21 @@ def compute_state(
     return _SYNCED_STATES[entry.state]
 
 
+def compute_removed_states(rendering: Rendering, deployments: Iterable[KeyDeployment]) -> dict[KeyPath, NodeState]:
+    """Return the keys whose override was removed or has expired, but whose old value the node still uses.
+
+    They are pending while the files have it, and then synced until their readers have run.
+    """
+    states = {
+        entry.key: _SYNCED_STATES[entry.state] if _is_synced(rendering, entry.key) else _PENDING
+        for entry in deployments
+        if entry.remaining
+    }
+    states |= {entry.key: _PENDING for entry in rendering.data.ledger.synced if not _is_synced(rendering, entry.key)}
+    active_keys = list_overridden_keys(rendering)
+    return {key: state for key, state in states.items() if key not in active_keys}
+
+
 def list_overridden_keys(rendering: Rendering) -> set[KeyPath]:
     """Return the keys of the rules and raw overrides that are in force on a node."""
     raw_keys = [(override.address.key,) for override in rendering.data.raw if override.hidden_by is None]

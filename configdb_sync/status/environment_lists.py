@@ -34,7 +34,9 @@ def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner
     record = status.to_record()
     if is_tenant:
         states = {
-            node_id: NodeState(state.state, state.cause and _redact_cause(state.cause, owners))
+            node_id: NodeState(
+                state.state, state.cause and _redact_cause(state.cause, owners), deployment=state.deployment
+            )
             for node_id, state in status.nodes.items()
         }
         # Keep the original ``ineffective`` flag. It cannot be recomputed, because the redacted states omit which rule

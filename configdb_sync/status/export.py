@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import timedelta
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
+from configdb_sync.overrides.progress import DeploymentSummary, KeyProgress
 from configdb_sync.status.documents import DocumentReader
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.status.reader import StatusReader
@@ -30,6 +32,10 @@ class StatusExport:
     summary: str | None = field(repr=False)
     unlisted_ids: tuple[int, ...] = ()
     """The environments in ConfigDB, if none has a status."""
+    deployments: Mapping[int, DeploymentSummary] = field(default_factory=dict, repr=False)
+    """The tracked keys by environment ID (U34)."""
+    progress: Mapping[int, KeyProgress] = field(default_factory=dict)
+    """The numbers of pending, synced and deployed keys, for the environments that have any."""
 
     @property
     def exit_code(self) -> ExitCode:

@@ -39,6 +39,7 @@ class FindingKind(StrEnum):
     OVERRIDE_WITHOUT_EFFECT = "override-without-effect"
     VALUE_HELD_BACK = "value-held-back"
     GLOBALS_STALE = "globals-stale"
+    NOT_DEPLOYED = "not-deployed"
     RUN_FAILED = "run-failed"
     RUN_MISSING = "run-missing"
     CONFIGDB_UNAVAILABLE = "configdb-unavailable"
@@ -162,9 +163,14 @@ class FindingStore:
         self.database.write(save_and_resolve)
 
     def resolve(
-        self, environment_id: int, kinds: Collection[FindingKind], node_ids: Collection[str] | None = None
+        self,
+        environment_id: int,
+        kinds: Collection[FindingKind],
+        node_ids: Collection[str] | None = None,
+        *,
+        except_keys: Collection[str] = (),
     ) -> None:
-        """Resolve the open findings of these kinds, optionally only for ``node_ids``.
+        """Resolve the open findings of these kinds, optionally only for ``node_ids``, and not for ``except_keys``.
 
         Include ``""`` in ``node_ids`` to resolve the findings that concern no particular node.
         """
@@ -173,7 +179,9 @@ class FindingStore:
         finding_ids = [
             finding.id
             for finding in open_findings
-            if finding.kind in kinds and (node_ids is None or finding.node in node_ids)
+            if finding.kind in kinds
+            and (node_ids is None or finding.node in node_ids)
+            and finding.key not in except_keys
         ]
         if finding_ids:
             self.database.write(lambda connection: _update_findings(connection, finding_ids, resolved_at=now))

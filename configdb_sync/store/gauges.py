@@ -16,6 +16,7 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.findings import SKIPPED, FindingCounts, FindingKind, FindingStore, WatchRound
 from configdb_sync.store.runs import RUNNING, RunStore
 from configdb_sync.store.tenant_schema import HOLDINGS, TENANTS
+from configdb_sync.store.tracked_nodes import KeyCounts, TrackedNodeStore
 
 GAUGES = {
     "last_run_timestamp_seconds": "Start time of the last finished run",
@@ -32,6 +33,12 @@ GAUGES = {
     "overrides_without_effect": "Rules that fail to reach a node in their scope, and raw overrides that reach none",
     "overrides_expired": "Expired rules whose value is still on a node",
     "overrides_expiring": "Rules that expire soon",
+    "keys_pending": "Overridden keys that a sync has yet to write, once per node",
+    "keys_synced": "Overridden keys that are in the files and not known to be deployed, once per node",
+    "deployment_known": "Whether Nailgun and the manifests tell which keys are deployed",
+    "keys_deployed": "Overridden keys whose readers have run, once per node",
+    "keys_undeployed": "Synced keys whose readers have yet to run, once per node",
+    "removals_undeployed": "Undeployed keys whose override was removed or has expired, once per node",
 }
 """The help text of each gauge, by name without the prefix ``configdb_sync_``."""
 
@@ -70,12 +77,26 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
             yield "last_run_timestamp_seconds", labels, last_run.started.timestamp()
             yield "last_run_success", labels, float(last_run.outcome == ExitCode.OK.name)
             yield "last_run_nodes_failed", labels, run_store.count_failed_nodes([last_run.id]).get(last_run.id, 0)
+        for name, count in _iter_key_samples(TrackedNodeStore(database, environment_id).count_keys()):
+            yield name, labels, count
         if environment_id in rounds_by_environment:
             counts_by_kind = counts_by_environment.get(environment_id, {})
             for name, value in _iter_round_samples(rounds_by_environment[environment_id], counts_by_kind):
                 yield name, labels, value
             for kind in FindingKind:
                 yield "findings", [*labels, kind.value], counts_by_kind.get(kind, FindingCounts()).findings
+
+
+def _iter_key_samples(counts: KeyCounts) -> Iterator[tuple[str, int]]:
+    """Yield the progress of the tracked keys, if there are any. What is unknown is left out, not given as 0 (U34)."""
+    if not any(counts):
+        return
+    yield "keys_synced", counts.synced
+    yield "deployment_known", int(not counts.unknown)
+    if not counts.unknown:
+        yield "keys_deployed", counts.deployed
+        yield "keys_undeployed", counts.waiting
+        yield "removals_undeployed", counts.removed
 
 
 def _iter_round_samples(
@@ -89,6 +110,8 @@ def _iter_round_samples(
     yield "nodes", watch_round.nodes or 0
     yield "overrides", watch_round.overrides or 0
     yield "overrides_expiring", watch_round.expiring or 0
+    if watch_round.pending is not None:
+        yield "keys_pending", watch_round.pending
     no_findings = FindingCounts()
     yield "keys_drifted", counts_by_kind.get(FindingKind.DRIFT, no_findings).total
     yield "nodes_failed", counts_by_kind.get(FindingKind.NODE_FAILED, no_findings).findings

@@ -220,10 +220,10 @@ TRACKED_NODES = sa.Table(
     sa.Column("node", sa.Text, primary_key=True),
     sa.Column("body", EncryptedBytes, nullable=False),
     sa.Column("stamp", sa.Integer, nullable=False),
+    sa.Column("synced", sa.Integer, nullable=False),
     sa.Column("deployed", sa.Integer, nullable=False),
     sa.Column("waiting", sa.Integer, nullable=False),
     sa.Column("removed", sa.Integer, nullable=False),
-    sa.Column("unread", sa.Integer, nullable=False),
     sa.Column("unknown", sa.Integer, nullable=False),
 )
 """Which overridden keys are deployed on a node (U34). ``stamp`` is a random number that changes with the row."""

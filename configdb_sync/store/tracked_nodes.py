@@ -19,16 +19,16 @@ class KeyCounts(NamedTuple):
     """Numbers of overridden keys that are in the nodes' files. A key counts once per node.
 
     Attributes:
-        waiting: Keys that a reader has not seen yet.
-        removed: The same for keys whose override was removed or has expired.
-        unread: Keys for which no reader was found.
+        synced, deployed: As in ``KeyProgress``.
+        waiting: The synced keys that a reader is known not to have seen.
+        removed: The waiting keys whose override was removed or has expired.
         unknown: Keys of which it is unknown whether they are deployed, including those of removed overrides.
     """
 
+    synced: int = 0
     deployed: int = 0
     waiting: int = 0
     removed: int = 0
-    unread: int = 0
     unknown: int = 0
 
 
@@ -56,7 +56,7 @@ class TrackedNodeStore:
         query = self._select(TRACKED_NODES.c.node, TRACKED_NODES.c.body).order_by(TRACKED_NODES.c.node)
         in_environment = TRACKED_NODES.c.environment == self.environment_id
         is_target = sa.and_(in_environment, TRACKED_NODES.c.node == sa.bindparam("node_id"))
-        stamp = zlib.crc32(generate_request_id().encode()) >> 1
+        stamp = zlib.crc32(generate_request_id().encode()) >> 1 | 1
 
         def write_rows(connection: Connection) -> None:
             bodies = {row.node: row.body for row in connection.execute(query.with_for_update())}
@@ -89,11 +89,11 @@ class TrackedNodeStore:
         self.database.write(lambda connection: connection.execute(statement))
 
     def count_keys(self) -> KeyCounts:
-        """Return the totals of all nodes."""
+        """Return the totals of all nodes. All are 0 if nothing is tracked."""
         return KeyCounts(*self._sum_columns(*KeyCounts._fields))
 
     def read_stamp(self) -> int:
-        """Return a cheap value that changes whenever a row does."""
+        """Return a cheap value that changes whenever a row does. It is 0 if there are no rows."""
         (stamp,) = self._sum_columns("stamp")
         return stamp
 

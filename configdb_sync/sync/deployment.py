@@ -92,6 +92,7 @@ def _has_fatal_node_failure(
 
 MAX_LOGGED_PROBLEMS = 10
 MAX_LINE_CHARS = 300
+_MAX_DETAIL_CHARS = 100
 
 
 def format_stage_log(report: Report, result: DeploymentResult) -> Iterator[str]:
@@ -119,7 +120,28 @@ def format_stage_log(report: Report, result: DeploymentResult) -> Iterator[str]:
     if report.exit_code is ExitCode.OK and len(skipped_plans) == len(report.nodes):
         yield f"warning: no node was synced: check the nodes with `configdb-sync doctor --env {report.environment}`"
     else:
-        yield f"{_format_status(result)}: {_suggest_next_step(report)}"
+        yield f"{_format_status(result)}: {_suggest_next_step(report)}{_format_override_progress(report)}"
+
+
+def _format_override_progress(report: Report) -> str:
+    """Return the end of the ``post`` stage's last line, or nothing if no key is overridden (U34)."""
+    summary = report.deployment
+    if summary is None or not _has_overridden_keys(report):
+        return ""
+    text = f"; overridden keys: {summary.count(report.pending_keys)}"
+    if summary.unknown_reason:
+        return f"{text} ({sanitize_line(summary.unknown_reason, _MAX_DETAIL_CHARS)})"
+    if names := summary.list_waiting_names():
+        # Post-deployment tasks may still run after this stage, and `deploy` runs only what is left then.
+        return (
+            f"{text}; not deployed yet: {sanitize_line(format_names(names), _MAX_DETAIL_CHARS)}; after this deployment,"
+            f" run `configdb-sync deploy --env {report.environment}`"
+        )
+    return text
+
+
+def _has_overridden_keys(report: Report) -> bool:
+    return report.deployment is not None and bool(report.deployment.keys or report.deployment.unknown_reason)
 
 
 def format_note_log_line(node_ids: Collection[str], note: str) -> str:
@@ -143,9 +165,9 @@ def _format_status(result: DeploymentResult) -> str:
 def _suggest_next_step(report: Report) -> str:
     has_omitted_nodes = report.missing_ids or any(node.plan.is_skipped for node in report.nodes)
     if report.exit_code is ExitCode.OK and has_omitted_nodes:
-        return sanitize_line(summarize_outcome(report), MAX_LINE_CHARS)
+        return sanitize_line(summarize_outcome(report), MAX_LINE_CHARS).removesuffix("." * _has_overridden_keys(report))
     if report.exit_code is ExitCode.OK:
-        return "all in sync, nothing to do"
+        return "all in sync" if _has_overridden_keys(report) else "all in sync, nothing to do"
     if report.unsafe_digest:
         return (
             f"changes were withheld as unsafe: review them with `configdb-sync plan --env {report.environment}`,"

@@ -8,7 +8,7 @@ from typing import NamedTuple, Protocol
 import msgspec
 from msgspec.structs import replace
 
-from configdb_sync.common.jsonvalues import find_changed_paths, hash_value, is_json_equal
+from configdb_sync.common.jsonvalues import ABSENT, hash_value, is_json_equal
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import get_value, is_overlapping
 from configdb_sync.inventory.nodes import Node
@@ -82,13 +82,11 @@ def observe_keys(
     # A file may have held an override that nothing here remembers, as after a restore or a move between environments.
     top_keys = {key[0] for key in keys}
     keys.update(
-        path
+        (top_key,)
         for source, document in after.items()
         if document is not before[source]
         for top_key in {*document, *before[source]} - top_keys
-        for path in find_changed_paths(
-            get_value(before[source], (top_key,)), get_value(document, (top_key,)), (top_key,)
-        )
+        if not is_json_equal(before[source].get(top_key, ABSENT), document.get(top_key, ABSENT))
     )
     observations = []
     for key in sorted(keys):

@@ -21,6 +21,8 @@ from configdb_sync.errors import (
     PlanChangedError,
     UnsafeError,
 )
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.overrides.progress import DeploymentSummary
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import UnsafeChange, hash_unsafe_changes
 from configdb_sync.store.runs import DONE, FAILED, RunNode
@@ -90,6 +92,7 @@ class Report:
         unattempted_nodes: The IDs of the nodes that were not processed because of that error.
         warnings: Warnings about overrides that concern the whole environment.
         missing_ids, default_source: As in ``Plan``. A missing node is not a failure, because it may have been removed.
+        deployment: Which keys are deployed, after a ``post`` stage or a manual sync that changed overridden keys (U34).
     """
 
     run_id: str
@@ -105,6 +108,28 @@ class Report:
     warnings: tuple[OverrideWarning, ...] = ()
     missing_ids: tuple[str, ...] = ()
     default_source: str | None = None
+    deployment: DeploymentSummary | None = None
+
+    @property
+    def changed_keys(self) -> set[tuple[str, KeyPath]]:
+        """The node IDs and the overridden keys whose values in the files the run has changed."""
+        return {
+            (node.plan.node, entry.key)
+            for node in self.nodes
+            for entry in (node.observation.keys if node.observation else ())
+            if entry.before != entry.after and node.written_sources
+        }
+
+    @property
+    def pending_keys(self) -> set[tuple[str, KeyPath]]:
+        """The node IDs and keys that the run should have written, but could not."""
+        return {
+            (node.plan.node, leaf.path)
+            for node in self.nodes
+            for change in node.plan.changes
+            if change.data_source not in node.written_sources
+            for leaf in change.file_changes
+        }
 
     @property
     def uploads(self) -> int:

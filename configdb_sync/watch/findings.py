@@ -95,7 +95,8 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
     def was_rechecked(finding: Finding) -> bool:
         if finding.kind in PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:
             return True
-        if plan is None:
+        # A plan says nothing about deployments. Their findings are resolved when Nailgun's history is read.
+        if plan is None or finding.kind is FindingKind.NOT_DEPLOYED:
             return False
         if finding.kind in {FindingKind.DRIFT, FindingKind.WITHHELD}:
             return finding.node not in unread_node_ids and (finding.node, finding.data_source) not in failed_documents

@@ -6,6 +6,7 @@ One notification covers all new findings of one kind in an environment, however 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from datetime import timedelta
 from itertools import groupby
 
 from configdb_sync.common.names import sanitize_line
@@ -14,6 +15,8 @@ from configdb_sync.store.findings import Finding, FindingKind, FindingStore
 from configdb_sync.watch.findings import abbreviate_names
 
 _MAX_TEXT_LENGTH = 160
+_DELAYS = {FindingKind.NOT_DEPLOYED: timedelta(hours=1)}
+"""How long a finding must last before it is posted. Some time between a sync and its deployment is normal."""
 _HEADLINES = {
     FindingKind.DRIFT: "settings differ from ConfigDB",
     FindingKind.WITHHELD: "changes are waiting for approval",
@@ -23,6 +26,7 @@ _HEADLINES = {
     FindingKind.OVERRIDE_WITHOUT_EFFECT: "overrides have no effect",
     FindingKind.VALUE_HELD_BACK: "raw overrides hold back values that Fuel has changed",
     FindingKind.GLOBALS_STALE: "Fuel's globals task must run",
+    FindingKind.NOT_DEPLOYED: "changes are synced but not deployed",
     FindingKind.RUN_FAILED: "the last run failed",
     FindingKind.RUN_MISSING: "there has been no recent run",
     FindingKind.CONFIGDB_UNAVAILABLE: "ConfigDB is unavailable",
@@ -34,7 +38,12 @@ _HEADLINES = {
 def update_notifications(store: FindingStore, client: NailgunClient, environment_id: int) -> None:
     """Post new findings, and mark resolved ones as read. Raises ``NailgunError`` and ``StateError``."""
     new_findings = sorted(
-        (record.finding for record in store.list_open(environment_id) if record.notification is None),
+        (
+            record.finding
+            for record in store.list_open(environment_id)
+            if record.notification is None
+            and record.last_seen - record.first_seen >= _DELAYS.get(record.finding.kind, timedelta.min)
+        ),
         key=lambda finding: finding.kind.value,
     )
     for kind, group in groupby(new_findings, key=lambda finding: finding.kind):

@@ -17,6 +17,7 @@ from configdb_sync.common.clock import Clock
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.inventory.storage import load_inventory
+from configdb_sync.overrides.progress import DeploymentSummary
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import SKIPPED, Finding, FindingStore, StoredFinding, WatchRound
@@ -25,6 +26,7 @@ from configdb_sync.store.records import load_fqdns
 from configdb_sync.store.runs import RUNNING, RunStore, StoredRun
 from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.run import Run
+from configdb_sync.watch.deployment_findings import collect_deployment_findings
 from configdb_sync.watch.findings import (
     FIXED_BY_SYNC_KINDS,
     build_error_finding,
@@ -82,12 +84,16 @@ class _PlanFindings:
 
 @dataclass(frozen=True)
 class Watch:
-    """Checks environments. ``open_run`` opens a run, which is only used for planning, by environment ID."""
+    """Checks environments. ``open_run`` opens a run, which is only used for planning, by environment ID.
+
+    ``refresh_deployments`` brings an environment's tracked keys up to date, and resolves their findings.
+    """
 
     database: Database
     open_run: Callable[[int], AbstractContextManager[Run]]
     clock: Clock
     limits: WatchLimits = WatchLimits()
+    refresh_deployments: Callable[[int], DeploymentSummary] = lambda _: DeploymentSummary({})
 
     @contextmanager
     def lock(self, holder: str, host: str) -> Iterator[None]:
@@ -119,7 +125,8 @@ class Watch:
             node.node: sync_times.get(node.node) for node in nodes if not node.is_skipped and not is_unreadable(node)
         }
         run_findings = collect_run_findings(environment_id, last_run, node_sync_times, now, self.limits.max_run_age)
-        findings = [*plan_findings.findings, *run_findings]
+        deployment_findings = collect_deployment_findings(environment_id, self.refresh_deployments(environment_id))
+        findings = [*plan_findings.findings, *run_findings, *deployment_findings]
         was_rechecked = build_recheck_filter(plan_findings.plan)
         self._store.save(
             environment_id,
@@ -177,6 +184,10 @@ class Watch:
             "nodes": len(overrides.plan.nodes),
             "overrides": len(active_rules) + len(overrides.raw),
             "expiring": sum(rule.is_expired(now + self.limits.expiry_window) for rule in active_rules),
+            "pending": sum(
+                len({leaf.path for change in node.changes for leaf in change.file_changes})
+                for node in overrides.plan.nodes
+            ),
         }
 
 

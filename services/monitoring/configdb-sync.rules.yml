@@ -87,3 +87,18 @@ groups:
         annotations:
           summary: Overrides keep outdated values on nodes of environment {{ $labels.environment }}
           description: Run `configdb-sync watch --last` to see the keys and how to fix them.
+      - alert: ConfigDBSyncNotDeployed
+        # The finding stays open while Nailgun is down, whereas configdb_sync_keys_undeployed disappears.
+        expr: max by (environment, tenant) (configdb_sync_findings{kind="not-deployed"}) > 0
+        for: 4h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} changed keys of environment {{ $labels.environment }} have not reached the services"
+          description: Review them with `configdb-sync deploy --dry-run`, and apply them with `configdb-sync deploy`.
+      - alert: ConfigDBSyncDeploymentUnknown
+        expr: min by (environment, tenant) (configdb_sync_deployment_known) == 0
+        for: 1d
+        labels: {severity: info}
+        annotations:
+          summary: It is unknown whether the overrides of environment {{ $labels.environment }} are deployed
+          description: That takes Nailgun and Fuel's manifests. Run `configdb-sync status` to see what is missing.

@@ -98,3 +98,26 @@ tests:
       - expr: count(ALERTS{alertname="ConfigDBSyncStaleValues",alertstate="firing"})
         eval_time: 2h
         exp_samples: [{labels: "{}", value: 1}]
+  - name: changes that are not deployed, and an environment where that is unknown
+    interval: 5m
+    input_series:
+      - {series: 'configdb_sync_findings{environment="1",kind="not-deployed"}', values: "2x400"}
+      - {series: 'configdb_sync_deployment_known{environment="1"}', values: "1x400"}
+      - {series: 'configdb_sync_findings{environment="2",kind="not-deployed"}', values: "0x400"}
+      - {series: 'configdb_sync_deployment_known{environment="2"}', values: "0x400"}
+    alert_rule_test:
+      - {eval_time: 3h, alertname: ConfigDBSyncNotDeployed}
+      - eval_time: 5h
+        alertname: ConfigDBSyncNotDeployed
+        exp_alerts:
+          - exp_labels: {severity: warning, environment: "1"}
+            exp_annotations:
+              summary: 2 changed keys of environment 1 have not reached the services
+              description: Review them with `configdb-sync deploy --dry-run`, and apply them with `configdb-sync deploy`.
+      - eval_time: 25h
+        alertname: ConfigDBSyncDeploymentUnknown
+        exp_alerts:
+          - exp_labels: {severity: info, environment: "2"}
+            exp_annotations:
+              summary: It is unknown whether the overrides of environment 2 are deployed
+              description: That takes Nailgun and Fuel's manifests. Run `configdb-sync status` to see what is missing.

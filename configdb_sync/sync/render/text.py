@@ -6,6 +6,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from configdb_sync.common.names import format_names, sanitize_line
+from configdb_sync.hiera.keys import format_key
+from configdb_sync.overrides.states import Deployment
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
@@ -67,7 +69,23 @@ def render_report_text(report: Report, *, brief: bool = False) -> Iterator[str]:
         f" in {report.seconds:.1f} s"
     )
     yield from _render_idle_summary(report) if brief and report.is_idle else _render_report_details(report)
+    yield from _render_undeployed_keys(report)
     yield f"Run {report.run_id}: {summarize_outcome(report)}"
+
+
+def _render_undeployed_keys(report: Report) -> Iterator[str]:
+    """Yield a reminder if the run has changed keys that tasks may still have to read (U34)."""
+    changed_keys = report.changed_keys
+    keys = {
+        entry.key
+        for node_id, entry in (report.deployment.iter_keys() if report.deployment else ())
+        if (node_id, entry.key) in changed_keys and entry.state in {Deployment.WAITING, Deployment.UNKNOWN}
+    }
+    if keys:
+        yield (
+            f"Services do not get the change of {sanitize_line(format_names(map(format_key, sorted(keys))))} until you"
+            f" run `configdb-sync deploy --env {report.environment}`."
+        )
 
 
 def _format_environment_and_source(result: Plan | Report) -> str:

@@ -20,7 +20,7 @@ def upgrade() -> None:
         sa.Column("body", sa.LargeBinary, nullable=False),
         *(
             sa.Column(name, sa.Integer, nullable=False)
-            for name in ("stamp", "deployed", "waiting", "removed", "unread", "unknown")
+            for name in ("stamp", "synced", "deployed", "waiting", "removed", "unknown")
         ),
         sa.PrimaryKeyConstraint("environment", "node"),
     )
