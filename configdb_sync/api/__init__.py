@@ -9,6 +9,10 @@ from configdb_sync.api.workspace import Workspace
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
+from configdb_sync.deploy.planning import DeploymentPlan, UnknownTaskError
+from configdb_sync.deploy.report import DeploymentFailedError, DeploymentReport, TaskStatus, TransactionResult
+from configdb_sync.deploy.runner import DeploymentListener
+from configdb_sync.deploy.transactions import UndeployedChangesError
 from configdb_sync.errors import (
     BusyError,
     ConfigDBError,
@@ -72,6 +76,10 @@ __all__ = [
     "ConfigDBError",
     "ConfigDBSyncError",
     "DamagedRulesError",
+    "DeploymentFailedError",
+    "DeploymentListener",
+    "DeploymentPlan",
+    "DeploymentReport",
     "Environment",
     "ExitCode",
     "Explanation",
@@ -113,13 +121,17 @@ __all__ = [
     "StoredKey",
     "StoredRun",
     "TakeoverError",
+    "TaskStatus",
     "TenantError",
     "Tenants",
+    "TransactionResult",
     "TypeMismatchError",
+    "UndeployedChangesError",
     "UndoConflictError",
     "UnknownKeyError",
     "UnknownNameError",
     "UnknownNodeError",
+    "UnknownTaskError",
     "UnsafeError",
     "ValueChange",
     "WarningKind",

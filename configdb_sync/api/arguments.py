@@ -22,7 +22,7 @@ Names: TypeAlias = str | int | Iterable[str | int]
 
 
 def parse_names(names: Names | None, kind: str) -> tuple[str, ...]:
-    """Return the names without duplicates, or () for None. ``kind`` is ``node`` or ``role``.
+    """Return the names without duplicates, or () for None. ``kind`` is ``node``, ``role`` or ``task``.
 
     Raises ``SettingsError`` for an invalid name, and for an empty list, which must never mean all nodes.
     """
@@ -33,9 +33,8 @@ def parse_names(names: Names | None, kind: str) -> tuple[str, ...]:
         raise SettingsError(f"the list of {kind}s is empty", hint=f"name at least one {kind}")
     for name in distinct_names:
         if not name.strip() or not name.isprintable():
-            raise SettingsError(
-                f"{name[:MAX_NAME_LENGTH]!a} is not the name of a {kind}", hint="see `configdb-sync node list`"
-            )
+            hint = "see `configdb-sync deploy --dry-run`" if kind == "task" else "see `configdb-sync node list`"
+            raise SettingsError(f"{name[:MAX_NAME_LENGTH]!a} is not the name of a {kind}", hint=hint)
     return distinct_names
 
 

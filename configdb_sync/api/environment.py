@@ -8,8 +8,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Literal
 
-from configdb_sync.api import runs
-from configdb_sync.api.arguments import Key, Names, parse_selection
+from configdb_sync.api import deployment, runs
+from configdb_sync.api.arguments import Key, Names, parse_names, parse_selection
 from configdb_sync.api.config import Config
 from configdb_sync.api.history import History
 from configdb_sync.api.nodes import EnvironmentNodes
@@ -19,6 +19,9 @@ from configdb_sync.api.runs import SyncJob
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import find_last_source
 from configdb_sync.common.clock import generate_run_id
+from configdb_sync.deploy.planning import DeploymentPlan
+from configdb_sync.deploy.report import DeploymentReport
+from configdb_sync.deploy.runner import DeploymentListener
 from configdb_sync.hiera.layers import PuppetCaller
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.queries.results import Comparison, LookupResult, SearchResult
@@ -135,6 +138,53 @@ class Environment:
         report = replace(report, deployment=job.summarize_deployment(report))
         job.update_dashboard_link()
         return runs.PrintableReport(**vars(report))
+
+    def plan_deployment(
+        self, *, node: Names | None = None, role: Names | None = None, task: Names | None = None, noop: bool = False
+    ) -> DeploymentPlan:
+        """Return what ``deploy`` would do, without changing anything (U34).
+
+        It covers the keys whose overrides were set, changed, removed or have expired since their readers last ran,
+        whether or not they are synced. It needs manifests, but not Nailgun.
+
+        Args:
+            node, role: Deploy only these nodes. The default is all.
+            task: Run only these readers, after ``globals`` if they need it.
+            noop: Run Puppet in noop mode, which changes nothing and deploys nothing.
+
+        Raises ``SettingsError`` for invalid arguments or without manifests, and another ``ConfigDBSyncError`` if
+        ConfigDB or Nailgun fails.
+        """
+        request = deployment.DeploymentRequest(self.id, parse_selection(node, role), parse_names(task, "task"), noop)
+        return deployment.plan_deployment(self.session, request)
+
+    def deploy(
+        self,
+        *,
+        node: Names | None = None,
+        role: Names | None = None,
+        task: Names | None = None,
+        noop: bool = False,
+        confirm: Callable[[DeploymentPlan], bool] = lambda _: True,
+        listener: DeploymentListener | None = None,
+    ) -> DeploymentReport:
+        """Sync, have Nailgun run the tasks that read changed keys, and wait for them. Services may restart (U34).
+
+        A transaction that an interrupted call left behind is followed first. In addition to the arguments of
+        ``plan_deployment``:
+
+        - ``confirm``: gets the plan, and returns whether to proceed. It is called again if the sync adds to the plan.
+        - ``listener``: is notified of each sync, and of the transactions' progress.
+
+        Raises what ``plan_deployment`` raises, ``SettingsError`` without Nailgun, ``BusyError`` if a transaction or
+        another deployment is running, and ``UndeployedChangesError``. Once anything has been done, failures are
+        reported instead of raised: check ``DeploymentReport.exit_code``.
+        """
+        request = deployment.DeploymentRequest(self.id, parse_selection(node, role), parse_names(task, "task"), noop)
+        source, listener = self._get_source_or_last_used(), listener or DeploymentListener()
+        return deployment.deploy(
+            self.session, request, source, lambda ids: self.sync(node=ids), confirm=confirm, listener=listener
+        )
 
     def lookup(
         self,

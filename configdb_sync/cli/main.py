@@ -22,6 +22,7 @@ COMMANDS: CommandTable = {
     "Sync": {
         "plan": ("runs.plan", "Show what `sync` would change."),
         "sync": ("runs.sync", "Upload the nodes' settings and write their files."),
+        "deploy": ("deploy.deploy", "Run the Fuel tasks that read changed keys."),
         "approve": ("runs.approve", "Approve unsafe changes by their digest."),
     },
     "Monitor": {

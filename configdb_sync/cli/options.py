@@ -296,11 +296,11 @@ def selection_options(function: F) -> F:
         "--node": "These nodes, by ID, host name, FQDN or name in the Fuel UI, separated by commas.",
     }
     for flag, help_text in help_by_flag.items():
-        function = target_option(flag, multiple=True, metavar="LIST", callback=_split_names, help=help_text)(function)
+        function = target_option(flag, multiple=True, metavar="LIST", callback=split_names, help=help_text)(function)
     return function
 
 
-def _split_names(
+def split_names(
     _context: click.Context, option: click.Parameter, option_values: tuple[str, ...]
 ) -> tuple[str, ...] | None:
     """Return the names in a repeated, comma-separated option, or None if the option was not given."""

@@ -225,9 +225,12 @@ def create_progress(*, show_problems: bool = True) -> AbstractContextManager[Pro
 
     ``show_problems`` adds a plain line for each node with problems.
     """
-    if not is_quiet() and sys.stderr.isatty() and os.environ.get("TERM", "dumb") != "dumb":
-        return BarProgress()
-    return LineProgress(quiet=is_quiet(), show_problems=show_problems)
+    return BarProgress() if can_show_bar() else LineProgress(quiet=is_quiet(), show_problems=show_problems)
+
+
+def can_show_bar() -> bool:
+    """Return whether progress is wanted, and standard error is a terminal that can redraw a line."""
+    return not is_quiet() and sys.stderr.isatty() and os.environ.get("TERM", "dumb") != "dumb"
 
 
 class BarProgress:
@@ -267,6 +270,12 @@ class BarProgress:
         if self._task is not None:
             suffix = f" ({self._failed_count} with problems)" if self._failed_count else ""
             self._bar.update(self._task, advance=1, description=f"nodes{suffix}")
+
+    def show(self, description: str, done_count: int, total_count: int) -> None:
+        """Show the progress of anything other than a run's nodes."""
+        if self._task is None:
+            self._task = self._bar.add_task(description)
+        self._bar.update(self._task, description=description, completed=done_count, total=total_count)
 
 
 class GuardedStream(io.RawIOBase):

@@ -60,7 +60,12 @@ RESTORE_NAMES = frozenset(
 EXPORT_NAMES = frozenset({"backup-written", "dump-file-written"})
 """The steps at which a backup or a dump is still in its staging directory."""
 
-_ALL_NAMES = RESTORE_NAMES | EXPORT_NAMES | RUN_NAMES | TENANT_NAMES | TAKEOVER_NAMES | RULES_NAMES | ENCRYPTION_NAMES
+DEPLOY_NAMES = frozenset({"transaction-recorded", "transaction-requested", "transaction-started", "transaction-ended"})
+"""The steps of each transaction of a deployment."""
+
+_ALL_NAMES = RUN_NAMES.union(
+    RESTORE_NAMES, EXPORT_NAMES, TENANT_NAMES, TAKEOVER_NAMES, RULES_NAMES, ENCRYPTION_NAMES, DEPLOY_NAMES
+)
 
 _SIGNALS = {"KILL": signal.SIGKILL, "STOP": signal.SIGSTOP}
 

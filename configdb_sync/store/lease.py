@@ -14,7 +14,7 @@ import os
 import stat
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -207,15 +207,40 @@ def lock_environment(
 
 
 @contextmanager
+def lock_deployment(
+    database: Database, directory: Path, environment_id: int, *, holder: str, host: str, clock: Clock
+) -> Iterator[Lease]:
+    """Hold the locks that allow one ``deploy`` per environment, or raise ``BusyError`` at once (U34).
+
+    They are not the environment's own, because Fuel's tasks must be able to sync meanwhile.
+    """
+    with ExitStack() as stack:
+        try:
+            finished_holders = stack.enter_context(
+                acquire_file_lock(directory, environment_id, 0.0, clock, holder, prefix="deployment")
+            )
+            name = f"the deployment of {format_lease_name(environment_id)}"
+            lease = Lease(database, name, holder, host, clock, finished_holders.__contains__, trust_expiry=True)
+            lease.acquire(0.0)
+        except BusyError:
+            raise BusyError(
+                f"another call is deploying environment {environment_id}", hint="try again when it has finished"
+            ) from None
+        with lease.keep_alive():
+            yield lease
+
+
+@contextmanager
 def acquire_file_lock(
-    directory: Path, environment_id: int, wait: float, clock: Clock, run_id: str = ""
+    directory: Path, environment_id: int, wait: float, clock: Clock, run_id: str = "", *, prefix: str = "environment"
 ) -> Iterator[frozenset[str]]:
     """Hold an environment's file lock in the state directory, waiting up to ``wait`` seconds for it.
 
     Yields the IDs of the most recent previous holders, which must have exited. ``run_id`` is saved for later ones.
+    ``prefix`` starts the file's name.
     Raises ``BusyError`` on timeout, and ``StateError`` if the lock file is unusable.
     """
-    path = directory / f"environment-{environment_id}.lock"
+    path = directory / f"{prefix}-{environment_id}.lock"
     try:
         descriptor = os.open(path, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK, 0o600)
     except OSError as error:

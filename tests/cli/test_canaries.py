@@ -27,6 +27,7 @@ from tests.nailgun.conftest import create_small_nailgun
 from tests.support.canaries import CANARY, build_secret_settings
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import Result, create_command_line
+from tests.support.manifests import write_modules
 from tests.support.nailgun import Nailgun, serve_with_login
 from tests.tenants.support import run_tenant_service
 
@@ -35,6 +36,7 @@ GLOBALS = "-r globals --level nodes=1"
 INVOCATIONS = {
     "plan": [""],
     "sync": ["--node 3"],
+    "deploy": ["--dry-run --manifests {directory}/modules"],
     "status": ["", "--report {directory}/output", "--html {directory}/output"],
     "watch": ["--last"],
     "doctor": [""],
@@ -149,6 +151,7 @@ class Site:
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     directory = tmp_path_factory.mktemp("canaries")
     (directory / "overrides.yaml").write_text("{version: 2, name: a, overrides: [{all: true, key: motd, value: x}]}")
+    write_modules(directory / "modules", {"reader": "hiera('motd') hiera('my_plugin') hiera('texts')"})
     with pytest.MonkeyPatch.context() as patch:
         cloud = Cloud(directory / "trees", create_command_line(directory / "state", patch), dict(DEFAULT_SETTINGS))
         for node_id in (1, 2, 3):

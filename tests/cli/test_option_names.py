@@ -31,6 +31,7 @@ OPTIONS_BY_METAVAR = {
     "LIST": {
         "--node",
         "--role",
+        "--task",
         "--data-sources",
         "--writable",
         "--failure-policy",

@@ -1,0 +1,217 @@
+"""The command ``deploy``."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable
+from contextlib import ExitStack
+from typing import Self
+
+import click
+from msgspec import Struct
+
+from configdb_sync.api import DeploymentListener, DeploymentPlan, DeploymentReport, Environment, Report
+from configdb_sync.cli.help import command, replace_parameter_names_in_error
+from configdb_sync.cli.options import (
+    PLAN_SETTINGS,
+    selection_options,
+    split_names,
+    target_option,
+    with_environment,
+)
+from configdb_sync.cli.output import (
+    BarProgress,
+    can_show_bar,
+    output_option,
+    show_escaped_lines,
+    show_json,
+    show_notes,
+)
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.deploy.planning import NodeTask
+from configdb_sync.deploy.report import TransactionResult
+from configdb_sync.deploy.text import (
+    count_finished_tasks,
+    format_progress,
+    render_deployment_plan,
+    render_deployment_report,
+)
+from configdb_sync.errors import SettingsError
+from configdb_sync.sync.render.outputs import ProblemOutput
+from configdb_sync.sync.render.wording import format_count
+
+
+class ChangedKeyOutput(Struct, frozen=True):
+    """A key that has changed on a node, and the tasks that it still needs. Without tasks, no reader was found."""
+
+    node: str
+    key: list[str]
+    removed: bool
+    pending: bool
+    tasks: list[str]
+
+
+class DeploymentPlanOutput(Struct, frozen=True):
+    """What ``deploy`` would do. Each of the ``steps`` is a transaction, with its tasks by node ID."""
+
+    environment: int
+    noop: bool
+    deployed_known: bool
+    keys: list[ChangedKeyOutput]
+    steps: list[dict[str, list[str]]]
+    left_out: dict[str, str]
+    postponed: dict[str, list[str]]
+    unscanned: list[str]
+    warnings: list[str]
+
+    @classmethod
+    def from_plan(cls, plan: DeploymentPlan) -> Self:
+        """Convert a plan."""
+        return cls(
+            environment=plan.environment,
+            noop=plan.is_noop,
+            deployed_known=plan.is_deployed_known,
+            keys=[
+                ChangedKeyOutput(node_id, list(key.key), key.is_removed, key.is_pending, sorted(key.tasks))
+                for node_id, keys in plan.keys.items()
+                for key in keys
+            ],
+            steps=[_group_by_node(step.node_tasks) for step in plan.steps],
+            left_out=dict(plan.left_out),
+            postponed=_group_by_node(plan.postponed),
+            unscanned=list(plan.unscanned),
+            warnings=list(plan.warnings),
+        )
+
+
+def _group_by_node(node_tasks: Iterable[NodeTask]) -> dict[str, list[str]]:
+    tasks_by_node: dict[str, list[str]] = {}
+    for node_id, task in node_tasks:
+        tasks_by_node.setdefault(node_id, []).append(task)
+    return tasks_by_node
+
+
+class DeploymentReportOutput(Struct, frozen=True):
+    """What ``deploy`` did. ``syncs`` are run IDs, and ``undeployed`` has the tasks that remain, by node ID."""
+
+    exit_code: int
+    declined: bool
+    plan: DeploymentPlanOutput
+    syncs: list[str]
+    transactions: list[TransactionResult]
+    undeployed: dict[str, list[str]]
+    problems: list[ProblemOutput]
+
+    @classmethod
+    def from_report(cls, report: DeploymentReport) -> Self:
+        """Convert a report."""
+        return cls(
+            exit_code=int(report.exit_code),
+            declined=report.is_declined,
+            plan=DeploymentPlanOutput.from_plan(report.plan),
+            syncs=[sync.run_id for sync in report.syncs],
+            transactions=list(report.transactions),
+            undeployed={node_id: sorted(tasks) for node_id, tasks in report.undeployed.items()},
+            problems=list(map(ProblemOutput.from_error, report.problems)),
+        )
+
+
+class _ProgressPrinter(DeploymentListener):
+    """Shows progress on standard error: a bar on a terminal, and otherwise a line whenever something has changed."""
+
+    def __init__(self) -> None:
+        self.running_id: int | None = None
+        self._last_line = ""
+        self._bar: BarProgress | None = None
+        self._exit_stack = ExitStack()
+
+    def on_sync_done(self, report: Report) -> None:
+        written_files = format_count(report.writes, "file")
+        show_notes([f"Synced {format_count(len(report.nodes), 'node')}: {written_files} written, run {report.run_id}"])
+
+    def on_progress(self, transaction: TransactionResult) -> None:
+        if transaction.is_resumed and self.running_id != transaction.id:
+            show_notes([f"Following transaction {transaction.id}, which an earlier call started"])
+        self.running_id = transaction.id if transaction.is_running else None
+        line = format_progress(transaction)
+        if not transaction.is_running:
+            self.close()
+        elif can_show_bar():
+            self._bar = self._bar or self._exit_stack.enter_context(BarProgress())
+            self._bar.show(f"transaction {transaction.id}", count_finished_tasks(transaction), len(transaction.tasks))
+            return
+        if line != self._last_line:
+            self._last_line = line
+            show_notes([line])
+
+    def close(self) -> None:
+        """Remove the bar, so that other output and questions are not drawn over."""
+        self._exit_stack.close()
+        self._bar = None
+
+
+@command("deploy", example="configdb-sync deploy --node 3")
+@with_environment(*PLAN_SETTINGS, "wait", "keep_runs", "manifests", source=True)
+@selection_options
+@target_option(
+    "--task", multiple=True, metavar="LIST", callback=split_names, help="Only these tasks, separated by commas."
+)
+@click.option("--dry-run", is_flag=True, help="Show the plan, and change nothing.")
+@click.option("--noop", is_flag=True, help="Sync, and show what Puppet would change. Not on Fuel 9.0.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@output_option(DeploymentPlanOutput | DeploymentReportOutput, formats=("text", "json"))
+def deploy(
+    env: Environment,
+    *,
+    node: tuple[str, ...] | None,
+    role: tuple[str, ...] | None,
+    task: tuple[str, ...] | None,
+    dry_run: bool,
+    noop: bool,
+    yes: bool,
+    output_format: str,
+) -> ExitCode:
+    """Run the Fuel tasks that read changed keys.
+
+    Finds the keys that were overridden, changed, removed or have expired since their readers last ran. Shows the nodes
+    and tasks and asks for confirmation, then syncs and has Nailgun run those tasks. They may restart services.
+
+    After an interruption, run it again: it follows the same transaction. Exits with 3 if a selected key stays
+    undeployed.
+    """
+    if yes and dry_run:
+        raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
+    is_text = output_format == "text"
+    if dry_run:
+        plan = env.plan_deployment(node=node, role=role, task=task, noop=noop)
+        if is_text:
+            show_escaped_lines(render_deployment_plan(plan))
+        else:
+            show_json(DeploymentPlanOutput.from_plan(plan))
+        return ExitCode.OK
+
+    def confirm(plan: DeploymentPlan) -> bool:
+        # The question must not appear without the plan, even if standard output is redirected.
+        show_escaped_lines(render_deployment_plan(plan), err=not (is_text and yes))
+        if not (yes or _is_interactive()):
+            raise SettingsError("there is no terminal to ask for confirmation", hint="give --dry-run or --yes")
+        return yes or click.confirm("Sync and run Puppet in noop mode?" if noop else "Deploy?", err=True)
+
+    printer = _ProgressPrinter()
+    try:
+        report = env.deploy(node=node, role=role, task=task, noop=noop, confirm=confirm, listener=printer)
+    finally:
+        printer.close()
+        if printer.running_id is not None:
+            show_notes([f"Transaction {printer.running_id} continues in Fuel. `configdb-sync deploy` follows it."])
+    for error in report.problems:
+        replace_parameter_names_in_error(error)
+    if is_text:
+        show_escaped_lines(render_deployment_report(report))
+    else:
+        show_json(DeploymentReportOutput.from_report(report))
+    return report.exit_code
+
+
+def _is_interactive() -> bool:
+    return sys.stdin.isatty()

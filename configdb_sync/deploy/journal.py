@@ -1,0 +1,69 @@
+"""What one call of ``deploy`` leaves for the next: the open transaction, and the nodes that it failed on (U34)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+import msgspec
+import sqlalchemy as sa
+
+from configdb_sync.deploy.planning import DeploymentStep
+from configdb_sync.errors import DamagedStateError
+from configdb_sync.store.database import Database
+from configdb_sync.store.schema import DEPLOYMENTS
+
+
+@dataclass(frozen=True)
+class OpenTransaction:
+    """A transaction that was requested, and whose outcome has not been dealt with.
+
+    Attributes:
+        previous_id: The newest transaction before the request, or 0.
+        id: None until Nailgun has responded.
+    """
+
+    step: DeploymentStep
+    is_noop: bool
+    previous_id: int
+    id: int | None = None
+
+
+@dataclass(frozen=True)
+class JournalEntry:
+    """The journal of one environment.
+
+    ``failures`` has, by node ID, the last transaction of ``deploy`` on that node, if it failed.
+    """
+
+    open_transaction: OpenTransaction | None = None
+    failures: Mapping[str, int] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class DeploymentJournal:
+    """Stores an environment's entry in the state database. Only the holder of the deployment lock may save it."""
+
+    database: Database
+    environment_id: int
+
+    def load(self) -> JournalEntry:
+        """Return the entry. Raises ``DamagedStateError``."""
+        query = sa.select(DEPLOYMENTS.c.body).where(DEPLOYMENTS.c.environment == self.environment_id)
+        body = self.database.read(lambda connection: connection.execute(query).scalar())
+        if body is None:
+            return JournalEntry()
+        try:
+            return msgspec.json.decode(body, type=JournalEntry)
+        except msgspec.DecodeError:
+            raise DamagedStateError(
+                f"the record of the last deployment of environment {self.environment_id} is damaged",
+                hint=f"restore a backup, or delete its row from the table {DEPLOYMENTS.name} of the state database",
+            ) from None
+
+    def save(self, entry: JournalEntry) -> None:
+        """Replace the entry."""
+        body = msgspec.json.encode(entry, order="deterministic")
+        insert = self.database.insert(DEPLOYMENTS).values(environment=self.environment_id, body=body)
+        upsert = insert.on_conflict_do_update(index_elements=["environment"], set_={"body": insert.excluded.body})
+        self.database.write(lambda connection: connection.execute(upsert))

@@ -1,0 +1,178 @@
+"""The flow of a deployment: resume, plan, confirm, sync, run ``globals``, sync, run the readers (U34).
+
+Only the open transaction is recorded. What remains to be done after an interruption follows from a new plan.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, field, replace
+from typing import Protocol
+
+from configdb_sync.common.masking import Masker
+from configdb_sync.common.names import natural_sort_key
+from configdb_sync.deploy.journal import OpenTransaction
+from configdb_sync.deploy.planning import DeploymentPlan, DeploymentStep
+from configdb_sync.deploy.report import DeploymentFailedError, DeploymentReport, TransactionResult
+from configdb_sync.deploy.transactions import FuelTransactions
+from configdb_sync.errors import ConfigDBSyncError, PlanChangedError
+from configdb_sync.sync.render.wording import format_node_ids
+from configdb_sync.sync.report import Report
+
+
+class DeploymentListener:
+    """Receives the progress of a deployment. This base class ignores it."""
+
+    def on_sync_done(self, report: Report) -> None:
+        """Handle a finished sync."""
+
+    def on_progress(self, transaction: TransactionResult) -> None:
+        """Handle the current state of a transaction. Called every few seconds, and when it has ended."""
+
+
+class DeploymentTarget(Protocol):
+    """The selected nodes and tasks of an environment."""
+
+    @property
+    def node_ids(self) -> Collection[str] | None:
+        """The selected nodes, or None for all."""
+
+    def plan(self, *, check: bool = False) -> DeploymentPlan:
+        """Return what is left to deploy. With ``check``, raise ``UnknownTaskError`` for a task that is not needed."""
+
+    def record(self, result: TransactionResult) -> None:
+        """Update the keys' status after a transaction that really ran tasks."""
+
+
+@dataclass
+class DeploymentRunner:
+    """One deployment. The caller holds the environment's deployment lock, which ``check_lock`` verifies."""
+
+    target: DeploymentTarget
+    transactions: FuelTransactions
+    sync: Callable[[Collection[str] | None], Report]
+    masker: Masker
+    confirm: Callable[[DeploymentPlan], bool]
+    listener: DeploymentListener
+    check_lock: Callable[[], None]
+    _report: DeploymentReport = field(init=False)
+    _has_started: bool = field(default=False, init=False)
+
+    def run(self) -> DeploymentReport:
+        """Deploy until the first failure. An error is raised if nothing has been done yet, and reported otherwise."""
+        self._report = DeploymentReport(DeploymentPlan(self.transactions.environment_id))
+        try:
+            self._deploy()
+        except ConfigDBSyncError as error:
+            if not self._has_started:
+                raise
+            self._add_errors(error.detach())
+        return self._report
+
+    def _deploy(self) -> None:
+        interrupted = self.transactions.journal.load().open_transaction
+        if interrupted is not None and not self._finish(interrupted, is_resumed=True):
+            return
+        self.transactions.check_idle()
+        plan = self.target.plan(check=not self._report.transactions)
+        # A noop run leaves no trace in the next plan.
+        has_resumed_noop = plan.is_noop and any(result.is_noop for result in self._report.transactions)
+        finished_step = interrupted.step if interrupted and has_resumed_noop else None
+        plan = _remove_step(plan, finished_step)
+        self._report = replace(self._report, plan=plan)
+        if not plan.steps or not self._ask(plan):
+            return
+        sync_report = self._record_sync(self.sync(self.target.node_ids))
+        # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.
+        plan = _remove_step(self.target.plan(), finished_step)
+        _check_synced(sync_report, {node_task.node for node_task in plan.node_tasks})
+        if _exceeds(plan, self._report.plan) and not self._ask(plan):
+            return
+        self._report = replace(self._report, plan=plan)
+        if self._run_steps(plan) and not plan.is_noop:
+            self._record_remaining_tasks()
+
+    def _ask(self, plan: DeploymentPlan) -> bool:
+        is_confirmed = self.confirm(plan)
+        self._report = replace(self._report, plan=plan, is_declined=not is_confirmed)
+        return is_confirmed
+
+    def _run_steps(self, plan: DeploymentPlan) -> bool:
+        """Run the transactions of a confirmed plan, and return whether all succeeded."""
+        if plan.steps and plan.steps[0].runs_globals:
+            if not self._run_step(plan, plan.steps[0]):
+                return False
+            confirmed_rest, plan = replace(plan, steps=plan.steps[1:]), self.target.plan()
+            if _exceeds(plan, confirmed_rest):
+                raise PlanChangedError(
+                    "overrides or nodes have changed since the plan was confirmed, so no reader was run",
+                    hint="run `configdb-sync deploy` again",
+                )
+        return all(self._run_step(plan, step) for step in plan.steps)
+
+    def _run_step(self, plan: DeploymentPlan, step: DeploymentStep) -> bool:
+        self.check_lock()
+        request = self.transactions.start(step, noop=plan.is_noop, may_sync_all=not plan.has_pending_elsewhere)
+        return self._finish(request, is_resumed=False)
+
+    def _finish(self, request: OpenTransaction, *, is_resumed: bool) -> bool:
+        """Follow a transaction, repair what ``globals`` has wiped, and return whether the deployment may continue."""
+
+        def report_progress(result: TransactionResult) -> None:
+            self._has_started = True
+            self.listener.on_progress(replace(result, is_resumed=is_resumed))
+
+        result = self.transactions.follow(request, self.masker, report_progress)
+        if result is not None:
+            transactions = (*self._report.transactions, replace(result, is_resumed=is_resumed))
+            self._report = replace(self._report, transactions=transactions)
+            self._add_errors(*result.find_failures())
+        elif not is_resumed:
+            self._add_errors(DeploymentFailedError(f"Nailgun has lost transaction {request.id}", hint="deploy again"))
+        # If one of these steps raises, the transaction stays open, and the next call repeats them.
+        if result is not None and not result.is_noop:
+            self.target.record(result)
+        node_ids = request.step.tasks_by_node.keys()
+        must_restore = request.step.runs_globals and (result is not None or request.id is not None)
+        sync_report = self._record_sync(self.sync(node_ids)) if must_restore else None
+        self.transactions.close(request, result)
+        if sync_report is not None:
+            _check_synced(sync_report, node_ids)
+        return not self._report.errors
+
+    def _record_sync(self, report: Report) -> Report:
+        self._has_started = True
+        self._report = replace(self._report, syncs=(*self._report.syncs, report))
+        self.listener.on_sync_done(report)
+        return report
+
+    def _add_errors(self, *errors: ConfigDBSyncError) -> None:
+        self._report = replace(self._report, errors=(*self._report.errors, *errors))
+
+    def _record_remaining_tasks(self) -> None:
+        """Report what the status still counts as undeployed, so that success is never claimed against it."""
+        final_plan = self.target.plan()
+        undeployed: dict[str, frozenset[str]] = {}
+        for node_id, task in sorted(final_plan.node_tasks):
+            undeployed[node_id] = undeployed.get(node_id, frozenset()) | {task}
+        plan = replace(self._report.plan, left_out=final_plan.left_out)
+        self._report = replace(self._report, plan=plan, undeployed=undeployed)
+
+
+def _remove_step(plan: DeploymentPlan, step: DeploymentStep | None) -> DeploymentPlan:
+    return replace(plan, steps=tuple(other for other in plan.steps if other != step))
+
+
+def _exceeds(plan: DeploymentPlan, confirmed: DeploymentPlan) -> bool:
+    """Return whether a plan has a task or a warning that was not confirmed."""
+    return not (plan.node_tasks <= confirmed.node_tasks and set(plan.warnings) <= set(confirmed.warnings))
+
+
+def _check_synced(report: Report, node_ids: Collection[str]) -> None:
+    """Raise ``DeploymentFailedError`` unless a sync brought all files of these nodes up to date."""
+    synced_ids = {node.plan.node for node in report.nodes if not node.problems and not node.plan.is_skipped}
+    if unsynced_ids := sorted(set(node_ids) - synced_ids, key=natural_sort_key):
+        raise DeploymentFailedError(
+            f"{format_node_ids(unsynced_ids)} could not be synced, so no reader was run",
+            hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
+        )

@@ -1,0 +1,69 @@
+"""U34: the ``deploy`` command."""
+
+from __future__ import annotations
+
+import pytest
+
+from configdb_sync.cli import deploy
+from configdb_sync.common.exit_codes import ExitCode
+from tests.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, FuelCloud
+
+
+def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    fuel.env.overrides.set_many({"debug": True, "external_ntp": "b"}, role="compute")
+    plan_text = fuel.cloud.cli("deploy", "--node", 2, "--dry-run").out
+    assert plan_text == (
+        "Deployment plan for environment 5: 3 tasks on 1 node\n"
+        "  changed: debug (node 2)\n"
+        "  1. sync\n"
+        "  2. on node 2: globals\n"
+        "  3. sync\n"
+        "  4. on node 2: logging, top-role-compute\n"
+        "No reader found: external_ntp (node 2)\n"
+        "Not selected: 3 tasks on node 3\n"
+        "These tasks may restart services.\n"
+    )
+    result = fuel.cloud.cli("deploy", "--node", 2, stdin="y\n")
+    assert (result.code, "--yes" in result.err) == (ExitCode.USAGE, True)
+    monkeypatch.setattr(deploy, "_is_interactive", lambda: True)
+    result = fuel.cloud.cli("deploy", "--node", 2, stdin="n\n")
+    assert (result.code, plan_text in result.err) == (ExitCode.PARTIAL, True)
+    assert (fuel.cloud.read(2)["debug"], fuel.engine.starts) == (False, [])
+
+    result = fuel.cloud.cli("deploy", "--node", 2, stdin="y\n")
+    assert (result.code, result.out.split("\n")[-2]) == (ExitCode.OK, "The selection is deployed.")
+    assert "2 of 2 tasks done" in result.err
+    result = fuel.cloud.cli("deploy", "--node", 2)
+    assert (result.code, result.out.split("\n")[0]) == (ExitCode.OK, "Nothing to deploy in environment 5.")
+
+
+def test_failure_is_reported_as_json(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.engine.failing.add(("2", "top-role-compute"))
+    assert fuel.cloud.cli("deploy", "--dry-run", "-f", "json").json["steps"] == [
+        {"2": ["ceilometer-compute", "top-role-compute"]}
+    ]
+    result = fuel.cloud.cli("deploy", "--yes", "-f", "json")
+    assert result.code == result.json["exit_code"] == ExitCode.PARTIAL
+    assert [problem["kind"] for problem in result.json["problems"]] == ["DeploymentFailed"]
+    statuses = {task["task"]: task["status"] for task in result.json["transactions"][0]["tasks"]}
+    assert statuses["top-role-compute"] == "error"
+
+
+@pytest.mark.parametrize("output_format", ["text", "json"])
+def test_noop_output_has_no_secret(fuel: FuelCloud, output_format: str) -> None:
+    fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, all_nodes=True)
+    message = f"current_value {OLD_PASSWORD}, should be {NEW_PASSWORD} (noop)"
+    fuel.engine.noop_reports["neutron-db"] = [("/Stage[main]/Main/Mysql_user[neutron@localhost]/plugin", message)]
+    result = fuel.cloud.cli("deploy", "--noop", "--yes", "--debug", "-f", output_format)
+    assert (result.code, "Mysql_user[neutron@localhost]" in result.out) == (ExitCode.OK, True)
+    assert "Neutron-pw" not in result.out + result.err
+
+
+def test_terminal_gets_a_bar_instead_of_lines(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    monkeypatch.setattr(deploy, "can_show_bar", lambda: True)
+    monkeypatch.setenv("FORCE_COLOR", "1")
+    monkeypatch.setenv("TERM", "xterm")
+    result = fuel.cloud.cli("deploy", "--yes")
+    assert (result.code, "/2" in result.err, result.err.count("tasks done")) == (ExitCode.OK, True, 1)

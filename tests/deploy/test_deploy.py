@@ -1,0 +1,327 @@
+"""U34: ``deploy`` runs the readers of changed keys, and handles each of Nailgun's traps."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+
+from configdb_sync.api import (
+    BusyError,
+    DeploymentFailedError,
+    DeploymentListener,
+    DeploymentPlan,
+    ExitCode,
+    PlanChangedError,
+    Report,
+    SettingsError,
+    TaskStatus,
+    UndeployedChangesError,
+    UnknownTaskError,
+)
+from tests.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, RELEASES, FuelCloud
+from tests.support.command_line import snapshot
+from tests.support.transactions import STAGE_TASKS
+
+all_releases = pytest.mark.parametrize("release", RELEASES)
+DEBUG_TASKS = [("2", "globals"), ("2", "logging"), ("2", "top-role-compute")]
+WORKERS_TASKS = [("2", "ceilometer-compute"), ("2", "top-role-compute")]
+
+
+class AfterSync(DeploymentListener):
+    """Calls a function after the deployment's n-th sync."""
+
+    def __init__(self, number: int, action: Callable[[], object]) -> None:
+        self.remaining, self.action = number, action
+
+    def on_sync_done(self, report: Report) -> None:
+        del report
+        self.remaining -= 1
+        if self.remaining == 0:
+            self.action()
+
+
+def read_passwords(fuel: FuelCloud) -> set[str]:
+    readers = [("1", "neutron-db"), ("1", "neutron-server"), ("2", "neutron-agent"), ("3", "neutron-agent")]
+    return {value["database"]["passwd"] for reader in readers for value in fuel.services[reader].values()}
+
+
+@all_releases
+def test_debug_on_one_compute_and_its_removal_run_only_its_readers(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("debug", True, node=2)
+    fuel.deploy()
+    assert fuel.pop_executed() == DEBUG_TASKS
+    assert fuel.services["2", "logging"] == {"debug": True}
+
+    request_count = len(fuel.engine.starts)
+    assert not fuel.deploy().syncs
+    assert len(fuel.engine.starts) == request_count
+
+    fuel.env.overrides.unset("debug", node=2)
+    assert [key.is_removed for key in fuel.env.plan_deployment().keys["2"]] == [True]
+    fuel.deploy()
+    assert fuel.pop_executed() == DEBUG_TASKS
+    assert fuel.services["2", "top-role-compute"]["debug"] is False
+    assert fuel.list_remaining() == []
+
+
+@all_releases
+def test_neutron_password_reaches_the_database_and_neutron_in_one_transaction(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, all_nodes=True)
+    report = fuel.deploy()
+    assert read_passwords(fuel) == {NEW_PASSWORD}
+    assert report.plan.warnings == ()
+    assert fuel.engine.starts == [
+        ("nodes=1,2,3&force=1", ["globals", STAGE_TASKS["main"]]),
+        ("nodes=1,2,3&force=1", ["neutron-agent", "neutron-db", "neutron-server"]),
+    ]
+    fuel.env.overrides.unset(PASSWORD_KEY, all_nodes=True)
+    fuel.deploy()
+    assert read_passwords(fuel) == {OLD_PASSWORD}
+
+
+def test_overrides_that_globals_wipes_are_restored_without_the_plugins_task(fuel: FuelCloud) -> None:
+    fuel.engine.tasks = [task for task in fuel.engine.tasks if task["id"] not in STAGE_TASKS.values()]
+    fuel.env.overrides.set("neutron_config.database.passwd", NEW_PASSWORD, node=2)
+    fuel.deploy()
+    fuel.pop_executed()
+    fuel.env.overrides.set("debug", True, node=2)
+    fuel.deploy()
+    assert fuel.pop_executed() == DEBUG_TASKS
+    assert fuel.cloud.read(2, "globals")["neutron_config"]["database"]["passwd"] == NEW_PASSWORD
+
+
+def test_expired_override_is_deployed(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2, duration="8h")
+    fuel.deploy()
+    fuel.cloud.clock.advance(9 * 3600)
+    assert fuel.list_remaining() == WORKERS_TASKS
+    fuel.deploy()
+    assert fuel.services["2", "top-role-compute"]["workers"] == 2
+
+
+def test_one_node_goes_first_and_the_others_files_stay_untouched(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("debug", True, role="compute")
+    report = fuel.deploy(node="node-2")
+    assert fuel.pop_executed() == DEBUG_TASKS
+    assert fuel.cloud.read_key("debug", (2, 3)) == [True, False]
+    assert {node_id for node_id, _ in report.plan.postponed} == {"3"}
+    fuel.deploy()
+    assert {node_id for node_id, _ in fuel.pop_executed()} == {"3"}
+
+
+def test_key_stays_undeployed_until_all_its_readers_have_run(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("debug", True, node=2)
+    with pytest.raises(UnknownTaskError, match="did you mean logging"):
+        fuel.env.deploy(task="loging")
+    fuel.deploy(task="logging")
+    assert fuel.pop_executed() == DEBUG_TASKS[:2]
+    assert fuel.list_remaining() == DEBUG_TASKS[2:]
+
+
+def test_splitting_a_shared_secret_is_warned_about(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, role="controller")
+    (scope_warning,) = fuel.env.plan_deployment().warnings
+    fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, role="compute")
+    assert fuel.env.plan_deployment().warnings == ()
+    assert fuel.env.plan_deployment(node=1).warnings == (scope_warning,)
+    assert f"{PASSWORD_KEY}: readers on nodes 2, 3" in scope_warning
+    fuel.nailgun.get_node("3")["online"] = False
+    assert "node 3" in fuel.env.plan_deployment().warnings[0]
+
+
+def test_plan_changes_nothing_and_needs_no_nailgun(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("debug", True, node=2)
+    fuel.env.overrides.set("external_ntp", "b", node=3)
+    files = snapshot(fuel.cloud.root)
+    fuel.cloud.command_line.pop_writes()
+    assert fuel.env.plan_deployment().is_deployed_known
+    del fuel.cloud.settings["nailgun"]
+    plan = fuel.env.plan_deployment()
+    assert (sorted(plan.node_tasks), plan.is_deployed_known) == (DEBUG_TASKS, False)
+    assert [(key.key, key.tasks) for key in plan.keys["3"]] == [(("external_ntp",), frozenset())]
+    assert (snapshot(fuel.cloud.root), fuel.cloud.command_line.pop_writes(), fuel.engine.starts) == (files, [], [])
+
+
+@pytest.mark.parametrize("missing", ["nailgun", "manifests", "source"])
+def test_deployment_needs_nailgun_manifests_and_the_nodes(fuel: FuelCloud, missing: str) -> None:
+    fuel.env.overrides.set("debug", True, node=2)
+    fuel.cloud.settings.pop(missing, None)
+    env = fuel.env
+    with pytest.raises(SettingsError, match=f"`{missing}`"):
+        (type(env)(env.id, env.session, "nailgun") if missing == "source" else env).deploy()
+    assert fuel.cloud.read(2)["debug"] is False
+
+
+def test_nothing_is_changed_while_fuel_has_work_of_its_own(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.engine.save_setting("top-role-compute")
+    with pytest.raises(UndeployedChangesError):
+        fuel.env.deploy()
+    assert "not deployed" in fuel.env.plan_deployment().warnings[0]
+    fuel.nailgun.cluster["changes"] = []
+    fuel.engine.add_transaction("verify_networks", "running")
+    with pytest.raises(BusyError):
+        fuel.env.deploy()
+    assert (fuel.cloud.read(2)["workers"], fuel.engine.starts) == (2, [])
+
+
+def test_change_saved_in_fuel_between_two_transactions_is_not_swallowed(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("debug", True, node=2)
+    report = fuel.env.deploy(listener=AfterSync(2, lambda: fuel.engine.save_setting("logging")))
+    assert [type(error) for error in report.errors] == [UndeployedChangesError]
+    assert ("2", "logging") in fuel.engine.due
+
+
+def test_no_more_runs_than_was_confirmed(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("debug", True, node=2)
+    assert fuel.env.deploy(confirm=lambda _: False).exit_code is ExitCode.PARTIAL
+    assert fuel.cloud.read(2)["debug"] is False
+    plans: list[DeploymentPlan] = []
+
+    def confirm_first_plan(plan: DeploymentPlan) -> bool:
+        plans.append(plan)
+        fuel.env.overrides.set("workers", 9, node=3)
+        return len(plans) == 1
+
+    assert fuel.env.deploy(confirm=confirm_first_plan).is_declined
+    assert plans[0].node_tasks < plans[1].node_tasks
+    assert fuel.engine.starts == []
+
+    report = fuel.env.deploy(listener=AfterSync(2, lambda: fuel.env.overrides.set("external_ntp", "b", node=1)))
+    assert [type(error) for error in report.errors] == [PlanChangedError]
+    assert fuel.pop_executed() == [("2", "globals")]
+
+
+def test_second_deployment_is_refused_while_one_is_running(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+
+    def deploy_again() -> None:
+        with pytest.raises(BusyError, match="another call"):
+            fuel.env.deploy()
+
+    fuel.deploy(listener=AfterSync(1, deploy_again))
+    assert len(fuel.engine.starts) == 1
+
+
+@pytest.mark.parametrize("sync_number", [1, 2])
+def test_no_reader_runs_after_a_failed_sync(fuel: FuelCloud, sync_number: int) -> None:
+    fuel.env.overrides.set("debug", True, node=2)
+    del fuel.engine.actions[STAGE_TASKS["main"]]
+
+    def damage_file(_node_id: str = "2") -> None:
+        fuel.cloud.path(2, "globals").write_text("debug: [")
+
+    if sync_number == 1:
+        damage_file()
+    fuel.engine.actions["globals"] = damage_file
+    report = fuel.env.deploy()
+    assert report.exit_code is ExitCode.PARTIAL
+    assert [type(error) for error in report.errors] == [DeploymentFailedError]
+    assert fuel.pop_executed() == DEBUG_TASKS[: sync_number - 1]
+
+
+@pytest.mark.parametrize("node_state", [{"online": False}, {"status": "error"}, {"status": "provisioned"}], ids=str)
+def test_unavailable_node_is_left_out_and_reported(fuel: FuelCloud, node_state: dict[str, object]) -> None:
+    fuel.env.overrides.set("workers", 9, role="compute")
+    fuel.nailgun.get_node("3").update(node_state)
+    report = fuel.env.deploy()
+    assert (report.exit_code, list(report.plan.left_out)) == (ExitCode.PARTIAL, ["3"])
+    assert sorted(fuel.pop_executed()) == WORKERS_TASKS
+    # With no node left, an empty list would mean all nodes to Nailgun.
+    assert fuel.env.deploy().exit_code is ExitCode.PARTIAL
+    assert len(fuel.engine.starts) == 1
+
+
+def test_ready_transaction_that_dropped_a_node_is_a_failure(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    start_tasks = fuel.engine.start_tasks
+    monkeypatch.setattr(
+        fuel.engine,
+        "start_tasks",
+        lambda request: fuel.nailgun.get_node("2").update(online=False) or start_tasks(request),
+    )
+    report = fuel.env.deploy()
+    (transaction,) = report.transactions
+    assert (transaction.status, {task.status for task in transaction.tasks}) == ("ready", {TaskStatus.MISSING})
+    assert report.exit_code is ExitCode.PARTIAL
+
+
+@all_releases
+def test_reader_that_fuel_skips_is_reported_and_not_run_again(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.engine.disabled.add("ceilometer-compute")
+    (transaction,) = fuel.deploy().transactions
+    assert transaction.group_nodes(TaskStatus.SKIPPED) == {"ceilometer-compute": ["2"]}
+    assert fuel.list_remaining() == []
+
+
+@all_releases
+def test_failure_names_node_and_task_and_can_be_retried(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.engine.failing.add(("2", "top-role-compute"))
+    report = fuel.env.deploy()
+    (error,) = report.errors
+    assert "top-role-compute failed on node 2" in error.message
+    assert (report.exit_code, fuel.nailgun.get_node("2")["status"]) == (ExitCode.PARTIAL, "error")
+    assert ("2", "top-role-compute") in fuel.list_remaining()
+    fuel.engine.failing.clear()
+    fuel.deploy()
+    assert (fuel.list_remaining(), fuel.nailgun.get_node("2")["status"]) == ([], "ready")
+
+
+def test_node_is_not_retried_once_fuels_own_deployment_has_failed_on_it(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.engine.failing.add(("2", "top-role-compute"))
+    fuel.env.deploy()
+    fuel.engine.deploy_changes()
+    assert list(fuel.env.plan_deployment().left_out) == ["2"]
+
+
+@pytest.mark.parametrize(
+    ("release", "failing_task"), [("9.2", ("3", "globals")), ("9.0.1", ("master", STAGE_TASKS["main"]))]
+)
+def test_failure_around_globals_restores_the_overrides_and_stops(
+    fuel: FuelCloud, failing_task: tuple[str, str]
+) -> None:
+    del fuel.engine.actions[STAGE_TASKS["main"]]
+    fuel.env.overrides.set_many({"debug": True, "neutron_config.database.passwd": NEW_PASSWORD}, role="compute")
+    fuel.engine.failing.add(failing_task)
+    (error,) = fuel.env.deploy().errors
+    assert failing_task[1] in error.message
+    assert {task for _, task in fuel.pop_executed()} == {"globals"}
+    assert fuel.cloud.read(2, "globals")["neutron_config"]["database"]["passwd"] == NEW_PASSWORD
+    fuel.engine.failing.clear()
+    fuel.deploy()
+    assert {node["status"] for node in fuel.nailgun.nodes} == {"ready"}
+
+
+def test_nailguns_own_error_is_shown_without_secrets(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.engine.serialization_error = f"Cannot serialize {OLD_PASSWORD}"
+    (error,) = fuel.env.deploy().errors
+    assert "Cannot serialize <masked" in error.message
+
+
+@pytest.mark.parametrize("release", ["9.0.1"])
+def test_noop_is_refused_on_9_0_before_anything_changes(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    with pytest.raises(SettingsError, match="noop"):
+        fuel.env.deploy(noop=True)
+    assert (fuel.cloud.read(2)["workers"], fuel.engine.starts) == (2, [])
+
+
+@pytest.mark.parametrize("release", ["9.2", "newton"])
+def test_noop_syncs_and_shows_changes_but_deploys_nothing(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("debug", True, node=2)
+    message = "current_value false, should be true (noop)"
+    fuel.engine.noop_reports["logging"] = [("/Stage[main]/Main/Nova_config[DEFAULT/debug]/value", message)]
+    report = fuel.deploy(noop=True)
+    (transaction,) = report.transactions
+    assert [change.after for task in transaction.tasks for change in task.changes] == ["true"]
+    assert "globals" in report.plan.warnings[0]
+    assert (fuel.cloud.read(2)["debug"], fuel.engine.executed, fuel.list_remaining()) == (True, [], DEBUG_TASKS)
+
+    fuel.engine.failing.add(("2", "logging"))
+    report = fuel.env.deploy(noop=True)
+    assert (report.transactions[0].status, report.exit_code) == ("ready", ExitCode.PARTIAL)
