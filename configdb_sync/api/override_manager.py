@@ -8,6 +8,7 @@ from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
 from functools import partial
 
+from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import load_deployments
 from configdb_sync.common.clock import generate_run_id
@@ -20,16 +21,26 @@ from configdb_sync.tenants.task import TaskOwners
 
 
 @contextmanager
-def open_manager(session: Session, environment_id: int, *, lock: bool = False) -> Iterator[OverrideManager]:
+def open_manager(
+    session: Session, environment_id: int, *, lock: bool = False, with_readers: bool = False
+) -> Iterator[OverrideManager]:
     """Yield the manager of an environment's overrides.
 
     Changes need ``lock``, which waits for the environment like a sync does. Raises ``BusyError`` if that takes too
-    long, and ``UnknownNameError`` if the environment does not exist.
+    long, and ``UnknownNameError`` if the environment does not exist. ``with_readers`` makes changes check and
+    report the tasks that read their keys.
     """
+    # A scan takes seconds, so it comes before the lock.
+    reader_map = load_reader_map(session, environment_id) if with_readers else None
     with ExitStack() as stack:
         client = stack.enter_context(session.open_client())
         check_writable = stack.enter_context(_lock_for_writing(session, environment_id)) if lock else lambda _: None
-        yield replace(build_manager(session, client, environment_id), check_writable=check_writable)
+        yield replace(
+            build_manager(session, client, environment_id),
+            check_writable=check_writable,
+            reader_map=reader_map,
+            has_nailgun=session.settings.nailgun is not None,
+        )
 
 
 def build_manager(session: Session, client: ConfigDBClient, environment_id: int) -> OverrideManager:

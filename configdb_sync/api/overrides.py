@@ -101,7 +101,8 @@ class Overrides:
             node, role, all_nodes: The scope. Exactly one is required.
             until, duration: Make the rules temporary. Times without an offset are in UTC.
             data_source: Change only this data source, instead of all that Puppet reads the key from.
-            new_key: Accept keys that no node in the scope has.
+            new_key: Accept keys that no node in the scope has. Service options under ``configuration`` do not need it,
+                nor do top-level keys for which the manifests have a reader (U33).
             new_node: Accept a node ID or role that has not been synced yet.
             change_type: Do not convert values to the type of those they replace.
             dry_run: Validate and return the result, but change nothing.
@@ -109,7 +110,7 @@ class Overrides:
         assignments = values.items() if isinstance(values, Mapping) else values
         if not assignments:
             raise SettingsError("no key was given", hint="give at least one key and its value")
-        with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
+        with open_manager(self.session, self.environment_id, lock=not dry_run, with_readers=True) as manager:
             expires_at = _compute_expiry(until, duration, manager.now)
             scopes = resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
             proposals = []
@@ -149,7 +150,7 @@ class Overrides:
         key_paths = [parse_key(key) for key in keys]
         if not key_paths:
             raise SettingsError("no key was given", hint="give at least one key")
-        with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
+        with open_manager(self.session, self.environment_id, lock=not dry_run, with_readers=True) as manager:
             scopes = resolve_scopes(manager.inventory, node, role, all_nodes=all_nodes)
             request = ChangeRequest("unset", lambda rule_set: edits.unset_rules(rule_set, scopes, key_paths), reason)
             return manager.change(request, dry_run=dry_run)
@@ -197,7 +198,7 @@ class Overrides:
             change_type=change_type,
             dry_run=dry_run,
         )
-        with open_manager(self.session, self.environment_id, lock=not dry_run) as manager:
+        with open_manager(self.session, self.environment_id, lock=not dry_run, with_readers=True) as manager:
             return apply_overrides_file(manager, overrides_file, options)
 
     def adopt(

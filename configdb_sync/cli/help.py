@@ -100,12 +100,12 @@ def replace_parameter_names(text: str) -> str:
 
 
 _SUGGESTED_COMMAND = re.compile(r"`(?P<command>configdb-sync\s[^`]+)`")
-_REPEATED_OPTIONS = ("--env", "--from")
+_REPEATED_OPTIONS = ("--env", "--from", "--manifests")
 _COMMANDS_FOR_ALL_ENVIRONMENTS = frozenset({"status", "tenant"})
 
 
 def add_options_to_suggestions(text: str, environment_id: int | None = None) -> str:
-    """Add the running command's --env and --from to each backticked command in a text that takes these options.
+    """Add the running command's --env, --from and --manifests to each backticked command that takes these options.
 
     Otherwise a suggested command would fail when there are several environments, or work on the wrong one. A command
     that works on several environments passes the ``environment_id`` that the text is about.

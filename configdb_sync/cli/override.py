@@ -17,7 +17,6 @@ from configdb_sync.cli.assignments import parse_non_secret_assignment
 from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
     BUS_SETTINGS,
-    NAILGUN_SETTINGS,
     READER_SETTINGS,
     read_text,
     reason_option,
@@ -31,6 +30,7 @@ from configdb_sync.cli.override_file import apply_overrides, export_overrides
 from configdb_sync.cli.override_options import (
     CHANGE_SETTINGS,
     READ_SETTINGS,
+    RULE_SETTINGS,
     change_type_option,
     dry_run_option,
     new_key_option,
@@ -52,7 +52,7 @@ from configdb_sync.inventory.keys import parse_assignment
 from configdb_sync.overrides.results import ChangeResult, OverrideRecord
 
 _USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"
-_SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *NAILGUN_SETTINGS, *BUS_SETTINGS)
+_SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *BUS_SETTINGS)
 
 
 class OverrideList(msgspec.Struct):
@@ -91,7 +91,7 @@ def override() -> None:
 def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[..., ExitCode]:
     """Add the options that ``set`` and ``unset`` share, print the command's result, and sync if ``--sync`` is given."""
 
-    @with_environment(*CHANGE_SETTINGS, *_SYNC_SETTINGS, source=True)
+    @with_environment(*RULE_SETTINGS, *_SYNC_SETTINGS, source=True)
     @selection_options
     @target_option("--all", "all_nodes", is_flag=True, help="All nodes, including those that are added later.")
     @reason_option
@@ -146,7 +146,9 @@ def set_overrides(
 
     Give one of --node, --role and --all. Only the named keys change; the rest of their blocks keeps following Fuel.
     A value takes the type of the one it replaces. Write lists and mappings in YAML, such as [a, b]. Give secrets with
-    --from-file.
+    --from-file. Set any option of a service like this: configuration.nova_config.DEFAULT/debug.value=true.
+
+    With manifests, it names the tasks that may read each key, and warns if it finds none.
     """
     arguments = [parse_non_secret_assignment(text, _USE_FILE_HINT) for text in assignments]
     values = [*arguments, *_read_secrets(files), *((key, ABSENT) for key in removals)]

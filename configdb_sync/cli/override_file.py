@@ -16,8 +16,8 @@ from configdb_sync.cli.help import DocumentedCommand, add_options_to_suggestions
 from configdb_sync.cli.options import file_option, read_text, reason_option, show_secrets_option, with_environment
 from configdb_sync.cli.output import output_option, show_json, show_message, write_output_file
 from configdb_sync.cli.override_options import (
-    CHANGE_SETTINGS,
     READ_SETTINGS,
+    RULE_SETTINGS,
     change_type_option,
     dry_run_option,
     new_key_option,
@@ -106,7 +106,7 @@ def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., Exit
 
 @click.command("apply", cls=DocumentedCommand, example="configdb-sync override apply cloud.yaml --prune --dry-run")
 @_with_overrides_file
-@with_environment(*CHANGE_SETTINGS)
+@with_environment(*RULE_SETTINGS)
 @click.option("--prune", is_flag=True, help="Remove the rules that the file manages but no longer declares.")
 @click.option(
     "--force", is_flag=True, help="Take over rules that have a different value, and replace a damaged rules document."

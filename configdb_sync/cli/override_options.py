@@ -2,13 +2,14 @@
 
 import click
 
-from configdb_sync.cli.options import CONNECTION_SETTINGS
+from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS
 
 READ_SETTINGS = (*CONNECTION_SETTINGS, "levels", "data_sources")
 CHANGE_SETTINGS = (*READ_SETTINGS, "tenant", "wait")
+RULE_SETTINGS = (*CHANGE_SETTINGS, *READER_SETTINGS)
 
 dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
-new_key_option = click.option("--new-key", is_flag=True, help="Accept a key that none of the nodes has.")
+new_key_option = click.option("--new-key", is_flag=True, help="Accept a key that none of the nodes has or reads.")
 new_node_option = click.option(
     "--new-node", is_flag=True, help="Accept a node ID or role that has not been synced yet."
 )

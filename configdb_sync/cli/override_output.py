@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from configdb_sync.cli.help import add_options_to_suggestions, replace_parameter_names
 from configdb_sync.cli.output import show_error, show_escaped_lines, show_message, show_notes
@@ -73,6 +73,8 @@ def show_errors_or_next_step(result: ChangeResult, *, dry_run: bool = False, syn
         show_message("Dry run: nothing was changed.")
     elif not result.value_changes and not is_pending:
         show_message("No effective value changes." if result.change else "Nothing changed.")
+    elif result.can_deploy and not syncing:
+        show_message(add_options_to_suggestions("Run `configdb-sync deploy` to update the nodes and run these tasks."))
     elif not syncing:
         show_message(add_options_to_suggestions("Run `configdb-sync sync` to update the nodes."))
     return ExitCode.OK
@@ -102,12 +104,14 @@ def format_rule_change(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANG
         if rule in result.covered:
             yield f"  temporarily covers {format_rule(result.covered[rule], result.masker)}"
         yield from (f"  {state}" for state in _format_states(status))
+        yield from _format_readers(result.readers.get(rule, {}))
     for rule in removed_rules:
         origin = f" (from the file {rule.manager})" if rule.manager else ""
         yield f"Unset {format_rule(rule, result.masker)}{origin}"
+        yield from _format_readers(result.readers.get(rule, {}))
     yield from _format_value_changes(result.value_changes, max_changes)
     for warning, node_ids in result.warnings.items():
-        yield f"Warning: {warning.message} ({format_node_ids(node_ids)})"
+        yield f"Warning: {add_options_to_suggestions(warning.message)} ({format_node_ids(node_ids)})"
 
 
 def format_adoption(result: AdoptionResult) -> Iterator[str]:
@@ -171,6 +175,16 @@ def _format_states(status: OverrideStatus) -> list[str]:
         f"{format_node_ids(node_ids)}: {state}{f', {state.deployment}' if state.deployment else ''}"
         for state, node_ids in status.group_nodes().items()
     ]
+
+
+def _format_readers(tasks_by_node_id: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
+    """Yield one line for each group of nodes on which the same tasks may read a rule's key."""
+    node_ids_by_tasks = defaultdict(list)
+    for node_id, tasks in tasks_by_node_id.items():
+        node_ids_by_tasks[tasks].append(node_id)
+    for tasks, node_ids in node_ids_by_tasks.items():
+        readers = f"may be read by {format_names(tasks)}" if tasks else "no reader found"
+        yield f"  {format_node_ids(node_ids)}: {readers}"
 
 
 def _format_value_changes(changes: Sequence[ValueChange], limit: int) -> Iterator[str]:

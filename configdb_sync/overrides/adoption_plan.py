@@ -224,7 +224,7 @@ def _find_changed_leaves(data: NodeData, override: RawOverride) -> Iterator[KeyP
     """Yield the leaves that a raw override sets or removes, compared with a node's own values."""
     source, _, top_key = override.address
     blocks = get_blocks(data.values, top_key)
-    base = find_base_block(data, blocks, source)
+    base = find_base_block(data, blocks, source, top_key)
     for key in find_changed_paths(base, override.value, (top_key,)):
         value = get_block_value(override.value, key)
         if value is ABSENT:
@@ -252,7 +252,7 @@ def _find_keys_set_by_both(override: RawOverride, rules: Iterable[Rule]) -> set[
 
 def _is_value_redundant(data: NodeData, blocks: Blocks, override: RawOverride, key: KeyPath) -> bool:
     """Return whether ``blocks`` already give ``key`` the value that it has in the raw override."""
-    block = find_base_block(data, blocks, override.address.data_source)
+    block = find_base_block(data, blocks, override.address.data_source, key[0])
     return is_json_equal(get_block_value(block, key), get_block_value(override.value, key))
 
 

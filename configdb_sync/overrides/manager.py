@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
-from functools import cached_property
+from functools import cache, cached_property, partial
 from itertools import chain, islice
 from typing import TypeAlias
 
@@ -25,16 +25,19 @@ from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.rendering import Rendering, find_target_sources, render
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
+from configdb_sync.overrides.rule_readers import find_reader_warnings, list_reading_tasks
 from configdb_sync.overrides.rules import NO_RULES, BlockChange, Change, DamagedRulesError, Rule, RuleSet, Scope
 from configdb_sync.overrides.states import KeyDeployment, NodeState, State, compute_removed_states, compute_state
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal
 from configdb_sync.overrides.warnings import (
     OverrideWarning,
+    WarningKind,
     find_gap_warnings,
     find_globals_input_warnings,
     find_state_warnings,
 )
+from configdb_sync.readers.model import ReaderMap
 
 Edit: TypeAlias = Callable[[RuleSet], Iterable[Rule | Proposal]]
 """Returns all the rules that should exist, given the current ones. It is called again after a concurrent change."""
@@ -75,6 +78,8 @@ class OverrideManager:
         base_masker: The masker that ``load_masker`` extends.
         max_history: The number of history entries to keep.
         check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now.
+        reader_map: The tasks that may read each key, if they are known.
+        has_nailgun: Whether Nailgun is configured, so that these tasks can be run.
         load_deployments: Returns the tracked keys by node ID. It is called once, and only if states are needed.
     """
 
@@ -85,6 +90,8 @@ class OverrideManager:
     now: datetime
     max_history: int
     check_writable: Callable[[str], None] = lambda _: None
+    reader_map: ReaderMap | None = None
+    has_nailgun: bool = False
     load_deployments: Callable[[], Mapping[str, Sequence[KeyDeployment]]] = dict
 
     @cached_property
@@ -213,6 +220,7 @@ class OverrideManager:
                 new_rule_set, {*requested_rules, *change.added}, zip(node_data, adopted_data, strict=True)
             )
             result = replace(result, change=change if is_changed else None, replaced_damaged=is_damaged)
+            result = self._add_readers(result, [data.node for data in node_data])
             if dry_run:
                 return result
             if not is_changed or self.storage.write_rules(new_rule_set, document, etag):
@@ -292,7 +300,12 @@ class OverrideManager:
             # One change may set both a mapping and a key in it.
             rules = [*current.rules, *validation.find_parent_rules(rule, rules_with_new_value)]
             rule = validation.validate_and_convert_value(
-                rule_or_proposal, nodes_in_scope, rules, self.now, self._read_sample_documents(rule.scope)
+                rule_or_proposal,
+                nodes_in_scope,
+                rules,
+                self.now,
+                self._read_sample_documents(rule.scope),
+                reader_map=self.reader_map,
             )
         return replace(rule, sensitive=True) if is_secret_path(rule.key) and not rule.sensitive else rule
 
@@ -392,6 +405,35 @@ class OverrideManager:
         return ChangeResult(
             None, statuses, tuple(value_changes.values()), dict(warnings), masker, covered=covered_rules
         )
+
+    def _add_readers(self, result: ChangeResult, nodes: Sequence[Node]) -> ChangeResult:
+        """Return ``result`` with the tasks that may read its keys on ``nodes``, and warnings about them."""
+        set_rules = {
+            status.override: [node for node in nodes if node.id in status.nodes and status.nodes[node.id].has_effect]
+            for status in result.statuses
+            if isinstance(status.override, Rule)
+        }
+        removed_rules = {
+            rule: list(filter(rule.scope.matches, nodes)) for rule in (result.change.removed if result.change else ())
+        }
+        readers, warnings = {}, dict(result.warnings)
+        if self.reader_map is not None:
+            list_tasks = cache(partial(list_reading_tasks, self.reader_map))
+            readers = {
+                rule: {node.id: list_tasks(rule.key, node.roles) for node in affected_nodes}
+                for rule, affected_nodes in (removed_rules | set_rules).items()
+            }
+            # The readers include `globals` where it must run. Keep only the warning that it ignores a data source.
+            warnings = {
+                warning: node_ids
+                for warning, node_ids in warnings.items()
+                if warning.kind is not WarningKind.GLOBALS_INPUT or warning.data_source
+            }
+        for rule, affected_nodes in set_rules.items():
+            for warning in find_reader_warnings(rule, readers.get(rule, {}), self.reader_map) if affected_nodes else ():
+                warnings[warning] = [node.id for node in affected_nodes]
+        has_tasks = any(any(tasks_by_node_id.values()) for tasks_by_node_id in readers.values())
+        return replace(result, readers=readers, warnings=warnings, can_deploy=self.has_nailgun and has_tasks)
 
     def _compute_state(self, rendering: Rendering, override: Rule | RawOverride) -> NodeState:
         deployments = self._deployments.get(rendering.data.node.id, ())

@@ -233,7 +233,7 @@ def _read_base_document(documents: RawDocuments, address: DocumentAddress, key: 
         for data in documents.manager.read_nodes(documents.find_nodes([address.levels]), key[:1]):
             blocks = get_blocks(data.compute_effective({}), key[0])
             blocks.pop(address.data_source, None)
-            block = find_base_block(data, blocks, address.data_source)
+            block = find_base_block(data, blocks, address.data_source, key[0])
             if block is not ABSENT:
                 return {key[0]: block}
     return base

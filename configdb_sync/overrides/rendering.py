@@ -18,12 +18,15 @@ from typing import TypeAlias
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.errors import ConcurrentChangeError
 from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
+from configdb_sync.overrides.derived_values import DERIVED_KEYS
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rules import Rule, select_active_rules
+from configdb_sync.readers.model import CONFIGURATION_KEY
 
 NEW_KEY_SOURCE = "override/node"
-"""The data source for a top-level key that the node does not have."""
+"""The data source for service options, and for a top-level key that the node does not have."""
 
 Blocks: TypeAlias = dict[str, Json]
 """The values of one top-level key, by data source."""
@@ -137,7 +140,7 @@ def apply_rules(data: NodeData, key: str, rules: Iterable[Rule]) -> tuple[Blocks
 def _apply_rule(data: NodeData, blocks: Blocks, rule: Rule) -> Iterator[tuple[str, Json]]:
     """Yield ``(data source, new block)`` for each block that a rule changes."""
     for source in _choose_sources(data, blocks, rule):
-        block = find_base_block(data, blocks, source)
+        block = find_base_block(data, blocks, source, rule.key[0])
         if not rule.remove or get_block_value(block, rule.key) is not ABSENT:
             yield source, replace_value(block, rule.key[1:], rule.target)
 
@@ -152,22 +155,31 @@ def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
     if rule.data_source is not None:
         return [rule.data_source]
     sources_with_key = [source for source, block in blocks.items() if get_block_value(block, rule.key) is not ABSENT]
-    first_matches = [source for source in data.hierarchy if source in blocks][:1]
+    # Fuel rewrites its own files with service options, and runs their readers before a sync can restore ours.
+    option_sources = {NEW_KEY_SOURCE}.intersection(data.hierarchy) if rule.key[0] == CONFIGURATION_KEY else set()
+    first_matches = [source for source in data.hierarchy if source in blocks or source in option_sources][:1]
+    first_matches += option_sources
     # A class's or module's file may be the first match for that caller, and so may that of an unresolved level.
     first_matches += filter(data.is_read_conditionally, blocks)
+    # From Fuel 9.2 on, the task `globals` sees only the base files. It must not get a part of a block that they lack.
+    if rule.key[0] in DERIVED_KEYS and blocks.keys().isdisjoint(BASE_SOURCES) and (len(rule.key) == 1 or not blocks):
+        first_matches += [source for source in data.hierarchy if source in BASE_SOURCES][-1:]
     if not first_matches:
         first_matches = [NEW_KEY_SOURCE] if NEW_KEY_SOURCE in data.hierarchy else list(data.hierarchy[-1:])
     return list(dict.fromkeys([*sources_with_key, *first_matches]))
 
 
-def find_base_block(data: NodeData, blocks: Blocks, source: str) -> JsonOrAbsent:
-    """Return the block in ``source``, or else the one that a new block there would hide from a first-match lookup."""
-    return blocks.get(find_base_source(data, blocks, source), ABSENT)
+def find_base_block(data: NodeData, blocks: Blocks, source: str, key: str) -> JsonOrAbsent:
+    """Return the block in ``source``, or else the one that a new block there would hide from a first-match lookup.
+
+    ``blocks`` are those of the top-level ``key``. Service options are always merged, so their blocks hide nothing.
+    """
+    return blocks.get(find_base_source(data, blocks, source, key), ABSENT)
 
 
-def find_base_source(data: NodeData, blocks: Blocks, source: str) -> str:
+def find_base_source(data: NodeData, blocks: Blocks, source: str, key: str) -> str:
     """Return the data source of the block that ``find_base_block`` returns, or ``source`` if there is none."""
-    if source in blocks:
+    if source in blocks or key == CONFIGURATION_KEY:
         return source
     position = data.hierarchy.index(source) if source in data.hierarchy else 0
     return next((lower_source for lower_source in data.hierarchy[position:] if lower_source in blocks), source)

@@ -171,6 +171,9 @@ class ChangeResult:
         errors: Failures to render after the rules were stored. The next sync repairs them.
         replaced_damaged: Whether the change replaces a rules document that was unreadable or missing.
         covered: The permanent rule that each temporary rule in ``statuses`` covers, if any.
+        readers: For each rule that is set or removed, the tasks that may read its key, by ID of the nodes that it
+            affects (U33). Empty without manifests.
+        can_deploy: Whether there are such tasks, and a Nailgun that can run them.
     """
 
     change: Change | None
@@ -181,6 +184,8 @@ class ChangeResult:
     errors: tuple[ConfigDBSyncError, ...] = ()
     replaced_damaged: bool = False
     covered: Mapping[Rule, Rule] = field(default_factory=dict)
+    readers: Mapping[Rule, Mapping[str, tuple[str, ...]]] = field(default_factory=dict)
+    can_deploy: bool = False
 
 
 @dataclass(frozen=True, kw_only=True)

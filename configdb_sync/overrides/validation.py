@@ -6,6 +6,8 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
+from difflib import get_close_matches
+from itertools import chain
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps
 from configdb_sync.common.masking import contains_mask, is_secret_path
@@ -18,15 +20,18 @@ from configdb_sync.hiera.data_source_config import PLUGIN_ENTRIES_KEY
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import get_value, is_overlapping, is_prefix, suggest_keys
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
+from configdb_sync.overrides import service_options
 from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.rendering import apply_rules, find_conflicts, get_block_value, get_blocks
 from configdb_sync.overrides.rules import Rule, select_active_rules
+from configdb_sync.readers.model import CONFIGURATION_KEY, LookupType, ReaderMap
 
 _IDENTITY_FACTS = ("uid", "deployment_id", "fqdn", "hostname")
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?P<fraction>\.[0-9]+)?")
 _BOOLEANS = {"true": True, "false": False}
 _YAML_STARTS = ("[", "{", '"', "'")
 _TYPE_NAMES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "mapping"}
+_MERGEABLE_TYPES = {LookupType.HASH: ("mapping",), LookupType.ARRAY: ("list", "string")}
 _MAX_REASON_LENGTH = 1000
 _MAX_DEPTH = 100
 
@@ -36,7 +41,7 @@ class InvalidRuleError(SettingsError):
 
 
 class UnknownKeyError(InvalidRuleError):
-    """No node in the rule's scope has its key."""
+    """No node in the rule's scope has its key, and no task there is known to read it."""
 
 
 class TypeMismatchError(InvalidRuleError):
@@ -156,6 +161,10 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
         raise InvalidRuleError(
             f"ConfigDB cannot remove the top-level key {key_text}", hint="set the key to null instead"
         )
+    if path := service_options.find_missing_mapping(rule.key, rule.target):
+        raise InvalidRuleError(
+            f"{format_key(path)} must be a mapping, or Puppet's tasks fail", hint=service_options.SYNTAX_HINT
+        )
     level_facts = [fact for _, template in inventory.addresses.levels for fact in path_template.parse(template).facts]
     if rule.key[0] in {*_IDENTITY_FACTS, *level_facts} or is_overlapping(rule.key, PLUGIN_ENTRIES_KEY):
         raise InvalidRuleError(
@@ -185,12 +194,15 @@ def validate_and_convert_value(
     rules: Iterable[Rule],
     now: datetime,
     sample_documents: Iterable[Document],
+    *,
+    reader_map: ReaderMap | None = None,
 ) -> Rule:
     """Check a proposal against the nodes in its scope, and return its rule with the type of the value it replaces.
 
     Args:
         rules: The current rules. A key that one of them added exists, too.
         sample_documents: Documents in which to find similar keys. Read only if the key is unknown.
+        reader_map: A top-level key that a task of these nodes may read exists, too (U33).
 
     Raises ``InvalidRuleError``.
     """
@@ -211,15 +223,53 @@ def validate_and_convert_value(
             f"{key_text} cannot be overridden because of {failure_reasons[0]}",
             hint="check the key with `configdb-sync find KEY`; a list can only be replaced entirely",
         )
+    roles = {role for data in nodes for role in data.node.roles}
     if nodes and not replaced_values and not proposal.new_key:
-        suggestions = " or ".join(suggest_keys(sample_documents, rule.key))
-        hint_prefix = f"did you mean {suggestions}? " if suggestions else ""
-        raise UnknownKeyError(
-            f"the key {key_text} does not exist for {rule.scope}", hint=f"{hint_prefix}use `new_key` to add it"
-        )
+        _check_new_key(rule, roles, sample_documents, reader_map)
     if proposal.change_type:
         return rule
+    if not replaced_values and reader_map is not None:
+        _check_mergeable(rule, roles, reader_map)
     return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.spelling))
+
+
+def _check_new_key(
+    rule: Rule, roles: Collection[str], sample_documents: Iterable[Document], reader_map: ReaderMap | None
+) -> None:
+    """Raise ``UnknownKeyError`` unless a key that no node has is a service option, or has a reader."""
+    message, hint = f"the key {format_key(rule.key)} does not exist for {rule.scope}", "use `new_key` to add it"
+    if rule.key[0] == CONFIGURATION_KEY and not rule.remove:
+        if mistake_hint := service_options.find_likely_mistake(rule.key, rule.value):
+            raise UnknownKeyError(message, hint=f"{mistake_hint}; if the key is right, {hint}")
+        return
+    if reader_map is not None:
+        # `keys` leaves out the parameters of classes that were not scanned, for which any misspelling has a reader.
+        has_reader = rule.key[0] in reader_map.keys and bool(reader_map.find_readers(rule.key, roles))
+        if has_reader and len(rule.key) == 1:
+            return
+        if has_reader:
+            message += f"; tasks may read {format_key(rule.key[:1])}, but which keys they use in it is unknown"
+        elif len(rule.key) == 1:
+            message += ", and no reader was found for it"
+            similar_keys = get_close_matches(rule.key[0], reader_map.keys)
+            read_keys = {key: None for key in similar_keys if reader_map.find_readers((key,), roles)}
+            sample_documents = chain(sample_documents, [read_keys])
+    suggestions = " or ".join(suggest_keys(sample_documents, rule.key))
+    raise UnknownKeyError(message, hint=f"did you mean {suggestions}? {hint}" if suggestions else hint)
+
+
+def _check_mergeable(rule: Rule, roles: Collection[str], reader_map: ReaderMap) -> None:
+    """Raise ``TypeMismatchError`` if a task's merging lookup would fail on the value of a new top-level key."""
+    if len(rule.key) > 1 or rule.value is None:
+        return
+    type_name = _TYPE_NAMES[type(rule.value)]
+    for reader in reader_map.find_readers(rule.key, roles):
+        expected_types = _MERGEABLE_TYPES.get(reader.lookup_type, (type_name,))
+        if type_name not in expected_types:
+            raise TypeMismatchError(
+                f"{reader.task} reads {format_key(rule.key)} as a {expected_types[0]}, but the value is a {type_name}",
+                hint=f"pass a {expected_types[0]}, or use `change_type`",
+            )
 
 
 def _iter_replaced_values(data: NodeData, rule: Rule, active_rules: Sequence[Rule]) -> Iterator[Json]:

@@ -31,6 +31,8 @@ class WarningKind(StrEnum):
     HELD_BACK = "held-back"
     GLOBALS_INPUT = "globals-input"
     GLOBALS_STALE = "globals-stale"
+    NO_READER = "no-reader"
+    OPTION_NAME = "option-name"
     ORPHANED = "orphaned"
     LEGACY = "legacy"
 
@@ -126,7 +128,9 @@ def find_globals_input_warnings(
                     f"; from Fuel 9.2 on, the task ignores {min(changed_sources)},"
                     " so override the key in a base file instead"
                 )
-            yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message)
+                yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message, data_source=min(changed_sources))
+            else:
+                yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), f"{message}; `configdb-sync deploy` runs it")
 
 
 def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
@@ -141,7 +145,7 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
     for copy in find_stale_copies(ledger.copied, rendering.effective):
         message = (
             f"Fuel's globals task must run: {format_key(copy.key)} in {GLOBALS} still comes from an earlier override"
-            f" of {format_key(copy.input_key)}"
+            f" of {format_key(copy.input_key)}; `configdb-sync deploy` runs it"
         )
         yield OverrideWarning(WarningKind.GLOBALS_STALE, copy.key, message)
 

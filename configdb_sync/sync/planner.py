@@ -508,7 +508,7 @@ def _iter_document_notes(loaded: _LoadedDocument, stored_digest: str) -> Iterato
 def _add_copied_values(decision: Decision, data: NodeData, data_source: str) -> Decision:
     """Return the decision with the lower file's value of each overridden key that this file has no value for."""
     overridden = {
-        key: replace(overridden_key, copied_value=find_base_block(data, get_blocks(data.values, key), data_source))
+        key: replace(overridden_key, copied_value=find_base_block(data, get_blocks(data.values, key), data_source, key))
         for key, overridden_key in decision.overridden.items()
         if overridden_key.node_value is ABSENT
     }
@@ -524,7 +524,9 @@ def _inherit_type_marks(rendering: Rendering, documents: Sequence[DocumentWork])
     for work in documents:
         marks = {}
         for key in work.decision.target.keys() - work.decision.node_values.values.keys():
-            base_source = find_base_source(rendering.data, get_blocks(rendering.data.values, key), work.data_source)
+            base_source = find_base_source(
+                rendering.data, get_blocks(rendering.data.values, key), work.data_source, key
+            )
             base_marks = documents_by_source[base_source].get_type_marks() if base_source in documents_by_source else {}
             if mark := base_marks.get(key):
                 marks[key] = mark

@@ -103,8 +103,9 @@ def test_new_key_that_the_globals_task_reads_gives_a_warning(cloud: Cloud) -> No
     cloud.write(1, "globals", {"workers_max": 2})
     cloud.sync()
     result = cloud.env.overrides.set("workers_ratio", 8, node=1, new_key=True)
-    assert [warning.kind for warning in result.warnings] == [WarningKind.GLOBALS_INPUT]
+    assert [(warning.kind, warning.data_source) for warning in result.warnings] == [(WarningKind.GLOBALS_INPUT, None)]
     cloud.sync()
+    assert cloud.read(1)["workers_ratio"] == 8
     cloud.write(1, "globals", {"workers_max": 16})
     assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == set()
     assert cloud.env.overrides.unset("workers_ratio", node=1).warnings

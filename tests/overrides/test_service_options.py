@@ -1,0 +1,73 @@
+"""An option of a service takes one rule under ``configuration``, and leaves the other options alone (U25)."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from configdb_sync.api import REMOVE
+from configdb_sync.overrides.validation import InvalidRuleError, UnknownKeyError
+from tests.hiera_backend.backend import require_programs, run_hiera3
+from tests.support.cloud import Cloud
+
+pytestmark = pytest.mark.parametrize("server", ["sqlite"])
+
+EXAMPLE_NODE = Path(__file__).resolve().parents[2] / "examples/small-cloud/node-2"
+
+
+def test_option_is_accepted_on_nodes_with_and_without_the_key(cloud: Cloud) -> None:
+    cloud.rewrite(1, configuration={"nova_config": {"DEFAULT/a": {"value": 1}}})
+    cloud.sync()
+    options = ("configuration.nova_config.DEFAULT/debug.value=true", 'configuration.sysctl."vm.swappiness".value=10')
+    assert cloud.cli("override", "set", *options, "--all", "--sync").code == 0
+    expected = {"nova_config": {"DEFAULT/debug": {"value": True}}, "sysctl": {"vm.swappiness": {"value": 10}}}
+    assert [cloud.read(node_id, "override/node") for node_id in (1, 2)] == [{"configuration": expected}] * 2
+    assert cloud.path(1).read_bytes() == cloud.read_original(1)
+
+
+def test_mistakes_are_rejected_and_only_doubtful_ones_can_be_forced(cloud: Cloud) -> None:
+    overrides = cloud.env.overrides
+    broken: dict[str, Any] = {"nova_config.DEFAULT/debug": True, "nova_config": {"DEFAULT/debug": True}, "a": None}
+    for key, value in broken.items():
+        with pytest.raises(InvalidRuleError, match="must be a mapping"):
+            overrides.set(f"configuration.{key}", value, all_nodes=True, new_key=True, change_type=True)
+    doubtful = {
+        "nova_config.DEFAULT/debug.valeu": "DEFAULT/debug.value",
+        "nova_config.DEFAULT/a.b.value": "quote",
+        "nova_config.debug.value": "DEFAULT/debug.value",
+        "nova_confg.DEFAULT/debug.value": "nova_config",
+        "nova.DEFAULT/debug.value": "nova_config",
+    }
+    for key, advice in doubtful.items():
+        with pytest.raises(UnknownKeyError) as caught:
+            overrides.set(f"configuration.{key}", True, all_nodes=True)
+        assert advice in caught.value.hint
+        assert overrides.set(f"configuration.{key}", True, all_nodes=True, new_key=True, dry_run=True).change
+    with pytest.raises(UnknownKeyError):
+        overrides.set("configuration.nova_config.DEFAULT/debug.value", REMOVE, all_nodes=True)
+
+
+def test_hiera_merges_options_with_a_file_that_fuel_rewrote_after_the_last_sync(empty_cloud: Cloud) -> None:
+    """``fuel openstack-config --execute`` rewrites its file and runs the readers, with no sync in between."""
+    require_programs("ruby", "hiera")
+    cloud = empty_cloud
+    cloud.environment_id = 1
+    del cloud.settings["data_sources"]
+    directory = shutil.copytree(EXAMPLE_NODE, cloud.root / "node-2", symlinks=True) / "etc"
+    cloud.sync()
+    ours: dict[str, Any] = {"DEFAULT/debug": {"value": True}, "DEFAULT/cpu_allocation_ratio": {"value": 8}}
+    cloud.env.overrides.set_many(
+        {f"configuration.nova_config.{title}.value": parameters["value"] for title, parameters in ours.items()}, node=2
+    )
+    cloud.sync()
+
+    fuels = {"DEFAULT/cpu_allocation_ratio": {"value": 2}, "DEFAULT/reserved_host_memory_mb": {"value": 2048}}
+    cloud.write(2, "override/configuration/cluster", {"configuration": {"nova_config": fuels}})
+    config = cloud.root.with_name("hiera.yaml")
+    config.write_text((directory / "hiera.yaml").read_text().replace("/etc/hiera", str(directory / "hiera")))
+    scope = dict.fromkeys(("fqdn", "::fqdn"), "node-2.cloud.example.com")
+    (results,) = run_hiera3([{"config": str(config), "scope": scope, "keys": ["configuration"]}])
+    assert [value for _, kind, value in results if kind == "hash"] == [{"nova_config": fuels | ours}]
