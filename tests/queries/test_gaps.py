@@ -1,4 +1,4 @@
-"""U24, U33: a lookup gives Hiera's answer, or names what it did not evaluate."""
+"""U24, U33: a lookup gives Hiera's result, or names what it did not evaluate."""
 
 from __future__ import annotations
 
@@ -132,10 +132,10 @@ def test_unreadable_file_and_level_outside_the_directory_are_named(site: Site) -
 
 def test_level_of_a_given_hierarchy_is_named_if_no_sync_looked_for_it(site: Site, tmp_path: Path) -> None:
     site.deploy(["astute"], {"site": {"workers": 9}})
-    given = tmp_path / "given.yaml"
-    given.write_text(":hierarchy: [site, globals, astute]\n:yaml: {':datadir': /etc/hiera}")
-    assert site.look_up("workers", "--hiera-yaml", given, "--from", site.root) == (9, "")
-    _, warnings = site.look_up("workers", "--hiera-yaml", given)
+    hiera_yaml = tmp_path / "given.yaml"
+    hiera_yaml.write_text(":hierarchy: [site, globals, astute]\n:yaml: {':datadir': /etc/hiera}")
+    assert site.look_up("workers", "--hiera-yaml", hiera_yaml, "--from", site.root) == (9, "")
+    _, warnings = site.look_up("workers", "--hiera-yaml", hiera_yaml)
     assert ("site.yaml" in warnings, "globals" in warnings) == (True, False)
 
 
