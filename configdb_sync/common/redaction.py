@@ -57,7 +57,8 @@ def format_traceback(error: BaseException) -> str:
         chain.append(cause)
         cause = cause.__cause__ or (None if cause.__suppress_context__ else cause.__context__)
     return "\n\nThat caused the following exception:\n\n".join(
-        f"Traceback (most recent call last):\n{''.join(traceback.format_tb(link.__traceback__))}{describe_exception(link)}"
+        "".join(["Traceback (most recent call last):\n", *traceback.format_tb(link.__traceback__)])
+        + describe_exception(link)
         for link in reversed(chain)
     )
 
