@@ -13,10 +13,11 @@ from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import get_provider
+from configdb_sync.api.tracking import resolve_findings
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.deploy.changes import ChangeFinder
 from configdb_sync.deploy.journal import DeploymentJournal
-from configdb_sync.deploy.planning import DeploymentPlan, build_plan, check_tasks
+from configdb_sync.deploy.planning import DeploymentPlan, NodeCondition, build_plan, check_tasks
 from configdb_sync.deploy.report import DeploymentReport, TaskStatus, TransactionResult
 from configdb_sync.deploy.runner import DeploymentListener, DeploymentRunner
 from configdb_sync.deploy.tracker import DeploymentTracker
@@ -97,10 +98,11 @@ class _Target:
         with open_manager(self.session, request.environment_id) as manager:
             if self.transactions is None:
                 inventory = manager.inventory
-                obstacles = dict.fromkeys(node.id for node in inventory.nodes if node.id not in inventory.missing_ids)
+                node_ids = [node.id for node in inventory.nodes if node.id not in inventory.missing_ids]
+                conditions = dict.fromkeys(node_ids, NodeCondition())
             else:
-                obstacles = self.transactions.find_obstacles()
-            nodes = self.finder.find(manager, obstacles)
+                conditions = self.transactions.find_conditions()
+            nodes = self.finder.find(manager, conditions)
         if check:
             check_tasks(nodes, self.node_ids, request.tasks)
         plan = build_plan(request.environment_id, nodes, self.node_ids, request.tasks, noop=request.noop)
@@ -109,11 +111,13 @@ class _Target:
         return replace(plan, unscanned=tuple(map(str, unscanned)))
 
     def record(self, result: TransactionResult) -> None:
-        assert self.finder.nailgun is not None
-        skipped_tasks = [(task.node, task.task) for task in result.tasks if task.status is TaskStatus.SKIPPED]
+        finder = self.finder
+        assert finder.nailgun is not None
         # After a failure, Astute also skips the tasks that depend on the failed one.
-        is_conclusive = not any(result.find_failures())
-        self.finder.tracker.refresh(self.finder.nailgun, self.finder.find_tasks, skipped_tasks if is_conclusive else ())
+        tasks = () if any(result.find_failures()) else result.tasks
+        skipped_tasks = [(task.node, task.task) for task in tasks if task.status is TaskStatus.SKIPPED]
+        deployments = finder.tracker.refresh(finder.nailgun, finder.find_tasks, skipped_tasks)
+        resolve_findings(self.session, finder.tracker, deployments)
 
 
 @contextmanager

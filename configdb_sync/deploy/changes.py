@@ -6,19 +6,22 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
+from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.common.masking import Masker, contains_mask
-from configdb_sync.deploy.planning import ChangedKey, NodeChanges, SecretDigests
+from configdb_sync.deploy.planning import ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.deploy.tracker import DeploymentTracker, cache_required_tasks
 from configdb_sync.deploy.tracking import FindTasks
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nailgun.client import NailgunClient
+from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.node_data import Documents
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.rules import RuleSet
+from configdb_sync.overrides.states import list_overridden_keys
 from configdb_sync.readers.model import ReaderMap
 
 
@@ -35,17 +38,27 @@ class ChangeFinder:
         """Returns the tasks that a key needs on a node with some roles."""
         return cache_required_tasks(self.reader_map)
 
-    def find(self, manager: OverrideManager, obstacles: Mapping[str, str | None]) -> list[NodeChanges]:
-        """Return the changes of the stored nodes that are in ``obstacles``. Raises ``ConfigDBSyncError``."""
-        nodes = [node for node in manager.inventory.nodes if node.id in obstacles]
+    def find(self, manager: OverrideManager, conditions: Mapping[str, NodeCondition]) -> list[NodeChanges]:
+        """Return the changes of the stored nodes that are in ``conditions``. Raises ``ConfigDBSyncError``."""
+        nodes = [node for node in manager.inventory.nodes if node.id in conditions]
         rule_set = manager.read_rules()
         masker = manager.load_masker(rule_set)
         synced_digests = {
-            (node_id, key.key, key.digest) for node_id, keys in self.tracker.list_keys().items() for key in keys
+            node_id: {key.key: key.digest for key in keys} for node_id, keys in self.tracker.list_keys().items()
         }
-        forecast = self.tracker.forecast(_render(manager, rule_set, nodes), self.nailgun, self.find_tasks)
-        changed_keys = {key.key for keys in forecast.values() for key in keys if key.remaining}
-        secrets = self._digest_secrets(manager, rule_set, nodes, changed_keys, masker)
+        secret_keys: set[KeyPath] = set()
+
+        def render_and_note_secrets() -> Iterator[Rendering]:
+            for rendering in _render(manager, rule_set, nodes):
+                keys = {*list_overridden_keys(rendering), *synced_digests.get(rendering.data.node.id, ())}
+                secret_keys.update(key for key in keys - secret_keys if _holds_secret(rendering, key, masker))
+                yield rendering
+
+        forecast = self.tracker.forecast(render_and_note_secrets(), self.nailgun, self.find_tasks)
+        secret_keys &= {key.key for keys in forecast.values() for key in keys if key.remaining}
+        # Nodes are too large to keep in memory, so they are read again if a secret has changed.
+        renderings = _render(manager, rule_set, nodes if secret_keys else (), {key[0] for key in secret_keys})
+        secrets = {entry.data.node.id: self._digest_secrets(entry, secret_keys, masker) for entry in renderings}
         return [
             NodeChanges(
                 node,
@@ -54,45 +67,44 @@ class ChangeFinder:
                         masker.mask_path(key.key),
                         frozenset(key.remaining),
                         key.is_removed,
-                        is_pending=(node.id, key.key, key.digest) not in synced_digests,
+                        is_pending=synced_digests.get(node.id, {}).get(key.key) != key.digest,
                     )
                     for key in forecast.get(node.id, ())
                     if key.remaining or not self.find_tasks(key.key, node.roles)
                 ),
                 known_tasks=frozenset(self.reader_map.list_tasks(node.roles)),
                 secrets=secrets.get(node.id, {}),
-                obstacle=obstacles[node.id],
+                condition=conditions[node.id],
             )
             for node in nodes
         ]
 
     def _digest_secrets(
-        self,
-        manager: OverrideManager,
-        rule_set: RuleSet,
-        nodes: Sequence[Node],
-        keys: Collection[KeyPath],
-        masker: Masker,
-    ) -> dict[str, dict[KeyPath, SecretDigests]]:
-        """Return, by node ID, the digests of those keys that hold a secret and that a service there may read."""
-        secrets: dict[str, dict[KeyPath, SecretDigests]] = {}
-        for rendering in _render(manager, rule_set, nodes if keys else (), {key[0] for key in keys}):
-            node, own, effective = rendering.data.node, rendering.data.values, rendering.effective
-            secrets[node.id] = {
-                masker.mask_path(key): SecretDigests(_digest_values(own, key), _digest_values(effective, key))
-                for key in keys
-                if self.find_tasks(key, node.roles).readers
-                and (
-                    masker.is_secret(key)
-                    or any(contains_mask(masker.mask(key, get_value(document, key))) for document in effective.values())
-                )
-            }
-        return secrets
+        self, rendering: Rendering, keys: Collection[KeyPath], masker: Masker
+    ) -> dict[KeyPath, SecretDigests]:
+        """Return the digests of those keys that a service on the node may read."""
+        data = rendering.data
+        return {
+            masker.mask_path(key): SecretDigests(
+                _digest_values(data.values, key), _digest_values(rendering.effective, key)
+            )
+            for key in keys
+            if self.find_tasks(key, data.node.roles).readers
+        }
+
+
+def _holds_secret(rendering: Rendering, key: KeyPath, masker: Masker) -> bool:
+    values = (get_value(document, key) for document in rendering.effective.values())
+    return masker.is_secret(key) or any(contains_mask(masker.mask(key, value)) for value in values)
 
 
 def _digest_values(documents: Documents, key: KeyPath) -> frozenset[str]:
-    """Return the digests of a key's distinct values. Which files hold them differs between roles."""
-    return frozenset(compute_digest(get_value(document, key)) for document in documents.values()) - {""}
+    """Return the digests of a key's distinct values, whichever files hold them.
+
+    A copy in ``globals`` is ignored, because it may stem from an earlier override.
+    """
+    values = {source: value for source in documents if (value := get_value(documents[source], key)) is not ABSENT}
+    return frozenset(compute_digest(value) for source, value in values.items() if source != GLOBALS or len(values) == 1)
 
 
 def _render(

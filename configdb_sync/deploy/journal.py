@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 import msgspec
 import sqlalchemy as sa
@@ -29,6 +30,13 @@ class OpenTransaction:
     id: int | None = None
 
 
+class FailedAttempt(NamedTuple):
+    """A failed transaction, by the ID of the one that has its history, and the tasks that it had for one node."""
+
+    transaction_id: int
+    tasks: frozenset[str]
+
+
 @dataclass(frozen=True)
 class JournalEntry:
     """The journal of one environment.
@@ -37,7 +45,7 @@ class JournalEntry:
     """
 
     open_transaction: OpenTransaction | None = None
-    failures: Mapping[str, int] = field(default_factory=dict)
+    failures: Mapping[str, FailedAttempt] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

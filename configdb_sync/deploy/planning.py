@@ -51,25 +51,40 @@ class SecretDigests(NamedTuple):
 
 
 @dataclass(frozen=True)
+class NodeCondition:
+    """What a node's status in Fuel means for a deployment.
+
+    Attributes:
+        obstacle: Why no task may run on the node, if there is a reason.
+        failed_tasks: The node's tasks in the failed transaction of ``deploy`` that left it ``error`` or ``stopped``.
+    """
+
+    obstacle: str | None = None
+    failed_tasks: frozenset[str] = frozenset()
+
+
+@dataclass(frozen=True)
 class NodeChanges:
     """Everything about one node that a plan depends on.
 
     Attributes:
         known_tasks: The tasks that Fuel would run on this node if a transaction named them.
         secrets: The secrets that have changed on any node, and that a task of this node reads.
-        obstacle: Why no task may run on the node, if there is a reason.
     """
 
     node: Node
     keys: tuple[ChangedKey, ...]
     known_tasks: frozenset[str]
     secrets: Mapping[KeyPath, SecretDigests] = field(default_factory=dict, repr=False)
-    obstacle: str | None = None
+    condition: NodeCondition = NodeCondition()
 
     @property
     def tasks(self) -> frozenset[str]:
-        """The tasks that the changed keys need."""
-        return frozenset(task for key in self.keys for task in key.tasks)
+        """The tasks that the changed keys need, or else those that make the node ``ready`` again.
+
+        A failure elsewhere can stop a node whose own tasks have succeeded. Fuel would later deploy it from scratch.
+        """
+        return frozenset(task for key in self.keys for task in key.tasks) or self.condition.failed_tasks
 
 
 @dataclass(frozen=True)
@@ -143,9 +158,8 @@ def build_plan(
     """
     selected = [changes for changes in nodes if selected_ids is None or changes.node.id in selected_ids]
     chosen_tasks = {changes.node.id: _choose_tasks(changes, tasks) for changes in selected}
-    left_out = {
-        changes.node.id: changes.obstacle for changes in selected if changes.obstacle and chosen_tasks[changes.node.id]
-    }
+    obstacles = {changes.node.id: changes.condition.obstacle for changes in selected}
+    left_out = {node_id: obstacle for node_id, obstacle in obstacles.items() if obstacle and chosen_tasks[node_id]}
     planned = {node_id: names for node_id, names in chosen_tasks.items() if names and node_id not in left_out}
     globals_step = {node_id: frozenset({GLOBALS_TASK}) for node_id, names in planned.items() if GLOBALS_TASK in names}
     steps = [DeploymentStep(globals_step)] if globals_step and not noop else []
@@ -189,8 +203,8 @@ def _choose_tasks(changes: NodeChanges, tasks: Collection[str]) -> frozenset[str
     if not tasks:
         return changes.tasks
     # A reader that ran without `globals` would see the old derived values.
-    keys = [key for key in changes.keys if not key.tasks.isdisjoint(tasks)]
-    return frozenset(task for key in keys for task in key.tasks if task in tasks or task == GLOBALS_TASK)
+    needs_globals = any(GLOBALS_TASK in key.tasks and not key.tasks.isdisjoint(tasks) for key in changes.keys)
+    return changes.tasks & {*tasks, GLOBALS_TASK} if needs_globals else changes.tasks.intersection(tasks)
 
 
 def _group_readers(nodes: Sequence[NodeChanges], planned: Mapping[str, frozenset[str]]) -> list[DeploymentStep]:

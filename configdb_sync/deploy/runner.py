@@ -127,8 +127,16 @@ class DeploymentRunner:
             transactions = (*self._report.transactions, replace(result, is_resumed=is_resumed))
             self._report = replace(self._report, transactions=transactions)
             self._add_errors(*result.find_failures())
+            if request.is_noop and not result.is_noop:
+                self._add_errors(
+                    DeploymentFailedError(f"Nailgun ignored `noop` and really ran transaction {result.id}")
+                )
         elif not is_resumed:
-            self._add_errors(DeploymentFailedError(f"Nailgun has lost transaction {request.id}", hint="deploy again"))
+            self._add_errors(
+                DeploymentFailedError(
+                    f"Nailgun no longer has transaction {request.id}", hint="run `configdb-sync deploy` again"
+                )
+            )
         # If one of these steps raises, the transaction stays open, and the next call repeats them.
         if result is not None and not result.is_noop:
             self.target.record(result)
@@ -142,6 +150,7 @@ class DeploymentRunner:
 
     def _record_sync(self, report: Report) -> Report:
         self._has_started = True
+        report = replace(report, deployment=None)  # It would advise to deploy.
         self._report = replace(self._report, syncs=(*self._report.syncs, report))
         self.listener.on_sync_done(report)
         return report

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.names import format_names
+from configdb_sync.common.names import format_names, natural_sort_key
 from configdb_sync.deploy.planning import ChangedKey, DeploymentPlan
 from configdb_sync.deploy.report import DeploymentReport, TaskResult, TaskStatus, TransactionResult
 from configdb_sync.hiera.keys import format_key
@@ -23,6 +23,8 @@ def render_deployment_plan(plan: DeploymentPlan) -> Iterator[str]:
         )
         changed_keys = _list_keys(plan, has_tasks=True)
         yield from (f"  changed: {line}" for line in _group(item for item in changed_keys if item[0] in node_ids))
+        if retried_ids := sorted(node_ids - {node_id for node_id, _ in changed_keys}, key=natural_sort_key):
+            yield f"  stopped by an earlier failure: {format_node_ids(retried_ids)}"
         yield from (f"  {number}. {line}" for number, line in enumerate(_describe_steps(plan), start=1))
     elif plan.left_out:
         yield f"Nothing can be deployed in environment {plan.environment}."
@@ -119,8 +121,9 @@ def _render_transaction(transaction: TransactionResult) -> Iterator[str]:
     remarks = [*(["noop"] * transaction.is_noop), *(["from an earlier call"] * transaction.is_resumed)]
     suffix = f" ({', '.join(remarks)})" if remarks else ""
     yield f"Transaction {transaction.id}{suffix}: {ready_count} of {format_count(len(transaction.tasks), 'task')} ran"
+    has_failed = any(transaction.find_failures())
     labels = {
-        "skipped by Fuel, whose condition for it is false": [TaskStatus.SKIPPED],
+        "skipped" if has_failed else "skipped by Fuel, because its condition is false": [TaskStatus.SKIPPED],
         "failed": [TaskStatus.ERROR],
         "not run": [TaskStatus.PENDING, TaskStatus.RUNNING, TaskStatus.MISSING],
     }
@@ -145,7 +148,7 @@ def _summarize(report: DeploymentReport) -> str:
         return "Canceled." if report.syncs or report.transactions else "Canceled. Nothing was changed."
     if report.errors:
         return "Stopped. Keys whose readers have not all run stay undeployed."
-    if report.plan.is_noop:
+    if report.transactions and report.transactions[-1].is_noop:
         return "Puppet changed nothing, so the keys are not deployed."
     if report.undeployed or report.plan.left_out:
         return "Not everything was deployed."

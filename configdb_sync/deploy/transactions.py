@@ -5,15 +5,15 @@ A request is recorded before it is sent. However the process ends, the next call
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
 from configdb_sync.common import failpoints
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_names
-from configdb_sync.deploy.journal import DeploymentJournal, JournalEntry, OpenTransaction
-from configdb_sync.deploy.planning import DeploymentStep
+from configdb_sync.deploy.journal import DeploymentJournal, FailedAttempt, JournalEntry, OpenTransaction
+from configdb_sync.deploy.planning import DeploymentStep, NodeCondition
 from configdb_sync.deploy.report import DeploymentFailedError, TransactionResult, build_task_results, mask_message
 from configdb_sync.errors import AccessError, BusyError, RunOutcomeUnknownError, RunRefusedError, UnsafeError
 from configdb_sync.nailgun.client import NailgunClient
@@ -69,26 +69,32 @@ class FuelTransactions:
             return [f"nothing can be deployed now: {error}"]
         return []
 
-    def find_obstacles(self) -> dict[str, str | None]:
-        """Return, for each node of the environment, why no task may run on it, or None."""
-        nodes = self.nailgun.list_nodes(self.environment_id)
-        retryable_ids = self._find_own_failures([node.uid for node in nodes if node.status in _FAILED_STATUSES])
-        if interrupted := self.journal.load().open_transaction:
-            retryable_ids.update(interrupted.step.tasks_by_node)
-        return {node.uid: _get_obstacle(node, is_retryable=node.uid in retryable_ids) for node in nodes}
+    def find_conditions(self) -> dict[str, NodeCondition]:
+        """Return the condition of each node of the environment, by ID."""
+        nodes, entry = self.nailgun.list_nodes(self.environment_id), self.journal.load()
+        failed_ids = {node.uid for node in nodes if node.status in _FAILED_STATUSES}
+        failures = self._select_latest({key: value for key, value in entry.failures.items() if key in failed_ids})
+        # The status of these nodes is due to an interrupted call.
+        open_ids = entry.open_transaction.step.tasks_by_node if entry.open_transaction else {}
+        return {
+            node.uid: NodeCondition(
+                _get_obstacle(node, is_status_ours=node.uid in failures or node.uid in open_ids),
+                failures[node.uid].tasks if node.uid in failures else frozenset(),
+            )
+            for node in nodes
+        }
 
-    def _find_own_failures(self, node_ids: Collection[str]) -> set[str]:
-        """Return those of the nodes whose last transaction was a failed one of ``deploy``."""
-        failures = {node_id: id_ for node_id, id_ in self.journal.load().failures.items() if node_id in node_ids}
+    def _select_latest(self, failures: Mapping[str, FailedAttempt]) -> dict[str, FailedAttempt]:
+        """Return the failures that were the last transaction on their node, and so explain its status."""
         transactions = self.nailgun.list_transactions(self.environment_id) if failures else ()
         # Resetting the environment deletes its transactions.
         existing_ids = {transaction.id for transaction in transactions}
-        own_ids = {node_id for node_id, failed_id in failures.items() if failed_id in existing_ids}
+        node_ids = {node_id for node_id, failure in failures.items() if failure.transaction_id in existing_ids}
         for transaction in transactions:
             if transaction.has_history and not transaction.is_dry_run:
-                earlier_failures = [node_id for node_id in own_ids if failures[node_id] < transaction.id]
-                own_ids -= {run.node for run in self.nailgun.get_task_runs(transaction, earlier_failures)}
-        return own_ids
+                earlier_ids = [node_id for node_id in node_ids if failures[node_id].transaction_id < transaction.id]
+                node_ids -= {run.node for run in self.nailgun.get_task_runs(transaction, earlier_ids)}
+        return {node_id: failures[node_id] for node_id in node_ids}
 
     def start(self, step: DeploymentStep, *, noop: bool, may_sync_all: bool) -> OpenTransaction:
         """Have Nailgun run a step. With ``may_sync_all``, the plugin's own sync follows ``globals`` there.
@@ -99,10 +105,10 @@ class FuelTransactions:
         # `globals` wipes the overrides in its file. Fuel then restores them even if this process is gone.
         if step.runs_globals and may_sync_all and self._has_sync_task():
             tasks.append(SYNC_TASK)
-        obstacles = self.find_obstacles()
+        conditions = self.find_conditions()
         self.check_idle()
         for node_id in step.tasks_by_node:
-            if obstacle := obstacles.get(node_id, "the node has left the environment"):
+            if obstacle := conditions.get(node_id, NodeCondition("the node has left the environment")).obstacle:
                 raise DeploymentFailedError(obstacle, node=node_id, hint="run `configdb-sync deploy` again")
         previous_ids = [transaction.id for transaction in self.nailgun.list_transactions(self.environment_id)]
         request = OpenTransaction(step, noop, max(previous_ids, default=0))
@@ -164,11 +170,12 @@ class FuelTransactions:
 
     def close(self, request: OpenTransaction, result: TransactionResult | None) -> None:
         """Record that a transaction has been dealt with, and whether it left its nodes in a failed state."""
-        failures = dict(self.journal.load().failures)
+        failures, tasks_by_node = dict(self.journal.load().failures), request.step.tasks_by_node
         if result is not None and not result.is_noop:
-            failures = {node_id: id_ for node_id, id_ in failures.items() if node_id not in request.step.tasks_by_node}
+            failures = {node_id: failure for node_id, failure in failures.items() if node_id not in tasks_by_node}
             if any(result.find_failures()):
-                failures |= dict.fromkeys(request.step.tasks_by_node, self._find_history_id(result.id))
+                history_id = self._find_history_id(result.id)
+                failures |= {node_id: FailedAttempt(history_id, tasks) for node_id, tasks in tasks_by_node.items()}
         self.journal.save(JournalEntry(None, failures))
 
     def _find_history_id(self, transaction_id: int) -> int:
@@ -182,10 +189,10 @@ class FuelTransactions:
         self.journal.save(replace(self.journal.load(), open_transaction=request))
 
 
-def _get_obstacle(node: NailgunNode, *, is_retryable: bool) -> str | None:
+def _get_obstacle(node: NailgunNode, *, is_status_ours: bool) -> str | None:
     if reason := get_skip_reason(node):
         return reason
-    if node.status == READY or is_retryable:
+    if node.status == READY or is_status_ours:
         return None
     # One forced task that succeeds would make the node `ready`, although Fuel never finished deploying it.
     return f"the node's status is {node.status}, so Fuel must finish deploying it first"

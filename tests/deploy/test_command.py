@@ -37,6 +37,7 @@ def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pyte
     assert (result.code, result.out.split("\n")[0]) == (ExitCode.OK, "Nothing to deploy in environment 5.")
 
 
+@pytest.mark.long
 def test_failure_is_reported_as_json(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.failing.add(("2", "top-role-compute"))
@@ -50,7 +51,7 @@ def test_failure_is_reported_as_json(fuel: FuelCloud) -> None:
     assert statuses["top-role-compute"] == "error"
 
 
-@pytest.mark.parametrize("output_format", ["text", "json"])
+@pytest.mark.parametrize("output_format", ["text", pytest.param("json", marks=pytest.mark.long)])
 def test_noop_output_has_no_secret(fuel: FuelCloud, output_format: str) -> None:
     fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, all_nodes=True)
     message = f"current_value {OLD_PASSWORD}, should be {NEW_PASSWORD} (noop)"
@@ -60,6 +61,7 @@ def test_noop_output_has_no_secret(fuel: FuelCloud, output_format: str) -> None:
     assert "Neutron-pw" not in result.out + result.err
 
 
+@pytest.mark.long
 def test_terminal_gets_a_bar_instead_of_lines(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     monkeypatch.setattr(deploy, "can_show_bar", lambda: True)

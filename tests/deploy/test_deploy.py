@@ -23,9 +23,14 @@ from tests.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, RELE
 from tests.support.command_line import snapshot
 from tests.support.transactions import STAGE_TASKS
 
-all_releases = pytest.mark.parametrize("release", RELEASES)
 DEBUG_TASKS = [("2", "globals"), ("2", "logging"), ("2", "top-role-compute")]
 WORKERS_TASKS = [("2", "ceilometer-compute"), ("2", "top-role-compute")]
+
+
+def on_all_releases(*, quick: str) -> pytest.MarkDecorator:
+    """Run a test on each release. All but one are long tests."""
+    releases = [pytest.param(release, marks=() if release == quick else pytest.mark.long) for release in RELEASES]
+    return pytest.mark.parametrize("release", releases)
 
 
 class AfterSync(DeploymentListener):
@@ -46,7 +51,7 @@ def read_passwords(fuel: FuelCloud) -> set[str]:
     return {value["database"]["passwd"] for reader in readers for value in fuel.services[reader].values()}
 
 
-@all_releases
+@on_all_releases(quick="9.0.1")
 def test_debug_on_one_compute_and_its_removal_run_only_its_readers(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     fuel.deploy()
@@ -65,7 +70,7 @@ def test_debug_on_one_compute_and_its_removal_run_only_its_readers(fuel: FuelClo
     assert fuel.list_remaining() == []
 
 
-@all_releases
+@on_all_releases(quick="newton")
 def test_neutron_password_reaches_the_database_and_neutron_in_one_transaction(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, all_nodes=True)
     report = fuel.deploy()
@@ -80,6 +85,7 @@ def test_neutron_password_reaches_the_database_and_neutron_in_one_transaction(fu
     assert read_passwords(fuel) == {OLD_PASSWORD}
 
 
+@pytest.mark.long
 def test_overrides_that_globals_wipes_are_restored_without_the_plugins_task(fuel: FuelCloud) -> None:
     fuel.engine.tasks = [task for task in fuel.engine.tasks if task["id"] not in STAGE_TASKS.values()]
     fuel.env.overrides.set("neutron_config.database.passwd", NEW_PASSWORD, node=2)
@@ -91,6 +97,7 @@ def test_overrides_that_globals_wipes_are_restored_without_the_plugins_task(fuel
     assert fuel.cloud.read(2, "globals")["neutron_config"]["database"]["passwd"] == NEW_PASSWORD
 
 
+@pytest.mark.long
 def test_expired_override_is_deployed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2, duration="8h")
     fuel.deploy()
@@ -100,6 +107,7 @@ def test_expired_override_is_deployed(fuel: FuelCloud) -> None:
     assert fuel.services["2", "top-role-compute"]["workers"] == 2
 
 
+@pytest.mark.long
 def test_one_node_goes_first_and_the_others_files_stay_untouched(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, role="compute")
     report = fuel.deploy(node="node-2")
@@ -110,6 +118,7 @@ def test_one_node_goes_first_and_the_others_files_stay_untouched(fuel: FuelCloud
     assert {node_id for node_id, _ in fuel.pop_executed()} == {"3"}
 
 
+@pytest.mark.long
 def test_key_stays_undeployed_until_all_its_readers_have_run(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     with pytest.raises(UnknownTaskError, match="did you mean logging"):
@@ -130,6 +139,18 @@ def test_splitting_a_shared_secret_is_warned_about(fuel: FuelCloud) -> None:
     assert "node 3" in fuel.env.plan_deployment().warnings[0]
 
 
+@pytest.mark.long
+def test_removal_that_ends_a_split_is_not_warned_about(fuel: FuelCloud) -> None:
+    fuel.engine.actions["globals"] = lambda _: fuel.cloud.rewrite(
+        1, "globals", quantum_settings=fuel.cloud.read(1)["quantum_settings"]
+    )
+    fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, node=1)
+    assert fuel.deploy().plan.warnings
+    fuel.env.overrides.unset(PASSWORD_KEY, node=1)
+    assert not fuel.deploy().plan.warnings
+
+
+@pytest.mark.long
 def test_plan_changes_nothing_and_needs_no_nailgun(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     fuel.env.overrides.set("external_ntp", "b", node=3)
@@ -144,6 +165,7 @@ def test_plan_changes_nothing_and_needs_no_nailgun(fuel: FuelCloud) -> None:
 
 
 @pytest.mark.parametrize("missing", ["nailgun", "manifests", "source"])
+@pytest.mark.long
 def test_deployment_needs_nailgun_manifests_and_the_nodes(fuel: FuelCloud, missing: str) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     fuel.cloud.settings.pop(missing, None)
@@ -166,6 +188,7 @@ def test_nothing_is_changed_while_fuel_has_work_of_its_own(fuel: FuelCloud) -> N
     assert (fuel.cloud.read(2)["workers"], fuel.engine.starts) == (2, [])
 
 
+@pytest.mark.long
 def test_change_saved_in_fuel_between_two_transactions_is_not_swallowed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     report = fuel.env.deploy(listener=AfterSync(2, lambda: fuel.engine.save_setting("logging")))
@@ -173,6 +196,7 @@ def test_change_saved_in_fuel_between_two_transactions_is_not_swallowed(fuel: Fu
     assert ("2", "logging") in fuel.engine.due
 
 
+@pytest.mark.long
 def test_no_more_runs_than_was_confirmed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     assert fuel.env.deploy(confirm=lambda _: False).exit_code is ExitCode.PARTIAL
@@ -193,6 +217,7 @@ def test_no_more_runs_than_was_confirmed(fuel: FuelCloud) -> None:
     assert fuel.pop_executed() == [("2", "globals")]
 
 
+@pytest.mark.long
 def test_second_deployment_is_refused_while_one_is_running(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
 
@@ -205,6 +230,7 @@ def test_second_deployment_is_refused_while_one_is_running(fuel: FuelCloud) -> N
 
 
 @pytest.mark.parametrize("sync_number", [1, 2])
+@pytest.mark.long
 def test_no_reader_runs_after_a_failed_sync(fuel: FuelCloud, sync_number: int) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     del fuel.engine.actions[STAGE_TASKS["main"]]
@@ -221,7 +247,14 @@ def test_no_reader_runs_after_a_failed_sync(fuel: FuelCloud, sync_number: int) -
     assert fuel.pop_executed() == DEBUG_TASKS[: sync_number - 1]
 
 
-@pytest.mark.parametrize("node_state", [{"online": False}, {"status": "error"}, {"status": "provisioned"}], ids=str)
+@pytest.mark.parametrize(
+    "node_state",
+    [
+        {"status": "error"},
+        *(pytest.param(state, marks=pytest.mark.long) for state in ({"online": False}, {"status": "provisioned"})),
+    ],
+    ids=str,
+)
 def test_unavailable_node_is_left_out_and_reported(fuel: FuelCloud, node_state: dict[str, object]) -> None:
     fuel.env.overrides.set("workers", 9, role="compute")
     fuel.nailgun.get_node("3").update(node_state)
@@ -247,7 +280,7 @@ def test_ready_transaction_that_dropped_a_node_is_a_failure(fuel: FuelCloud, mon
     assert report.exit_code is ExitCode.PARTIAL
 
 
-@all_releases
+@on_all_releases(quick="9.2")
 def test_reader_that_fuel_skips_is_reported_and_not_run_again(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.disabled.add("ceilometer-compute")
@@ -256,7 +289,7 @@ def test_reader_that_fuel_skips_is_reported_and_not_run_again(fuel: FuelCloud) -
     assert fuel.list_remaining() == []
 
 
-@all_releases
+@on_all_releases(quick="9.2")
 def test_failure_names_node_and_task_and_can_be_retried(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.failing.add(("2", "top-role-compute"))
@@ -270,6 +303,18 @@ def test_failure_names_node_and_task_and_can_be_retried(fuel: FuelCloud) -> None
     assert (fuel.list_remaining(), fuel.nailgun.get_node("2")["status"]) == ([], "ready")
 
 
+@pytest.mark.long
+def test_node_that_another_nodes_failure_stopped_is_made_ready_again(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, role="compute")
+    fuel.engine.failing.add(("3", "top-role-compute"))
+    fuel.env.deploy()
+    fuel.nailgun.get_node("2")["status"] = "stopped"  # As Astute does when it ends a transaction early.
+    fuel.engine.failing.clear()
+    assert "stopped by an earlier failure: node 2" in fuel.cloud.cli("deploy", "--yes").out
+    assert {node["status"] for node in fuel.nailgun.nodes} == {"ready"}
+
+
+@pytest.mark.long
 def test_node_is_not_retried_once_fuels_own_deployment_has_failed_on_it(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.failing.add(("2", "top-role-compute"))
@@ -281,6 +326,7 @@ def test_node_is_not_retried_once_fuels_own_deployment_has_failed_on_it(fuel: Fu
 @pytest.mark.parametrize(
     ("release", "failing_task"), [("9.2", ("3", "globals")), ("9.0.1", ("master", STAGE_TASKS["main"]))]
 )
+@pytest.mark.long
 def test_failure_around_globals_restores_the_overrides_and_stops(
     fuel: FuelCloud, failing_task: tuple[str, str]
 ) -> None:
@@ -296,6 +342,7 @@ def test_failure_around_globals_restores_the_overrides_and_stops(
     assert {node["status"] for node in fuel.nailgun.nodes} == {"ready"}
 
 
+@pytest.mark.long
 def test_nailguns_own_error_is_shown_without_secrets(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.serialization_error = f"Cannot serialize {OLD_PASSWORD}"
@@ -312,6 +359,7 @@ def test_noop_is_refused_on_9_0_before_anything_changes(fuel: FuelCloud) -> None
 
 
 @pytest.mark.parametrize("release", ["9.2", "newton"])
+@pytest.mark.long
 def test_noop_syncs_and_shows_changes_but_deploys_nothing(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     message = "current_value false, should be true (noop)"

@@ -12,11 +12,7 @@ from tests.support import processes
 from tests.support.transactions import STAGE_TASKS
 
 DEBUG_TASKS = [("2", "globals"), ("2", "logging"), ("2", "top-role-compute")]
-_QUICK_CASES = {
-    ("9.0.1", "transaction-requested:1"),
-    ("9.2", "transaction-ended:1"),
-    ("newton", "transaction-started:2"),
-}
+_QUICK_CASE = ("9.2", "transaction-requested:1")
 
 
 class Interrupter(DeploymentListener):
@@ -29,7 +25,7 @@ class Interrupter(DeploymentListener):
 @pytest.mark.parametrize(
     ("release", "failpoint"),
     [
-        pytest.param(release, failpoint, marks=() if (release, failpoint) in _QUICK_CASES else pytest.mark.long)
+        pytest.param(release, failpoint, marks=() if (release, failpoint) == _QUICK_CASE else pytest.mark.long)
         for release in ("9.0.1", "9.2", "newton")
         for name in sorted({*failpoints.DEPLOY_NAMES, "run-started", "run-done"})
         for failpoint in (f"{name}:1", f"{name}:2")
@@ -46,6 +42,7 @@ def test_killed_deployment_is_finished_and_no_task_runs_twice(fuel: FuelCloud, f
 
 
 @pytest.mark.parametrize("noop", [False, True])
+@pytest.mark.long
 def test_running_transaction_is_followed_without_asking_again(fuel: FuelCloud, *, noop: bool) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.hold_at = "ceilometer-compute"
@@ -60,6 +57,7 @@ def test_running_transaction_is_followed_without_asking_again(fuel: FuelCloud, *
     assert len(fuel.engine.starts) == 1
 
 
+@pytest.mark.long
 def test_failure_of_a_followed_transaction_is_reported_before_it_is_retried(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.failing.add(("2", "top-role-compute"))
@@ -71,6 +69,7 @@ def test_failure_of_a_followed_transaction_is_reported_before_it_is_retried(fuel
     fuel.deploy()
 
 
+@pytest.mark.long
 def test_someone_elses_transaction_is_not_mistaken_for_a_lost_one(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.lost_responses = 1
