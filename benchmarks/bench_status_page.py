@@ -9,14 +9,17 @@ from functools import partial
 from pathlib import Path
 
 from benchmarks.measurement import Measurement, main, require
-from benchmarks.processes import time_call
-from benchmarks.servers import run_tenant_service
+from benchmarks.processes import CLI, measure_command, time_call
+from benchmarks.servers import Server, run_tenant_service
+from benchmarks.trees import write_environment
+from configdb_sync.status.file_states import MAX_AWAITED_NODES
 from tests.peers import browser
 from tests.status_page.filled_environment import create_environment_records
 
 SMALL_NODE_COUNT, LARGE_NODE_COUNT = 10, 1000
 """Node counts, which are also the IDs of the two environments."""
 
+SYNCED_ENVIRONMENT_ID = 5
 WARMUP_ROUNDS = 2
 FIRST_PAINT_SCRIPT = """
 const done = arguments[0];
@@ -31,12 +34,15 @@ def measure(full: bool) -> Iterator[Measurement]:
         state = Path(directory, "state")
         for node_count in (SMALL_NODE_COUNT, LARGE_NODE_COUNT):
             create_environment_records(state, node_count, node_count)
-        with run_tenant_service(state, "--admin-rate", "0") as server:
+        synced_count = LARGE_NODE_COUNT if full else 2 * MAX_AWAITED_NODES
+        _sync_and_override(Path(directory), SYNCED_ENVIRONMENT_ID, synced_count)
+        with run_tenant_service(state, "--admin-rate", "0", "--workers", "1") as server:
 
             def time_response(path: str) -> float:
                 return time_call(partial(server.request, "GET", path))
 
             yield _compare_page_sizes("response time", time_response, rounds=60 if full else 15, maximum=10)
+            yield from _measure_overridden_environment(server, synced_count)
 
             with browser.run_browser(Path(directory, "profile")) as driver:
                 driver.get(f"{server.url}/status")
@@ -49,6 +55,31 @@ def measure(full: bool) -> Iterator[Measurement]:
                     return float(driver.execute_async_script(FIRST_PAINT_SCRIPT)) / 1000
 
                 yield _compare_page_sizes("first paint", time_first_paint, rounds=5, maximum=None)
+
+
+def _sync_and_override(directory: Path, environment_id: int, node_count: int) -> None:
+    """Sync an environment of small nodes, and leave an override pending on all of them."""
+    write_environment(directory / "trees", node_count, environment_id, listed_nodes=3)
+    for arguments in (("sync", "--from", str(directory / "trees")), ("override", "set", "debug=true", "--all")):
+        measure_command(*CLI, *arguments, "--env", str(environment_id), "--state", directory / "state")
+
+
+def _measure_overridden_environment(server: Server, node_count: int) -> Iterator[Measurement]:
+    """Yield the response times once the overrides have been read, relative to the page that reads them each time."""
+
+    def time_page(path: str) -> float:
+        return time_call(partial(server.request, "GET", f"/status/environments/{SYNCED_ENVIRONMENT_ID}{path}"))
+
+    time_page("/overrides")
+    baseline_seconds = time_page("/overrides")
+    for name, path, maximum in (("matrix", "", 0.25), ("node", "/nodes/2", 0.75), ("search", "/search?text=debug", 2)):
+        seconds = statistics.median(time_page(path) for _ in range(3))
+        yield Measurement(
+            f"{name} / overrides page, {node_count} overridden nodes",
+            seconds / baseline_seconds,
+            maximum=maximum,
+            detail=f"{seconds * 1000:.0f} ms and {baseline_seconds * 1000:.0f} ms",
+        )
 
 
 def _compare_page_sizes(

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import shlex
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
+from itertools import islice
 from pathlib import Path
 
 from configdb_sync.api.arguments import Selection
@@ -88,9 +89,9 @@ class _StoredNodes:
             documents_by_node[node.node] = node.documents if key is None else node.select_key(key[0])
         return documents_by_node, masker
 
-    def load_masker(self, base: Masker) -> Masker:
+    def load_masker(self, base: Masker, data_sources: Collection[str] | None = None) -> Masker:
         """Return the environment's masker. Raises ``DamagedRulesError``, since any value might be sensitive."""
-        return _load_masker(self.client, self.environment.id, base, [node.levels for node in self.nodes])
+        return _load_masker(self.client, self.environment.id, base, [node.levels for node in self.nodes], data_sources)
 
 
 @dataclass(frozen=True)
@@ -157,16 +158,25 @@ class Queries:
                 ) from None
         return replace(lookup, notes=tuple(notes))
 
-    def find(self, pattern: Pattern) -> SearchResult[KeyMatch]:
-        """Return the keys that match a pattern."""
+    def find(
+        self, pattern: Pattern, data_sources: Collection[str] | None = None, *, max_matches: int | None = None
+    ) -> SearchResult[KeyMatch]:
+        """Return the keys that match a pattern, in all data sources or the given ones.
+
+        Raises ``SettingsError`` if the nodes have more than ``max_matches`` in total.
+        """
         with self._open_stored_nodes() as stored_nodes:
-            search = Search(pattern, stored_nodes.load_masker(self.session.masker))
-            matches = group_matches(
+            search = Search(pattern, stored_nodes.load_masker(self.session.masker, data_sources))
+            node_matches = (
                 (node.node, layer.name, path, value)
                 for node in stored_nodes.iter_settings_and_note_gaps()
                 for layer in node.all_layers
+                if data_sources is None or layer.name in data_sources
                 for path, value in search.find_matches(layer.name, layer.document)
             )
+            matches = group_matches(islice(node_matches, max_matches))
+            if next(node_matches, None) is not None:
+                raise SettingsError("too many keys match", hint="use a more specific key or value")
         return SearchResult(_mask_matches(matches, pattern, search.masker), tuple(stored_nodes.notes))
 
     def find_stored(self, pattern: Pattern) -> SearchResult[StoredKey]:
@@ -355,12 +365,18 @@ def _read_hierarchy(path: Path) -> hierarchy.Hierarchy:
         raise SettingsError(f"cannot use {path}: {reason}", hint="give a node's hiera.yaml") from None
 
 
-def _load_masker(client: ConfigDBClient, environment_id: int, base: Masker, level_paths: Sequence[LevelPath]) -> Masker:
+def _load_masker(
+    client: ConfigDBClient,
+    environment_id: int,
+    base: Masker,
+    level_paths: Sequence[LevelPath],
+    data_sources: Collection[str] | None = None,
+) -> Masker:
     """Return the masker for the documents at these levels, which knows the secrets at the first of them."""
     if base.show_secrets:
         return base
     storage = OverrideStorage.open(client, environment_id)
-    return storage.load_masker(base, storage.read_rules_for_levels(level_paths), level_paths[:1])
+    return storage.load_masker(base, storage.read_rules_for_levels(level_paths), level_paths[:1], data_sources)
 
 
 def _mask_matches(matches: Iterable[MatchT], pattern: Pattern, masker: Masker) -> tuple[MatchT, ...]:

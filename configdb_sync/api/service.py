@@ -6,8 +6,10 @@ import logging
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 
+from configdb_sync.api.arguments import Selection
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.override_manager import open_manager
+from configdb_sync.api.queries import Queries
 from configdb_sync.api.session import Session
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, is_json_equal
 from configdb_sync.common.masking import Masker, contains_mask
@@ -17,16 +19,22 @@ from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
 from configdb_sync.errors import SettingsError, UnknownNameError
 from configdb_sync.hiera.keys import format_key
+from configdb_sync.inventory.nodes import Inventory
+from configdb_sync.overrides.outstanding import OutstandingKey
 from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, build_history_only_request
 from configdb_sync.overrides.results import OverrideStatus
 from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries.explanation import Explanation
+from configdb_sync.queries.results import SearchResult
+from configdb_sync.queries.search import KeyMatch, Pattern
 from configdb_sync.status.parameters import LookupQuery
 from configdb_sync.sync.version_history import HistoryProvider, get_history_provider
 
 _LOG = logging.getLogger(__name__)
 _MAX_LOCK_WAIT_SECONDS = 5.0
+_MAX_MATCHES = 100_000
+"""Limits the memory that one search takes. A match is counted once per node."""
 
 
 @dataclass(frozen=True)
@@ -72,12 +80,34 @@ class ServiceApi:
             return rule_set, manager.load_masker(rule_set)
 
     def list_overrides(
-        self, environment_id: int, *, expiring: str | None, data_sources: Collection[str] | None
+        self,
+        environment_id: int,
+        *,
+        expiring: str | None,
+        data_sources: Collection[str] | None,
+        node: str | None = None,
     ) -> Sequence[OverrideStatus]:
-        """Return the rules and raw overrides with their states."""
+        """Return the rules and raw overrides with their states, or those that apply to the node with this ID."""
         return self.environment(environment_id).overrides.list(
-            expiring=expiring, data_sources=data_sources, refresh=False
+            node=node, expiring=expiring, data_sources=data_sources, refresh=False
         )
+
+    def list_outstanding(self, environment_id: int) -> Sequence[OutstandingKey]:
+        """Return the keys whose overrides still need a sync or a deployment."""
+        with open_manager(self.environment(environment_id).session, environment_id) as manager:
+            return manager.list_outstanding()
+
+    def load_inventory(self, environment_id: int) -> Inventory:
+        """Return an environment's nodes."""
+        return self.session.load_inventory(self.get_client(), environment_id)
+
+    def find(
+        self, environment_id: int, pattern: Pattern, data_sources: Collection[str] | None
+    ) -> SearchResult[KeyMatch]:
+        """Return the matching keys of all nodes. Whether a key matches never depends on a secret."""
+        queries = Queries(self.environment(environment_id).session, environment_id, Selection())
+        result = queries.find(pattern, data_sources, max_matches=_MAX_MATCHES)
+        return replace(result, matches=tuple(match for match in result.matches if not pattern.probes_secret(match)))
 
     def explain(self, environment_id: int, query: LookupQuery) -> Explanation:
         """Look up a key on a node, and return where its value comes from."""

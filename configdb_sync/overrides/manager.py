@@ -23,6 +23,7 @@ from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.overrides import validation
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.overrides.outstanding import OutstandingKey, iter_outstanding_keys
 from configdb_sync.overrides.rendering import Rendering, find_target_sources, render
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.overrides.rule_readers import find_reader_warnings, list_reading_tasks
@@ -182,6 +183,27 @@ class OverrideManager:
             for node_id, node_state in status.nodes.items()
             if node_state.state is State.PENDING
         }
+
+    def list_outstanding(self) -> list[OutstandingKey]:
+        """Return the keys that still need a sync or a deployment, on all nodes that are not missing."""
+        rule_set, nodes = self.storage.read_rules(), self.inventory.nodes
+        # Reading a node's values is slow, and needless if it neither has nor had an override.
+        outer_levels = {node.levels[:depth] for node in nodes for depth in range(len(node.levels))}
+        if not any(map(self.storage.read_raw_overrides, outer_levels)):
+            nodes = tuple(
+                node
+                for node in nodes
+                if node.id in self._deployments
+                or any(rule.scope.matches(node) for rule in rule_set.rules)
+                or self.storage.has_overrides(node.levels)
+            )
+        return [
+            key
+            for data in self.read_nodes(node for node in nodes if node.id not in self.inventory.missing_ids)
+            for key in iter_outstanding_keys(
+                render(data, rule_set.rules, self.now), rule_set, self._deployments.get(data.node.id, ())
+            )
+        ]
 
     def change(self, request: ChangeRequest, *, dry_run: bool = False) -> ChangeResult:
         """Change the rules in one conditional write, and render them for the known nodes.

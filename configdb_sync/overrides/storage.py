@@ -277,6 +277,10 @@ class OverrideStorage:
                 gaps=source_order.gaps,
             )
 
+    def has_overrides(self, levels: LevelPath) -> bool:
+        """Return whether a level has a ledger or a raw override."""
+        return self.read_ledger(levels) != Ledger() or bool(self.read_raw_overrides(levels))
+
     def read_raw_overrides(self, levels: LevelPath) -> list[RawOverride]:
         """Return the raw overrides that are stored at exactly this level."""
         documents = DocumentCache(self.client, self.environment_id)

@@ -45,7 +45,7 @@ _OPERATOR = f"rule:{OPERATOR_RULE}"
 _OWN_TENANT = f"rule:{OWN_TENANT_RULE}"
 _READER = "rule:reader"
 _READER_OR_NODE = "rule:reader or rule:node"
-_VALUES_DESCRIPTION = "Read the values of a data source, including passwords (the level and show parameters)."
+_VALUES_DESCRIPTION = "Read the values of a data source, including passwords (level and show, nodes, and search)."
 
 _ROUTE_RULES = (
     ("admin:list_tenants", _OPERATOR, "List the tenants, including those that can be recovered."),

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, dumps_canonical, is_json_equal, loads
-from configdb_sync.common.masking import Masker
+from configdb_sync.common.masking import Masker, contains_mask
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.queries.comparison import group_by_value
@@ -51,6 +51,12 @@ class Pattern:
         if text == self.value or self.exact:
             return text == self.value
         return is_json_equal(masker.mask(path, value), value) and _compile_glob(self.value).fullmatch(text) is not None
+
+    def probes_secret(self, masked_match: KeyMatch) -> bool:
+        """Return whether a match tells something about a secret: that its value, or a part of its key, was guessed."""
+        suffix = masked_match.path[len(masked_match.path) - len(self.parts) :]
+        is_key_probed = any(part != "*" and contains_mask(name) for part, name in zip(self.parts, suffix, strict=True))
+        return is_key_probed or (self.value is not None and contains_mask(masked_match.value))
 
 
 @dataclass(frozen=True)

@@ -9,9 +9,13 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import DocumentAddress
+from configdb_sync.inventory.nodes import Inventory
+from configdb_sync.overrides.outstanding import OutstandingKey
 from configdb_sync.overrides.results import OverrideStatus
 from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.queries.explanation import Explanation
+from configdb_sync.queries.results import SearchResult
+from configdb_sync.queries.search import KeyMatch, Pattern
 from configdb_sync.status.parameters import LookupQuery
 from configdb_sync.sync.version_history import HistoryProvider
 
@@ -36,9 +40,25 @@ class DocumentReader(Protocol):
         """Return an environment's rules with their history, and the masker for their values."""
 
     def list_overrides(
-        self, environment_id: int, *, expiring: str | None, data_sources: Collection[str] | None
+        self,
+        environment_id: int,
+        *,
+        expiring: str | None,
+        data_sources: Collection[str] | None,
+        node: str | None = None,
     ) -> Sequence[OverrideStatus]:
-        """Return the rules and raw overrides with their states."""
+        """Return the rules and raw overrides with their states, or those that apply to the node with this ID."""
+
+    def list_outstanding(self, environment_id: int) -> Sequence[OutstandingKey]:
+        """Return the keys whose overrides still need a sync or a deployment."""
+
+    def load_inventory(self, environment_id: int) -> Inventory:
+        """Return an environment's nodes."""
+
+    def find(
+        self, environment_id: int, pattern: Pattern, data_sources: Collection[str] | None
+    ) -> SearchResult[KeyMatch]:
+        """Return the matching keys of all nodes. Whether a key matches never depends on a secret."""
 
     def explain(self, environment_id: int, query: LookupQuery) -> Explanation:
         """Look up a key on a node, and return where its value comes from."""

@@ -16,12 +16,15 @@ import msgspec
 from configdb_sync.common.names import format_level_path, parse_level_path
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.model import OverrideSummary
-from configdb_sync.hiera.keys import format_key
+from configdb_sync.hiera.keys import KeyPath, format_key
+from configdb_sync.hiera.layers import BASE_SOURCES
+from configdb_sync.inventory.nodes import Node
+from configdb_sync.overrides.outstanding import OutstandingKey
 from configdb_sync.overrides.results import OverrideStatus
-from configdb_sync.overrides.states import OWN_LEVEL, NodeState
+from configdb_sync.overrides.states import OWN_LEVEL, Deployment, NodeState, State
 from configdb_sync.status.parameters import OverridesQuery
 from configdb_sync.status.queries import SourceOwner
-from configdb_sync.status.representations import FindingItem, NodeMark, OverrideItem
+from configdb_sync.status.representations import FindingItem, NodeItem, NodeMark, OverrideItem, RemovedOverrideItem
 from configdb_sync.store.findings import FindingKind, StoredFinding
 from configdb_sync.store.sync_states import NodeRow
 
@@ -67,6 +70,29 @@ def filter_overrides(overrides: Iterable[OverrideItem], query: OverridesQuery) -
         )
 
     return list(filter(matches_query, overrides))
+
+
+def build_removed_items(removed_keys: Iterable[OutstandingKey]) -> list[RemovedOverrideItem]:
+    """Return one item per key, sorted by key."""
+    items: dict[KeyPath, RemovedOverrideItem] = {}
+    for entry in removed_keys:
+        if entry.key not in items:
+            items[entry.key] = RemovedOverrideItem(
+                key=list(entry.key), pending_nodes=[], undeployed_nodes=[], unknown_nodes=[]
+            )
+        item = items[entry.key]
+        if entry.state is State.PENDING:
+            item.pending_nodes.append(entry.node)
+        else:
+            (item.undeployed_nodes if entry.deployment is Deployment.WAITING else item.unknown_nodes).append(entry.node)
+    return [items[key] for key in sorted(items)]
+
+
+def matches_removed_override(item: RemovedOverrideItem, query: OverridesQuery) -> bool:
+    """Return whether a removed override belongs on the page that ``query`` asks for."""
+    return not (query.only or query.expiring or query.marker) and _any_field_contains(
+        [format_key(item.key)], query.text
+    )
 
 
 def build_finding_items(
@@ -119,6 +145,18 @@ def filter_findings(findings: Iterable[FindingItem], text: str | None) -> list[F
     ]
 
 
+def build_node_item(row: NodeRow, node: Node | None, visible_sources: Collection[str] | None) -> NodeItem:
+    """Return the representation of a node. ``node`` has its name and roles, if ConfigDB knows them."""
+    if node is None or not any(_is_source_visible(source, visible_sources) for source in BASE_SOURCES):
+        return NodeItem(node=row.node, fqdn=row.fqdn, name=None, roles=())
+    return NodeItem(node=row.node, fqdn=row.fqdn, name=node.name, roles=node.roles)
+
+
+def filter_nodes(nodes: Iterable[NodeItem], text: str) -> list[NodeItem]:
+    """Return the nodes whose ID, names or roles contain ``text``, ignoring case."""
+    return [node for node in nodes if _any_field_contains([node.node, node.fqdn, node.name, *node.roles], text)]
+
+
 def format_marker(fields: Sequence[object]) -> str:
     """Combine the fields that identify a list item into a pagination marker."""
     return json.dumps(fields, separators=(",", ":"))
@@ -135,22 +173,28 @@ def find_overridden_levels(
     )
 
 
+def find_drifted_files(
+    open_findings: Iterable[StoredFinding], visible_sources: Collection[str] | None
+) -> frozenset[tuple[str, str]]:
+    """Return the node ID and data source of each visible file that differs from ConfigDB, according to the watch."""
+    return frozenset(
+        (stored.finding.node, stored.finding.data_source)
+        for stored in open_findings
+        if stored.finding.kind in _DRIFT_KINDS and _is_source_visible(stored.finding.data_source, visible_sources)
+    )
+
+
 def compute_node_marks(
     rows: Iterable[NodeRow],
-    open_findings: Iterable[StoredFinding],
+    drifted_files: Iterable[tuple[str, str]],
     overridden_levels: Collection[str],
     addresses: Addresses,
-    visible_sources: Collection[str] | None,
 ) -> dict[str, tuple[NodeMark, ...]]:
     """Return the labels "drifted" and "overridden" by node ID, for the nodes that have any.
 
     A node counts as overridden if its own level is in ``overridden_levels``.
     """
-    drifted_node_ids = {
-        stored.finding.node
-        for stored in open_findings
-        if stored.finding.kind in _DRIFT_KINDS and _is_source_visible(stored.finding.data_source, visible_sources)
-    }
+    drifted_node_ids = {node_id for node_id, _ in drifted_files}
     marks_by_node: dict[str, tuple[NodeMark, ...]] = {}
     for row in rows:
         if row.node in drifted_node_ids:

@@ -65,7 +65,7 @@ def build_export(
     Raises ``SettingsError`` if the environment has no status.
     """
     now = history.clock.now()
-    reader = StatusReader(registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT))
+    reader = StatusReader(registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT), always_wait=True)
     environments = reader.list_environments(NumberedPageQuery(limit=_NO_LIMIT)).environments
     if environment_id is not None:
         environments = [environment for environment in environments if environment.environment == environment_id]

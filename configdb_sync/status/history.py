@@ -31,7 +31,7 @@ class _CacheEntry:
 class StampedCache:
     """A thread-safe LRU cache. An entry is recomputed when its stamp, such as a version number, changes."""
 
-    def __init__(self, max_entries: int = 16) -> None:
+    def __init__(self, max_entries: int = 64) -> None:
         self._entries: LRUCache[Hashable, _CacheEntry] = LRUCache(max_entries)
         self._lock = threading.Lock()
 
@@ -46,6 +46,11 @@ class StampedCache:
         value: T = entry.value
         return value
 
+    def discard(self, key: Hashable) -> None:
+        """Remove an entry, if it exists."""
+        with self._lock:
+            self._entries.pop(key, None)
+
 
 @dataclass(frozen=True)
 class StatusHistory:
@@ -55,6 +60,8 @@ class StatusHistory:
     clock: Clock
     default_levels: tuple[tuple[str, str], ...]
     cache: StampedCache = field(default_factory=StampedCache, repr=False, compare=False)
+    progress_cache: StampedCache = field(default_factory=StampedCache, repr=False, compare=False)
+    """Separate, so that no number of different queries can evict these costly entries."""
 
     @cached_property
     def runs(self) -> RunStore:

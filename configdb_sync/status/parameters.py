@@ -5,20 +5,28 @@ from __future__ import annotations
 from typing import Literal
 
 from configdb_sync.hiera.lookup import MergeStrategy
+from configdb_sync.status.representations import FileState
 from configdb_sync.tenants.parameters import PageQuery, Query, RequiredText, Text
 
 
 class MatrixQuery(PageQuery, frozen=True, kw_only=True):
-    """A page of nodes, filtered by part of their name and by status."""
+    """A page of nodes, filtered by part of their name, and by the status or state of one of their files."""
 
     node: Text | None = None
     status: Literal["ACTIVE", "BUILD", "ERROR", "null"] | None = None
+    state: FileState | None = None
 
 
 class SearchQuery(PageQuery, frozen=True, kw_only=True):
     """A page of the items that contain a text."""
 
     text: Text | None = None
+
+
+class FindQuery(SearchQuery, frozen=True, kw_only=True):
+    """A search. ``text`` is part of a node's name or role, or a glob for keys. ``value`` is a glob for their values."""
+
+    value: Text | None = None
 
 
 class OverridesQuery(SearchQuery, frozen=True, kw_only=True):

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
+from itertools import islice
 from typing import TypeVar
 
 import msgspec
@@ -19,34 +20,52 @@ from configdb_sync.common.clock import Clock, SystemClock
 from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
-from configdb_sync.errors import ConfigDBSyncError, NotFoundError, SettingsError
+from configdb_sync.errors import NotFoundError, SettingsError
 from configdb_sync.hiera.keys import format_key
+from configdb_sync.inventory.nodes import Node
+from configdb_sync.overrides.outstanding import OutstandingKey
 from configdb_sync.overrides.results import OverrideStatus
+from configdb_sync.overrides.rules import Rule
+from configdb_sync.overrides.storage import OverrideStorage
+from configdb_sync.queries.results import SearchResult
+from configdb_sync.queries.search import KeyMatch, parse_pattern
 from configdb_sync.status import environment_lists, queries, representations
 from configdb_sync.status.documents import DocumentReader
 from configdb_sync.status.errors import StatusNotFoundError
+from configdb_sync.status.file_states import OverrideProgress, ProgressReader, compute_file_states, count_file_states
 from configdb_sync.status.history import StatusHistory
-from configdb_sync.status.parameters import LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
+from configdb_sync.status.node_changes import MAX_CHANGES, iter_document_changes, iter_rule_changes
+from configdb_sync.status.parameters import FindQuery, LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
 from configdb_sync.status.queries import EnvironmentRuns, SourceOwner
 from configdb_sync.status.representations import (
     EnvironmentPage,
+    FileState,
+    FileStates,
     FindingPage,
     HistoryView,
+    KeyMatchItem,
     LayersView,
     LookupView,
     MatrixRow,
     MatrixView,
+    NodeChangeItem,
+    NodeFileItem,
+    NodeItem,
     NodeMark,
+    NodeView,
+    OverrideItem,
     OverridePage,
+    RemovedOverrideItem,
     RunItem,
     RunPage,
     RunView,
+    SearchView,
     build_environment_url,
 )
-from configdb_sync.store.findings import FindingStore
+from configdb_sync.store.findings import FindingKind, FindingStore
 from configdb_sync.store.records import load_fqdns
 from configdb_sync.store.runs import StoredRun
-from configdb_sync.store.sync_states import NodeRow, SyncState
+from configdb_sync.store.sync_states import NodeRow, SyncMatrix
 from configdb_sync.sync.effective_leaves import list_leaves, read_levels
 from configdb_sync.sync.render.outputs import ReportOutput
 from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery, PageLimits, Query, parse_level
@@ -60,8 +79,7 @@ from configdb_sync.tenants.urls import build_next_url, build_url
 
 _VERSIONS_PER_PAGE = 10
 _RESOLVED_FINDINGS_PERIOD = timedelta(days=7)
-_OVERRIDE_CACHE_SECONDS = 10
-"""How long the matrix caches which nodes have overrides."""
+_MAX_FOUND_NODES = 100
 _RUN_ID_LENGTH = len("req-00000000-0000-0000-0000-000000000000")
 _VERSION_NUMBER = re.compile("[0-9]{1,18}")
 
@@ -84,10 +102,26 @@ class MatrixResult:
 
 
 @dataclass(frozen=True)
+class _EnvironmentFiles:
+    """The visible files of an environment's nodes. ``stamp`` changes whenever the other fields may have changed."""
+
+    owners: dict[str, SourceOwner]
+    matrix: SyncMatrix
+    addresses: Addresses
+    states_by_node: dict[str, FileStates]
+    marks_by_node: dict[str, tuple[NodeMark, ...]]
+    document_counts: dict[str, int]
+    state_counts: dict[str, int]
+    outstanding: Sequence[OutstandingKey] | None
+    stamp: object
+
+
+@dataclass(frozen=True)
 class StatusReader:
     """Reads environments, nodes, runs, overrides, findings and documents.
 
     Without ``documents``, only the state database is read. Without ``drivers``, the stored status is not refreshed.
+    Without ``always_wait``, the files of a large environment are "unknown" while its overrides are being read.
     """
 
     registry: Registry
@@ -96,6 +130,7 @@ class StatusReader:
     drivers: DriverChain | None = None
     limits: PageLimits = field(default_factory=PageLimits)
     clock: Clock = field(default_factory=SystemClock)
+    always_wait: bool = False
 
     @property
     def _findings(self) -> FindingStore:
@@ -127,45 +162,135 @@ class StatusReader:
 
     def get_matrix(self, tenant_id: str | None, environment_id: int, query: MatrixQuery) -> MatrixResult:
         """Return the status of each node and data source. Without ``limit``, the largest allowed page is returned."""
-        limits, cache = self.limits, self.history.cache
-        limit = limits.select_page_size(query.limit, limits.max_page_size)
+        limit = self.limits.select_page_size(query.limit, self.limits.max_page_size)
         is_fresh = self._poll_status_drivers(tenant_id, environment_id)
-        owners = self.read_owners(environment_id, tenant_id)
-        matrix, matrix_stamp = queries.read_node_matrix(self.history, owners, environment_id, tenant_id)
-        if tenant_id is None and not matrix.data_sources and matrix.latest_run is None:
-            self._check_environment_exists(environment_id)
-        get_client = None if self.documents is None else self.documents.get_client
-        addresses = self.history.get_addresses(environment_id, get_client, matrix_stamp)
-        marks_by_node = self._compute_node_marks(environment_id, tenant_id, owners, matrix.rows, addresses)
+        files = self._read_files(tenant_id, environment_id)
 
         def build_page_rows() -> tuple[list[MatrixRow], str | None]:
-            rows = sorted(
-                queries.filter_rows(matrix.rows, query.node, query.status),
-                key=lambda row: _rank_node_by_urgency(row, marks_by_node),
-            )
+            rows = [
+                row
+                for row in queries.filter_rows(files.matrix.rows, query.node, query.status)
+                if query.state is None or query.state in files.states_by_node[row.node]
+            ]
+            rows.sort(key=lambda row: _rank_node_by_urgency(row, files))
             page = _paginate(rows, query.marker, limit, lambda row: row.node)
-            return representations.build_matrix_rows(page.items, addresses, marks_by_node), page.marker
+            items = representations.build_matrix_rows(
+                page.items, files.addresses, files.marks_by_node, files.states_by_node
+            )
+            return items, page.marker
 
-        data_stamp = (matrix_stamp, tuple(owners))
-        page_key = (addresses.levels, limit, query.node, query.status, query.marker)
-        page_stamp = (data_stamp, tuple(marks_by_node.items()))
-        nodes, next_marker = cache.get_or_compute(
-            ("nodes", environment_id, tenant_id, page_key), page_stamp, build_page_rows
+        nodes, next_marker = self.history.cache.get_or_compute(
+            ("nodes", environment_id, tenant_id, limit, query), files.stamp, build_page_rows
         )
         view = MatrixView(
             environment=environment_id,
-            node_count=len(matrix.rows),
-            document_counts=cache.get_or_compute(
-                ("counts", environment_id, tenant_id), data_stamp, lambda: representations.count_documents(matrix.rows)
-            ),
+            node_count=len(files.matrix.rows),
+            document_counts=files.document_counts,
+            state_counts=files.state_counts,
             last_run=self._read_last_runs([environment_id], tenant_id).get(environment_id),
-            data_sources=[representations.build_matrix_column(name, owners.get(name)) for name in matrix.data_sources],
+            data_sources=[
+                representations.build_matrix_column(name, files.owners.get(name)) for name in files.matrix.data_sources
+            ],
             nodes=nodes,
             nodes_next=_build_next_url(
                 f"{build_environment_url(tenant_id, environment_id)}/matrix", query, next_marker
             ),
         )
-        return MatrixResult(view, is_fresh, (page_stamp, page_key))
+        return MatrixResult(view, is_fresh, (files.stamp, limit, query))
+
+    def count_file_states(self, tenant_id: str | None, environment_id: int) -> dict[str, int]:
+        """Return the number of an environment's files in each state, as the matrix has them."""
+        return self._read_files(tenant_id, environment_id).state_counts
+
+    def get_node(self, tenant_id: str | None, environment_id: int, node_id: str) -> NodeView:
+        """Return a node with its files, overrides, findings and recent changes."""
+        files = self._read_files(tenant_id, environment_id)
+        stored_row = next((row for row in files.matrix.rows if row.node == node_id), None)
+        if stored_row is None:
+            raise StatusNotFoundError(f"node not found in environment {environment_id}")
+        (row,) = representations.build_matrix_rows([stored_row], files.addresses, {}, files.states_by_node)
+        owners, visible_sources = files.owners, None if tenant_id is None else files.owners
+        file_items = [
+            NodeFileItem(data_source=name, tenant=owners[name].tenant if name in owners else None, state=state)
+            for name, state in zip(files.matrix.data_sources, row.states, strict=True)
+            if state is not None
+        ]
+        node = self._load_nodes(environment_id).get(node_id)
+        overrides, changes = [], []
+        if node is not None:
+            statuses = self.require_document_reader().list_overrides(
+                environment_id, expiring=None, data_sources=visible_sources, node=node_id
+            )
+            overrides = [
+                environment_lists.build_override_item(status, owners, is_tenant=tenant_id is not None)
+                for status in statuses
+                if status.nodes
+            ]
+            changes = self._list_node_changes(environment_id, node, file_items, visible_sources, overrides)
+        findings = [stored for stored in self._findings.list_open(environment_id) if stored.finding.node == node_id]
+        return NodeView(
+            **msgspec.structs.asdict(environment_lists.build_node_item(stored_row, node, visible_sources)),
+            environment=environment_id,
+            level=row.level,
+            run=row.run,
+            run_started_at=row.run_started_at,
+            problems=row.problems,
+            files=file_items,
+            overrides=overrides,
+            removed=self._list_removed_overrides(tenant_id, environment_id, files, node_id),
+            findings=environment_lists.build_finding_items(findings, visible_sources, {}),
+            changes=changes,
+        )
+
+    def search(self, tenant_id: str | None, environment_id: int, query: FindQuery) -> SearchView:
+        """Return the nodes whose names or roles contain a text, and the keys that match it, on all nodes (U26)."""
+        owners, matrix, _ = self._read_matrix(tenant_id, environment_id)
+        visible_sources = None if tenant_id is None else owners
+        nodes: list[NodeItem] = []
+        if query.text and not query.value:
+            known_nodes = self._load_nodes(environment_id)
+            nodes = environment_lists.filter_nodes(
+                (
+                    environment_lists.build_node_item(row, known_nodes.get(row.node), visible_sources)
+                    for row in matrix.rows
+                ),
+                query.text,
+            )
+        result: SearchResult[KeyMatch] = SearchResult(())
+        notes: Sequence[str] = ()
+        # Finding keys reads every node's documents, which a host name does not need.
+        is_host_name = any(query.text in {node.fqdn, (node.fqdn or "").partition(".")[0]} for node in nodes)
+        if (query.text or query.value) and not is_host_name and self.documents is not None:
+            try:
+                result = self.documents.find(
+                    environment_id, parse_pattern(query.text or "*", query.value), visible_sources
+                )
+                notes = result.notes if tenant_id is None else ()
+            except NotFoundError:
+                pass
+            except SettingsError as error:
+                notes = [f"The keys were not searched: {error.message}."]
+        matches = [
+            KeyMatchItem(
+                data_source=match.data_source, key=list(match.path), value=match.value, nodes=list(match.nodes)
+            )
+            for match in result.matches
+        ]
+        page = _paginate(
+            matches,
+            query.marker,
+            self.limits.select_page_size(query.limit),
+            lambda match: environment_lists.format_marker([match.data_source, match.key, match.nodes[0]]),
+        )
+        return SearchView(
+            environment=environment_id,
+            node_count=len(nodes),
+            nodes=nodes[:_MAX_FOUND_NODES],
+            key_count=len(matches),
+            keys=list(page.items),
+            keys_next=_build_next_url(f"{build_environment_url(tenant_id, environment_id)}/search", query, page.marker),
+            notes=list(notes),
+        )
 
     def list_runs(self, tenant_id: str | None, environment_id: int, query: NumberedPageQuery) -> RunPage:
         """Return a page of an environment's runs, newest first."""
@@ -217,11 +342,14 @@ class StatusReader:
             query,
         )
         limit = self.limits.select_page_size(query.limit)
+        files = self._read_files(tenant_id, environment_id, wait=True)
+        removed = self._list_removed_overrides(tenant_id, environment_id, files)
         page = _paginate(overrides, query.marker, limit, environment_lists.format_override_marker)
         return OverridePage(
             environment=environment_id,
             count=len(overrides),
             overrides=list(page.items),
+            removed=[item for item in removed if environment_lists.matches_removed_override(item, query)],
             overrides_next=_build_next_url(
                 f"{build_environment_url(tenant_id, environment_id)}/overrides", query, page.marker
             ),
@@ -329,31 +457,98 @@ class StatusReader:
             )
         return self.require_document_reader().resolve(build_document_address(resource, parse_level(query.level)))
 
-    def _compute_node_marks(
+    def _read_matrix(
+        self, tenant_id: str | None, environment_id: int
+    ) -> tuple[dict[str, SourceOwner], SyncMatrix, object]:
+        """Return the owners by data source, the visible part of the matrix, and its stamp."""
+        owners = self.read_owners(environment_id, tenant_id)
+        matrix, stamp = queries.read_node_matrix(self.history, owners, environment_id, tenant_id)
+        if tenant_id is None and not matrix.data_sources and matrix.latest_run is None:
+            self._check_environment_exists(environment_id)
+        return owners, matrix, stamp
+
+    def _read_files(self, tenant_id: str | None, environment_id: int, *, wait: bool = False) -> _EnvironmentFiles:
+        owners, matrix, matrix_stamp = self._read_matrix(tenant_id, environment_id)
+        visible_sources = None if tenant_id is None else owners
+        get_client, progress = None, OverrideProgress()
+        if self.documents is not None:
+            get_client = self.documents.get_client
+            progress = ProgressReader(self.history, self.documents, self.clock, wait or self.always_wait).read(
+                matrix, matrix_stamp
+            )
+        addresses = self.history.get_addresses(environment_id, get_client, matrix_stamp)
+        findings = self._findings.list_open(environment_id)
+        drifted_files = environment_lists.find_drifted_files(findings, visible_sources)
+        unreadable_ids = {stored.finding.node for stored in findings if stored.finding.kind is FindingKind.NODE_FAILED}
+        stamp = (matrix_stamp, owners, addresses.levels, progress.stamp, drifted_files, unreadable_ids)
+
+        def build() -> _EnvironmentFiles:
+            states_by_node = compute_file_states(matrix, progress.outstanding, drifted_files, unreadable_ids)
+            overridden_levels = environment_lists.find_overridden_levels(progress.summaries, visible_sources)
+            return _EnvironmentFiles(
+                owners,
+                matrix,
+                addresses,
+                states_by_node,
+                environment_lists.compute_node_marks(matrix.rows, drifted_files, overridden_levels, addresses),
+                representations.count_documents(matrix.rows),
+                count_file_states(states_by_node.values()),
+                progress.outstanding,
+                stamp,
+            )
+
+        return self.history.cache.get_or_compute(("files", environment_id, tenant_id), stamp, build)
+
+    def _list_removed_overrides(
+        self, tenant_id: str | None, environment_id: int, files: _EnvironmentFiles, node_id: str | None = None
+    ) -> list[RemovedOverrideItem]:
+        """Return the removed overrides that still need a sync or a deployment, on all nodes or on one."""
+        # It is not always known which data source had the override, so a tenant must own all of them (T12).
+        if tenant_id is not None and files.owners.keys() != self.read_owners(environment_id, None).keys():
+            return []
+        return environment_lists.build_removed_items(
+            key for key in files.outstanding or () if key.is_removed and node_id in {None, key.node}
+        )
+
+    def _load_nodes(self, environment_id: int) -> dict[str, Node]:
+        """Return the nodes that ConfigDB has, by ID."""
+        if self.documents is not None:
+            with contextlib.suppress(NotFoundError):
+                return {node.id: node for node in self.documents.load_inventory(environment_id).nodes}
+        return {}
+
+    def _list_node_changes(
         self,
         environment_id: int,
-        tenant_id: str | None,
-        owned_sources: Collection[str],
-        rows: Iterable[NodeRow],
-        addresses: Addresses,
-    ) -> dict[str, tuple[NodeMark, ...]]:
-        """Return the labels "drifted" and "overridden" by node ID. ``owned_sources`` names the owned data sources."""
-        visible_sources = None if tenant_id is None else owned_sources
+        node: Node,
+        files: Iterable[NodeFileItem],
+        visible_sources: Collection[str] | None,
+        overrides: Iterable[OverrideItem],
+    ) -> list[NodeChangeItem]:
+        """Return a node's newest changes. ``overrides`` are those that the caller sees on it."""
+        documents = self.require_document_reader()
+        storage = OverrideStorage.open(documents.get_client(), environment_id)
+        sources = storage.data_sources if visible_sources is None else visible_sources
+        masker = documents.load_masker(environment_id, node.levels, sources)
+        visible_rules = {(override.scope, override.key, override.data_source) for override in overrides}
 
-        def fetch_overridden_levels() -> frozenset[str]:
-            if self.documents is not None:
-                with contextlib.suppress(ConfigDBSyncError):
-                    overrides = self.documents.get_client().list_overrides(environment_id)
-                    return environment_lists.find_overridden_levels(overrides, visible_sources)
-            return frozenset()
+        def is_shown(rule: Rule) -> bool:
+            # The history does not say which data sources a rule has changed, unless the rule names one.
+            is_visible = rule.data_source in sources or (rule.scope, rule.key, rule.data_source) in visible_rules
+            return rule.scope.matches(node) and (visible_sources is None or is_visible)
 
-        # The stamp changes every few seconds, which makes the cache entry expire.
-        cache_stamp = (self.clock.monotonic() // _OVERRIDE_CACHE_SECONDS, tuple(owned_sources))
-        overridden_levels = self.history.cache.get_or_compute(
-            ("overridden", environment_id, tenant_id), cache_stamp, fetch_overridden_levels
-        )
-        open_findings = self._findings.list_open(environment_id)
-        return environment_lists.compute_node_marks(rows, open_findings, overridden_levels, addresses, visible_sources)
+        addresses = [
+            DocumentAddress(
+                environment_id, node.levels, file.data_source, storage.definitions[file.data_source], innermost=True
+            )
+            for file in files
+            if file.data_source in storage.definitions
+        ]
+        changes = [
+            *islice(iter_rule_changes(storage.read_rules(), is_shown, masker), MAX_CHANGES),
+            *iter_document_changes(documents.get_history_provider(), addresses, masker),
+        ]
+        return sorted(changes, key=lambda change: change.time, reverse=True)[:MAX_CHANGES]
 
     def _poll_status_drivers(self, tenant_id: str | None, environment_id: int) -> bool:
         """Ask the status drivers about the environment, and return whether all of them responded."""
@@ -406,13 +601,14 @@ class StatusReader:
         return {run.environment: representations.build_run_item(run, failure_counts, tenant_id) for run in runs}
 
 
-def _rank_node_by_urgency(row: NodeRow, marks_by_node: Mapping[str, Collection[str]]) -> int:
-    """Return a sort key that puts failed nodes first, then drifted ones, then overridden ones."""
-    if row.failed or row.problems or SyncState.ERROR in row.states:
-        return 0
-    if row.node in marks_by_node:
-        return 1 if "drifted" in marks_by_node[row.node] else 2
-    return 3
+def _rank_node_by_urgency(row: NodeRow, files: _EnvironmentFiles) -> tuple[bool, ...]:
+    """Return a sort key that puts failed nodes first, then those with something outstanding, then overridden ones."""
+    states = files.states_by_node[row.node]
+    return (
+        not (row.failed or row.problems),
+        *(state not in states for state in (FileState.FAILED, FileState.PENDING, FileState.DRIFTED, FileState.SYNCED)),
+        row.node not in files.marks_by_node,
+    )
 
 
 def _paginate(items: Sequence[T], marker: str | None, limit: int, get_marker: Callable[[T], str]) -> Page[T]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
+from enum import StrEnum
 from functools import cache
 from typing import Literal
 
@@ -32,6 +33,22 @@ from configdb_sync.tenants.status import StatusName, format_status
 from configdb_sync.tenants.urls import build_url
 
 NodeMark = Literal["drifted", "overridden"]
+
+
+class FileState(StrEnum):
+    """What is outstanding for a node's file, the most urgent first. Unlike its status, this covers the overrides."""
+
+    FAILED = "failed"
+    SYNCING = "syncing"
+    PENDING = "pending"
+    DRIFTED = "drifted"
+    SYNCED = "synced"
+    UNKNOWN = "unknown"
+    CURRENT = "current"
+
+
+FileStates = tuple[FileState | None, ...]
+"""The states of a node's files in the order of the matrix's data sources, with None where it has no file."""
 
 
 class RunItem(Body, kw_only=True):
@@ -151,12 +168,13 @@ class NodeProblemItem(Body, kw_only=True):
 
 
 class MatrixRow(Body, kw_only=True):
-    """A node in the matrix. Its statuses are in the order of the matrix's data sources."""
+    """A node in the matrix. Its statuses and states are in the order of the matrix's data sources."""
 
     node: str
     fqdn: str | None
     level: dict[str, str] | None
     statuses: tuple[str | None, ...]
+    states: FileStates
     run: str | None
     run_started_at: datetime | None
     run_failed: bool
@@ -170,6 +188,7 @@ class MatrixView(Body, kw_only=True):
     environment: Count
     node_count: Count
     document_counts: dict[str, Count]
+    state_counts: dict[str, Count]
     last_run: RunItem | None
     data_sources: list[MatrixColumn]
     nodes: list[MatrixRow]
@@ -182,12 +201,25 @@ class OverrideItem(OverrideRecord, frozen=True):
     tenant: str | None = None
 
 
+class RemovedOverrideItem(Body, kw_only=True):
+    """A key whose override was removed or has expired, and the nodes on which that awaits a sync or a deployment.
+
+    On the unknown nodes, the removal is synced, but Nailgun has not told whether it is deployed.
+    """
+
+    key: list[str]
+    pending_nodes: list[str]
+    undeployed_nodes: list[str]
+    unknown_nodes: list[str]
+
+
 class OverridePage(Body, kw_only=True):
     """A page of overrides. The count covers all pages."""
 
     environment: Count
     count: Count
     overrides: list[OverrideItem]
+    removed: list[RemovedOverrideItem]
     overrides_next: str | None
 
 
@@ -282,6 +314,71 @@ class HistoryView(DataSourceView, kw_only=True):
     kind: str
     versions: list[VersionItem]
     versions_next: str | None
+
+
+class NodeItem(Body, kw_only=True):
+    """A node. A tenant sees its name in the Fuel UI and its roles only if it owns the data source that has them."""
+
+    node: str
+    fqdn: str | None
+    name: str | None
+    roles: tuple[str, ...]
+
+
+class NodeFileItem(Body, kw_only=True):
+    """A file of a node. The tenant is null if none owns its data source."""
+
+    data_source: str
+    tenant: str | None
+    state: FileState
+
+
+class NodeChangeItem(Body, kw_only=True):
+    """A change of the rules for a node, or a version of one of its documents, which also has a data source."""
+
+    time: datetime
+    kind: Literal["rules", "values", "overrides"]
+    data_source: str | None
+    author: str | None
+    comment: str | None
+    changes: list[KeyChangeItem]
+    omitted_change_count: Count
+
+
+class NodeView(NodeItem, kw_only=True):
+    """A node with its files, the overrides in force on it, its open findings, and its changes, newest first."""
+
+    environment: Count
+    level: dict[str, str] | None
+    run: str | None
+    run_started_at: datetime | None
+    problems: list[NodeProblemItem]
+    files: list[NodeFileItem]
+    overrides: list[OverrideItem]
+    removed: list[RemovedOverrideItem]
+    findings: list[FindingItem]
+    changes: list[NodeChangeItem]
+
+
+class KeyMatchItem(Body, kw_only=True):
+    """A key with one of its effective values, which is masked, and the nodes that have it."""
+
+    data_source: str
+    key: list[str]
+    value: Json
+    nodes: list[str]
+
+
+class SearchView(Body, kw_only=True):
+    """The first matching nodes, and a page of the matching keys. The counts cover all matches."""
+
+    environment: Count
+    node_count: Count
+    nodes: list[NodeItem]
+    key_count: Count
+    keys: list[KeyMatchItem]
+    keys_next: str | None
+    notes: list[str]
 
 
 def build_environment_url(tenant_id: str | None, environment_id: int) -> str:
@@ -402,7 +499,10 @@ def build_matrix_column(name: str, owner: SourceOwner | None) -> MatrixColumn:
 
 
 def build_matrix_rows(
-    rows: Sequence[NodeRow], addresses: Addresses, marks_by_node: Mapping[str, tuple[NodeMark, ...]]
+    rows: Sequence[NodeRow],
+    addresses: Addresses,
+    marks_by_node: Mapping[str, tuple[NodeMark, ...]],
+    states_by_node: Mapping[str, FileStates],
 ) -> list[MatrixRow]:
     """Return nodes as rows of the matrix."""
 
@@ -420,6 +520,7 @@ def build_matrix_rows(
             fqdn=row.fqdn,
             level=resolve_level(row),
             statuses=format_states(row.states),
+            states=states_by_node[row.node],
             run=row.run,
             run_started_at=row.time,
             run_failed=row.failed,

@@ -123,7 +123,7 @@ class TenantsApplication:
             log.exception("unexpected error while handling a request")
             error = http_error(500, INTERNAL_ERROR_MESSAGE)
         if is_page:
-            return pages.render_error(self.context, error, logged_request.request_id), match
+            return pages.render_error(self.context, environ, error, logged_request.request_id), match
         return build_error_response(error, logged_request.request_id), match
 
     def _dispatch(self, environ: WSGIEnvironment, target: RequestTarget, match: Match, request_id: str) -> ApiResponse:
@@ -134,8 +134,10 @@ class TenantsApplication:
         parameters = parse_parameters(target.query, frozenset(route.query.__struct_fields__))
         self._authorize(caller, route, match, parameters)
         is_operator = not self.public and self.policy.is_allowed(OPERATOR_RULE, caller)
-        if route.is_page and route.rules is not None and match.tenant is None and not is_operator:
-            raise http_error(404, NOT_FOUND_MESSAGE)  # These pages show all tenants.
+        if route.is_page and route.rules is not None:
+            if match.tenant is None and not is_operator:
+                raise http_error(404, NOT_FOUND_MESSAGE)  # These pages show all tenants.
+            pages.enable_navigation(environ, match, is_operator=is_operator)
         query = convert_query(parameters, route.query)
         conditions = read_preconditions(environ) if route.is_conditional else Preconditions()
         request = Request(

@@ -36,6 +36,7 @@ _PATH_VARIABLES: dict[str, Any] = {
         ),
     ],
     "run": str,
+    "node": str,
 }
 _ETAG = '(W/)?"[!#-~]*"'
 _ETagList = Literal["*"] | Annotated[str, Meta(pattern=f"^{_ETAG}( *, *{_ETAG})*$")]

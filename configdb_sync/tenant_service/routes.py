@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from configdb_sync.status import representations as views
-from configdb_sync.status.parameters import LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
+from configdb_sync.status.parameters import FindQuery, LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
 from configdb_sync.tenant_service import data_sources, handlers, move_xml, openapi, wadl
 from configdb_sync.tenant_service import representations as bodies
 from configdb_sync.tenant_service.parameters import (
@@ -68,27 +68,35 @@ def _build_move_routes(path: str, error_statuses: tuple[int, ...]) -> list[Route
 
 
 def _build_status_routes(
-    subpath: str, handler: Handler, query_type: type[Query], responses: dict[int, Any]
+    subpath: str,
+    handler: Handler,
+    query_type: type[Query],
+    responses: dict[int, Any],
+    rules: PolicyRules = _READ_TENANT_STATUS,
 ) -> list[Route]:
     """Return a status route of an environment twice: for operators, and below a tenant."""
     route = Route(
         "GET",
         _ANY_ENVIRONMENT + subpath,
         handler,
-        _READ_STATUS,
+        PolicyRules(rules.admin),
         query_type,
         responses,
         errors=(404,),
         is_conditional=True,
     )
-    return [route, replace(route, path=_ENVIRONMENT + subpath, rules=_READ_TENANT_STATUS, errors=_RESOURCE_ERRORS)]
+    return [route, replace(route, path=_ENVIRONMENT + subpath, rules=rules, errors=_RESOURCE_ERRORS)]
 
 
-def _build_environment_page_routes(subpath: str, handler: Handler, query_type: type[Query]) -> list[Route]:
+def _build_environment_page_routes(
+    subpath: str, handler: Handler, query_type: type[Query], rules: PolicyRules = _READ_TENANT_STATUS
+) -> list[Route]:
     """Return a page of an environment twice: for operators, and below a tenant."""
     return [
-        Route("GET", "/status" + _ANY_ENVIRONMENT + subpath, handler, _READ_STATUS, query_type, is_page=True),
-        Route("GET", _TENANT_PAGE + _ANY_ENVIRONMENT + subpath, handler, _READ_TENANT_STATUS, query_type, is_page=True),
+        Route(
+            "GET", "/status" + _ANY_ENVIRONMENT + subpath, handler, PolicyRules(rules.admin), query_type, is_page=True
+        ),
+        Route("GET", _TENANT_PAGE + _ANY_ENVIRONMENT + subpath, handler, rules, query_type, is_page=True),
     ]
 
 
@@ -216,6 +224,8 @@ ROUTES = (
         is_conditional=True,
     ),
     *_build_status_routes("/matrix", status.show_matrix, MatrixQuery, {200: views.MatrixView, 203: views.MatrixView}),
+    *_build_status_routes("/nodes/{node}", status.show_node, Query, {200: views.NodeView}, _READ_VALUES),
+    *_build_status_routes("/search", status.search, FindQuery, {200: views.SearchView}, _READ_VALUES),
     *_build_status_routes("/runs", status.list_runs, NumberedPageQuery, {200: views.RunPage}),
     *_build_status_routes("/runs/{run}", status.show_run, Query, {200: views.RunView}),
     *_build_status_routes("/overrides", status.list_overrides, OverridesQuery, {200: views.OverridePage}),
@@ -239,6 +249,8 @@ ROUTES = (
     Route("GET", "/status/audit", pages.list_audit_entries, _READ_AUDIT, NumberedPageQuery, is_page=True),
     Route("GET", _TENANT_PAGE, pages.list_environments, _READ, NumberedPageQuery, is_page=True),
     *_build_environment_page_routes("", pages.show_matrix, MatrixQuery),
+    *_build_environment_page_routes("/nodes/{node}", pages.show_node, Query, _READ_VALUES),
+    *_build_environment_page_routes("/search", pages.search, FindQuery, _READ_VALUES),
     *_build_environment_page_routes("/runs", pages.list_runs, NumberedPageQuery),
     *_build_environment_page_routes("/runs/{run}", pages.show_run, Query),
     *_build_environment_page_routes("/overrides", pages.list_overrides, OverridesQuery),

@@ -41,8 +41,8 @@ class PolicyRules:
 class Route:
     """One method of one URL, with everything that the application, the policy and the API documents need.
 
-    ``path`` is an OpenAPI template with the variables ``tenantId``, ``environment``, ``dataSource`` and ``run``. A GET
-    route also serves HEAD.
+    ``path`` is an OpenAPI template with the variables ``tenantId``, ``environment``, ``dataSource``, ``run`` and
+    ``node``. A GET route also serves HEAD.
     """
 
     method: str
@@ -93,6 +93,7 @@ class Match:
     environment: int | None = None
     data_source: str | None = None
     run: str | None = None
+    node: str | None = None
 
     @property
     def resource(self) -> ResourcePath | None:
@@ -102,7 +103,11 @@ class Match:
     def build_url(self, query: str | None = None) -> str:
         """Return the URL in its canonical encoding, followed by an encoded query."""
         path = self.template.format(
-            tenantId=self.tenant, environment=self.environment, dataSource=self.data_source, run=self.run
+            tenantId=self.tenant,
+            environment=self.environment,
+            dataSource=self.data_source,
+            run=self.run,
+            node=self.node,
         )
         return quote_path(path) if query is None else f"{quote_path(path)}?{query}"
 
@@ -165,6 +170,7 @@ def _to_werkzeug_rule(template: str) -> str:
         environment="<environment:environment>",
         dataSource="<data_source:data_source>",
         run="<run>",
+        node="<node>",
     )
 
 
@@ -201,3 +207,9 @@ class Request(Generic[QueryT]):
         """The run ID in the URL."""
         assert self.match.run is not None
         return self.match.run
+
+    @property
+    def node(self) -> str:
+        """The node ID in the URL."""
+        assert self.match.node is not None
+        return self.match.node

@@ -1,7 +1,7 @@
 """Report content that must not be committed.
 
-This covers machine-specific paths, conflict markers, large or binary files, references to documents outside the
-repository, and duplicate class names in the package.
+This covers machine-specific paths, conflict markers, large files, binary files other than the documentation's images,
+references to documents outside the repository, and duplicate class names in the package.
 """
 
 from __future__ import annotations
@@ -14,6 +14,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 MAX_FILE_BYTES = 400_000
+MAX_IMAGE_BYTES = 100_000
+PNG_SIGNATURE = b"\x89PNG\r\n\x1a\n"
 PACKAGE = "configdb_sync/"
 CLASS = re.compile(r"^class (\w+)", flags=re.MULTILINE)
 # The brackets keep these patterns from matching this file.
@@ -32,6 +34,10 @@ def check_file(path: str, content: bytes) -> Iterator[str]:
     """Yield the problems in one file, each as ``path:line: message``."""
     if len(content) > MAX_FILE_BYTES:
         yield f"{path}: bigger than {MAX_FILE_BYTES} bytes"
+    if path.startswith("docs/") and path.endswith(".png") and content.startswith(PNG_SIGNATURE):
+        if len(content) > MAX_IMAGE_BYTES:
+            yield f"{path}: an image bigger than {MAX_IMAGE_BYTES} bytes"
+        return
     try:
         text = content.decode("utf-8")
     except UnicodeDecodeError:

@@ -119,6 +119,7 @@ def main(prefixes: list[str]) -> int:
     problems = [
         problem
         for path in paths
+        if not path.endswith(".png")
         for problem in check_names(path, (ROOT / path).read_text(encoding="utf-8", errors="replace"))
     ]
     for problem in problems:

@@ -83,7 +83,7 @@ COMMANDS_WITHOUT_VALUES = re.compile(
     r"|admin encryption (create-key|add-key|list-keys|convert|drop-key)"
 )
 """The commands that never display a cloud's settings. The pages of ``serve tenants`` have their own test."""
-REPEATED_PAGES = re.compile(r"nodes%3D[23]|level=(&|$)|\?(node|status)=|admin/environments/5/runs/")
+REPEATED_PAGES = re.compile(r"nodes(%3D|/)[23]|level=(&|$)|\?state=|admin/environments/5/runs/")
 """Links to pages that show the same as others: other levels and nodes, filters, and a tenant's view of a run."""
 COMMANDS = {" ".join(path): command for path, command in LEAF_COMMANDS.items()}
 PLUGIN_SECTION = {
@@ -256,7 +256,7 @@ def test_results_have_the_real_value_but_do_not_print_it(site: Site) -> None:
 def test_pages_and_their_api_show_no_secret(site: Site) -> None:
     """Follow the links, so that a new page is covered too."""
     lookups = (f"/status/environments/5/lookup?node=1&key={key}" for key in ("interpolated", "my_plugin", "copies"))
-    pending_urls, bodies_by_url = {"/status", *lookups}, {}
+    pending_urls, bodies_by_url = {"/status", "/status/environments/5/search?text=*&limit=1000", *lookups}, {}
     with run_tenant_service(site.cloud.command_line.state) as (api, _):
         while pending_urls:
             url = pending_urls.pop()
@@ -272,7 +272,16 @@ def test_pages_and_their_api_show_no_secret(site: Site) -> None:
             links = {html.unescape(link) for link in re.findall(r'href="(/status[^"#]*)', body)}
             pending_urls |= {link for link in links if not REPEATED_PAGES.search(link)} - bodies_by_url.keys()
     urls_with_masks = " ".join(url for url, body in bodies_by_url.items() if "&lt;masked" in body)
-    for page in ("/lookup", "/overrides", "/findings", "/resources/astute", "/resources/globals", "show=history"):
+    for page in (
+        "/lookup",
+        "/search",
+        "/nodes/1",
+        "/overrides",
+        "/findings",
+        "/resources/astute",
+        "/resources/globals",
+        "show=history",
+    ):
         assert page in urls_with_masks
 
 

@@ -231,10 +231,12 @@ def _iter_tenant_probes(services: Services, operator: Credential) -> Iterator[Pr
         run = reply.json["runs"][0]["id"] if reply.status == 200 else "req-1"
         for route in tenant_routes.ROUTES:
             fields = route.query.__struct_fields__
-            path = route.path.format(tenantId=tenant, environment=environment, dataSource="globals", run=run)
+            path = route.path.format(tenantId=tenant, environment=environment, dataSource="globals", run=run, node="2")
             queries = [""]
             if "dest" in fields:
                 queries = ["?dest=blue" if tenant == "scarlet" else "?dest=scarlet"]
+            elif "value" in fields:
+                queries = ["?text=motto"]
             elif "merge" in fields:
                 queries = ["?node=2&key=motto"]
             elif "show" in fields:

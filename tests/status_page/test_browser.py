@@ -21,15 +21,18 @@ from tests.status_page.filled_environment import create_environment_records
 
 GLOBALS = "/status/tenants/admin/environments/1/resources/globals?level=nodes=2"
 ENVIRONMENT_PAGES = [
+    "/status/environments/1",
     "/status/environments/7",
     "/status/environments/7/runs",
     "/status/environments/1/overrides",
     "/status/environments/1/findings",
+    "/status/environments/1/nodes/2",
+    "/status/environments/1/search?text=node",
     "/status/environments/1/lookup?key=hostile&node=2",
     GLOBALS,
 ]
 """One page of each kind that shows an environment."""
-DATA_PAGES = ["/status", "/status/environments/1", *ENVIRONMENT_PAGES, f"{GLOBALS}&show=history"]
+DATA_PAGES = ["/status", *ENVIRONMENT_PAGES, f"{GLOBALS}&show=history"]
 PAGES = [
     *DATA_PAGES,
     "/status/tenants",
@@ -143,27 +146,54 @@ def test_pages_have_no_accessibility_violations(
 
 
 def test_status_is_not_conveyed_by_color_alone(signed_in_browser: Chrome, base_url: str) -> None:
-    signed_in_browser.get(f"{base_url}/status/environments/7")
-    rows = signed_in_browser.find_elements(By.CSS_SELECTOR, "#matrix tbody tr")
-    assert [cell.get_attribute("textContent") for cell in rows[0].find_elements(By.TAG_NAME, "td")].count("ERROR") == 1
-    assert "ACTIVE" in (rows[2].get_attribute("textContent") or "")
-    icon_script = "return getComputedStyle(document.querySelector('#matrix td.ok a'), '::before').content"
-    assert "✓" in signed_in_browser.execute_script(icon_script)
+    symbols_script = (
+        "return [...document.querySelectorAll(arguments[0])].map((element) =>"
+        " [element.textContent.split(' ').pop(), getComputedStyle(element, '::before').content])"
+    )
+    cell_symbols: dict[str, str] = {}
+    for environment in (1, 7):
+        signed_in_browser.get(f"{base_url}/status/environments/{environment}")
+        cell_symbols.update(signed_in_browser.execute_script(symbols_script, "#matrix td.cell a"))
+    legend_symbols = dict(signed_in_browser.execute_script(symbols_script, ".legend .tag"))
+    assert cell_symbols == {state: legend_symbols[state] for state in ("current", "pending", "failed")}
+    assert len(set(legend_symbols.values())) == len(legend_symbols) == 5
     headers = signed_in_browser.find_elements(By.CSS_SELECTOR, "#matrix th")
     assert {header.get_attribute("scope") for header in headers} == {"col", "row"}
 
 
-@pytest.mark.parametrize("page", [*DATA_PAGES, "/status/environments/1/runs"])
-def test_pages_fit_a_narrow_screen(signed_in_browser: Chrome, base_url: str, axe_script: str, page: str) -> None:
-    phone_screen = {"width": 390, "height": 844, "deviceScaleFactor": 1, "mobile": True}
+BROKEN_WORDS_SCRIPT = """
+const brokenWords = [];
+const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+while (walker.nextNode()) {
+  for (const word of walker.currentNode.data.matchAll(/\\w+/g)) {
+    const range = new Range();
+    range.setStart(walker.currentNode, word.index);
+    range.setEnd(walker.currentNode, word.index + word[0].length);
+    const boxes = [...range.getClientRects()];
+    const isBroken = new Set(boxes.map((box) => box.top)).size > 1 || boxes.some((box) => box.right > innerWidth);
+    const isHidden = walker.currentNode.parentElement.closest(".sr-only");
+    if (isBroken && !isHidden && word[0].length <= 30) brokenWords.push(word[0]);
+  }
+}
+return brokenWords;
+"""
+"""Lists the words that span two lines or are cut off, except those that may be too long for any line."""
+
+
+@pytest.mark.parametrize("page", [*DATA_PAGES, "/status/audit"])
+def test_pages_fit_a_phone_without_breaking_words(
+    signed_in_browser: Chrome, base_url: str, axe_script: str, page: str
+) -> None:
+    phone_screen = {"width": 360, "height": 740, "deviceScaleFactor": 1, "mobile": True}
     signed_in_browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", phone_screen)
     try:
         signed_in_browser.get(base_url + page)
-        assert signed_in_browser.execute_script("return document.documentElement.scrollWidth") <= 390
+        signed_in_browser.execute_script(
+            "for (const element of document.querySelectorAll('details')) element.open = true"
+        )
+        assert signed_in_browser.execute_script("return document.documentElement.scrollWidth") <= 360
+        assert signed_in_browser.execute_script(BROKEN_WORDS_SCRIPT) == []
         assert find_accessibility_violations(signed_in_browser, axe_script) == []
-        if "environments/7" in page and "runs" not in page:
-            cell_edge_script = "return document.querySelector('#matrix tbody td.cell').getBoundingClientRect().right"
-            assert signed_in_browser.execute_script(cell_edge_script) <= 390, "the first status must be visible"
     finally:
         signed_in_browser.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
 
@@ -200,7 +230,8 @@ def test_pages_can_be_used_without_a_mouse(driver: Chrome, base_url: str, site: 
     assert get_focused_element(driver).text == "Skip to content"
     press_keys(driver, Keys.ENTER)
     assert get_focused_element(driver).tag_name == "main"
-    tab_to(driver, "All runs")
+    driver.get(f"{base_url}/status/environments/7")
+    tab_to(driver, "Runs")
     press_keys(driver, Keys.ENTER)
     WebDriverWait(driver, TIMEOUT_SECONDS).until(lambda chrome: chrome.title.startswith("Runs"))
     tab_to(driver, "Environments")
@@ -209,7 +240,6 @@ def test_pages_can_be_used_without_a_mouse(driver: Chrome, base_url: str, site: 
     tab_to(driver, "Environment 1")
     press_keys(driver, Keys.ENTER)
     WebDriverWait(driver, TIMEOUT_SECONDS).until(lambda chrome: chrome.title.startswith("Environment 1"))
-    tab_to(driver, "ACTIVE")
     tab_to(driver, "globals")
     press_keys(driver, Keys.ENTER)
     WebDriverWait(driver, TIMEOUT_SECONDS).until(lambda chrome: chrome.title.startswith("globals"))
@@ -236,6 +266,14 @@ def test_filter_works_with_and_without_javascript(driver: Chrome, base_url: str,
     press_keys(driver, "NODE-3")
     WebDriverWait(driver, TIMEOUT_SECONDS).until(lambda _: list_visible_nodes() == ["3"])
     assert driver.find_element(By.ID, "match-count").text == "1 shown"
+    driver.get(f"{page}?limit=2")
+    driver.find_element(By.ID, "node").send_keys("node-8")
+    WebDriverWait(driver, TIMEOUT_SECONDS).until(
+        lambda chrome: "Enter" in chrome.find_element(By.ID, "match-count").text
+    )
+    press_keys(driver, Keys.ENTER)
+    WebDriverWait(driver, TIMEOUT_SECONDS).until(lambda chrome: "node=node-8" in chrome.current_url)
+    assert list_visible_nodes() == ["8"], "the nodes of all pages must be searched"
     driver.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": True})
     try:
         driver.get(page)
@@ -262,9 +300,9 @@ def test_large_matrix_has_sticky_headers_and_is_paginated(driver: Chrome, base_u
     sign_in(driver, base_url, site)
     driver.get(f"{base_url}/status/environments/1000")
     driver.execute_script("document.querySelector('#matrix tbody tr:last-child').scrollIntoView()")
-    header_script = "return document.querySelector('#matrix thead th').getBoundingClientRect()"
-    header_box = driver.execute_script(header_script)
-    assert round(header_box["top"]) == 0, "the headers must stay visible"
+    box_script = "return document.querySelector(arguments[0]).getBoundingClientRect()"
+    header_box, frame_box = (driver.execute_script(box_script, name) for name in ("#matrix thead th", ".scroll"))
+    assert round(header_box["top"]) == round(frame_box["top"]), "the headers must stay visible"
     assert 0 <= round(header_box["left"]) <= 24
     rows = driver.find_elements(By.CSS_SELECTOR, "#matrix tbody tr:not(.problems)")
     assert len(rows) == 100
@@ -281,9 +319,9 @@ def test_matrix_is_one_tab_stop_with_arrow_key_navigation(signed_in_browser: Chr
         "return [...document.querySelectorAll('#matrix tbody a')].filter((link) => link.tabIndex >= 0).length"
     )
     assert signed_in_browser.execute_script(count_tab_stops_script) == 1
-    signed_in_browser.execute_script("document.querySelector('#matrix tbody a').focus()")
+    signed_in_browser.execute_script("document.querySelector('#matrix tbody td a').focus()")
     get_position_script = (
-        "const cell = document.activeElement.closest('td');"
+        "const cell = document.activeElement.closest('td, th');"
         "return {node: cell.parentElement.cells[0].innerText, column: cell.cellIndex}"
     )
     first_position = signed_in_browser.execute_script(get_position_script)
@@ -295,8 +333,8 @@ def test_matrix_is_one_tab_stop_with_arrow_key_navigation(signed_in_browser: Chr
     assert next_position["column"] == 2, "the row of problems must be skipped"
     press_keys(signed_in_browser, Keys.ARROW_UP, Keys.ARROW_LEFT)
     assert signed_in_browser.execute_script(get_position_script) == first_position
-    press_keys(signed_in_browser, Keys.ARROW_LEFT)
-    assert signed_in_browser.execute_script(get_position_script) == first_position
+    press_keys(signed_in_browser, Keys.ARROW_LEFT, Keys.ARROW_LEFT)
+    assert signed_in_browser.execute_script(get_position_script) == {**first_position, "column": 0}
     assert signed_in_browser.execute_script(count_tab_stops_script) == 1
 
 

@@ -19,7 +19,7 @@ from configdb_sync.status.history import StampedCache
 from configdb_sync.status.render import html
 from configdb_sync.status.render.links import Links
 from configdb_sync.status.render.single_file import FileLinks
-from configdb_sync.status.representations import MatrixColumn, RunNodeItem, RunView, UnsafeChangeItem
+from configdb_sync.status.representations import FileState, MatrixColumn, RunNodeItem, RunView, UnsafeChangeItem
 from configdb_sync.sync.render.outputs import ProblemOutput
 from configdb_sync.tenants.representations import SelfLink
 
@@ -155,14 +155,14 @@ def test_cached_matrix_cells_link_to_the_level_of_their_row() -> None:
     columns: list[html.Column] = [
         (MatrixColumn(name=name), url) for name, url in [("a", "/a"), ("b", "/b"), ("c", None)]
     ]
-    statuses = ("ACTIVE", None, "ERROR")
-    renderer = html.CellRenderer(columns, [statuses], "?level=")
+    states = (FileState.CURRENT, None, FileState.FAILED)
+    renderer = html.CellRenderer(columns, [states], "?level=")
     assert [source.name for source, _ in renderer.columns] == ["a", "c"]
     assert [source.name for source, _ in renderer.empty_columns] == ["b"]
-    first_row, second_row = (renderer.render(statuses, f"nodes%3D{node_id}") for node_id in (1, 2))
+    first_row, second_row = (renderer.render(states, f"nodes%3D{node_id}") for node_id in (1, 2))
     assert first_row.replace("nodes%3D1", "nodes%3D2") == second_row
     assert 'href="/a?level=nodes%3D1"' in first_row
-    assert "href" not in renderer.render(statuses, None)
+    assert "href" not in renderer.render(states, None)
 
 
 def test_cache_entry_is_reused_until_its_stamp_changes_or_it_is_evicted() -> None:

@@ -25,6 +25,8 @@ def test_links_match_their_routes(tenant: str | None) -> None:
     for url, handler, environment in (
         (links.environments(), pages.list_environments, None),
         (links.environment(16), pages.show_matrix, 16),
+        (links.node(16, "a b"), pages.show_node, 16),
+        (links.search(16), pages.search, 16),
         (links.runs(16), pages.list_runs, 16),
         (links.run(16, RUN_ID), pages.show_run, 16),
         (links.overrides(16), pages.list_overrides, 16),

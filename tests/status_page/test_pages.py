@@ -37,6 +37,10 @@ PAGES = [
     f"{TENANT_PAGE}/environments/1",
     "/status/environments/1/overrides",
     "/status/environments/1/findings",
+    "/status/environments/1/nodes/2",
+    f"{TENANT_PAGE}/environments/1/nodes/1",
+    "/status/environments/1/search?text=hostile.*",
+    "/status/environments/1/search?text=%22%3E%3Cimg&value=%3Cscript%3E",
     "/status/environments/1/lookup",
     "/status/environments/1/lookup?node=2&key=hostile.script",
 ]
@@ -350,7 +354,12 @@ def test_tenant_user_sees_only_its_own_pages(site: StatusSite) -> None:
     reply = sign_in(site.public, tenant=TENANT, token=token)
     assert (reply.status, reply.headers["location"]) == (303, TENANT_PAGE)
     api, cookie = without_token(site.public), get_cookie_header(reply)
-    for target in (TENANT_PAGE, f"{TENANT_PAGE}/environments/1", f"{TENANT_PAGE}/environments/1/runs"):
+    for target in (
+        TENANT_PAGE,
+        f"{TENANT_PAGE}/environments/1",
+        f"{TENANT_PAGE}/environments/1/runs",
+        f"{TENANT_PAGE}/environments/1/nodes/1",
+    ):
         page = api.get(target, cookie)
         assert page.status == 200
         assert "admin" not in page.body.decode().replace("system-ui", "")

@@ -52,7 +52,7 @@ VALID_TENANT_IDS = [
     "\x01",
     "action",
 ]
-EXAMPLE_VARIABLES = {"tenantId": "t", "environment": "1", "dataSource": "plugins/x", "run": "req-1"}
+EXAMPLE_VARIABLES = {"tenantId": "t", "environment": "1", "dataSource": "plugins/x", "run": "req-1", "node": "2"}
 _TIMES = itertools.count(10**15)
 
 

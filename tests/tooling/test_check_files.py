@@ -57,6 +57,16 @@ def test_paths_that_are_not_machine_specific_are_accepted(tmp_path: Path) -> Non
     assert run_check_files_on(tmp_path, "notes.txt", content).returncode == 0
 
 
+@pytest.mark.parametrize(
+    ("name", "size", "is_accepted"), [("docs/a.png", 10, True), ("docs/a.png", 100_000, False), ("a.png", 10, False)]
+)
+def test_only_small_images_in_the_documentation_are_accepted(
+    tmp_path: Path, name: str, size: int, is_accepted: bool
+) -> None:
+    (tmp_path / "docs").mkdir()
+    assert (run_check_files_on(tmp_path, name, b"\x89PNG\r\n\x1a\n" + bytes(size)).returncode == 0) is is_accepted
+
+
 def test_existing_pages_may_be_cited(tmp_path: Path) -> None:
     page = "guide" + ".md"
     (tmp_path / "docs").mkdir()

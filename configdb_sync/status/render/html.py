@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
+import re
 from collections.abc import Collection, Sequence
 from datetime import UTC, datetime
 from functools import cache
@@ -21,13 +22,23 @@ from msgspec import UNSET
 
 from configdb_sync.common.names import format_names, parse_level_path, sanitize_line
 from configdb_sync.common.package import __version__
-from configdb_sync.status.render.links import Links, quote_level
-from configdb_sync.status.representations import MatrixColumn, MatrixView
+from configdb_sync.status.render.links import Links, Navigation, quote_level
+from configdb_sync.status.representations import FileState, MatrixColumn, MatrixView
 from configdb_sync.sync.render.wording import format_count, format_printable_key
 
 TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
 MAX_VALUE_LENGTH = 400
 """Longer values are truncated and followed by their length."""
+FILE_STATE_DESCRIPTIONS = {
+    FileState.FAILED: "The last sync failed.",
+    FileState.SYNCING: "A sync is in progress.",
+    FileState.PENDING: "A changed override awaits the next sync.",
+    FileState.DRIFTED: "The watch found that the file differs from ConfigDB.",
+    FileState.SYNCED: "The file has changed, but is not known to be deployed.",
+    FileState.UNKNOWN: "The node or its overrides could not be checked yet.",
+    FileState.CURRENT: "Nothing is known to need a sync or a deployment.",
+}
+_AFTER_SEPARATOR = re.compile(r"(?<=[/.])|(?<=::)")
 
 
 @cache
@@ -99,9 +110,9 @@ def _format_time(time: datetime | str) -> str:
     return f"{time.astimezone(UTC):%Y-%m-%d %H:%M:%S}"
 
 
-def allow_breaks_after_slashes(name: str) -> Markup:
-    """Allow a line break after each slash in a name."""
-    return Markup("/<wbr>").join(escape_invisible(part) for part in name.split("/"))
+def allow_breaks_between_words(name: str) -> Markup:
+    """Allow a line break after each slash, dot and double colon in a name."""
+    return Markup("<wbr>").join(escape_invisible(part) for part in _AFTER_SEPARATOR.split(name))
 
 
 def format_age(time: datetime, now: datetime | None) -> str:
@@ -124,11 +135,12 @@ def format_age(time: datetime, now: datetime | None) -> str:
 
 def get_status_css_class(status: str | None) -> str:
     """Return the CSS class for a status or for the outcome of a run."""
-    if status in {"ACTIVE", "OK", "done"}:
+    if status in {"OK", "done"}:
         return "ok"
     if status in {"BUILD", "RUNNING"}:
         return "busy"
-    return "none" if status in {None, "", "null"} else "bad"
+    # ACTIVE only says that the last sync succeeded. Green would suggest that nothing is pending or has drifted.
+    return "none" if status in {None, "", "null", "ACTIVE"} else "bad"
 
 
 @cache
@@ -149,7 +161,7 @@ def get_jinja_environment() -> Environment:
         "parse_level": lambda path: dict(parse_level_path(path)),
         "names": format_names,
         "count_of": format_count,
-        "breakable": allow_breaks_after_slashes,
+        "breakable": allow_breaks_between_words,
         "duration": format_duration,
         "size": format_size,
         "time": _format_time,
@@ -162,6 +174,7 @@ def get_jinja_environment() -> Environment:
         "style": Markup(_read_asset("style.css")),  # noqa: S704  # shipped with the package
         "script": Markup(_read_asset("script.js")),  # noqa: S704  # shipped with the package
         "version": __version__,
+        "file_states": FILE_STATE_DESCRIPTIONS,
     }
     return environment
 
@@ -177,7 +190,14 @@ def _get_macro(template_name: str, macro_name: str) -> Any:
 
 def build_base_context(now: datetime, *, user: str = "", can_sign_out: bool = False) -> dict[str, Any]:
     """Return the variables that ``base.html`` needs."""
-    return {"policy": None, "now": now, "breadcrumbs": [], "can_sign_out": can_sign_out, "user": user}
+    return {
+        "policy": None,
+        "now": now,
+        "navigation": Navigation(),
+        "page_url": "",
+        "can_sign_out": can_sign_out,
+        "user": user,
+    }
 
 
 Column = tuple[MatrixColumn, "str | None"]
@@ -185,7 +205,7 @@ Column = tuple[MatrixColumn, "str | None"]
 
 
 class CellRenderer:
-    """Renders the cells of matrix rows. Most nodes have the same statuses, so each combination is rendered only once.
+    """Renders the cells of matrix rows. Most nodes have the same states, so each combination is rendered only once.
 
     ``columns`` has the data sources that occur in at least one row, and ``empty_columns`` has the others.
     """
@@ -194,22 +214,20 @@ class CellRenderer:
     _LEVEL_PLACEHOLDER = Markup("\0")
 
     def __init__(
-        self, columns: Sequence[Column], status_rows: Collection[tuple[str | None, ...]], level_separator: str
+        self, columns: Sequence[Column], state_rows: Collection[tuple[FileState | None, ...]], level_separator: str
     ) -> None:
         self._render_cells = _get_macro("cells.html", "cells")
-        self._used_indexes = [
-            index for index in range(len(columns)) if any(statuses[index] for statuses in status_rows)
-        ]
+        self._used_indexes = [index for index in range(len(columns)) if any(states[index] for states in state_rows)]
         self._level_separator = level_separator
         self._cache: dict[tuple[object, ...], str] = {}
         self.columns = [columns[index] for index in self._used_indexes]
         self.empty_columns = [column for index, column in enumerate(columns) if index not in self._used_indexes]
 
-    def render(self, statuses: Sequence[str | None], encoded_level: str | None) -> Markup:
+    def render(self, states: Sequence[FileState | None], encoded_level: str | None) -> Markup:
         """Render the cells of a node. ``encoded_level`` is its percent-encoded level path, or None if unknown."""
-        cache_key = (*statuses, encoded_level is None)
+        cache_key = (*states, encoded_level is None)
         if cache_key not in self._cache:
-            cells = [(url, statuses[index]) for (_, url), index in zip(self.columns, self._used_indexes, strict=True)]
+            cells = [(*column, states[index]) for column, index in zip(self.columns, self._used_indexes, strict=True)]
             placeholder = None if encoded_level is None else self._LEVEL_PLACEHOLDER
             self._cache[cache_key] = str(self._render_cells(cells, placeholder, self._level_separator))
         return Markup(self._cache[cache_key].replace("\0", encoded_level or ""))  # noqa: S704  # the level is percent-encoded
@@ -221,7 +239,7 @@ def render_matrix(view: MatrixView, links: Links) -> Markup:
         (source, None if source.tenant is None else links.data_source(source.tenant, view.environment, source.name))
         for source in view.data_sources
     ]
-    renderer = CellRenderer(columns, {row.statuses for row in view.nodes}, links.level_separator)
-    rows = [(row, renderer.render(row.statuses, quote_level(row.level))) for row in view.nodes]
-    table: Markup = _get_macro("macros.html", "matrix")(view, renderer, rows, links.level_separator)
+    renderer = CellRenderer(columns, {row.states for row in view.nodes}, links.level_separator)
+    rows = [(row, renderer.render(row.states, quote_level(row.level))) for row in view.nodes]
+    table: Markup = _get_macro("macros.html", "matrix")(view, renderer, rows, links)
     return table

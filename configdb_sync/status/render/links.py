@@ -6,7 +6,7 @@ Operators' pages are below ``/status``, and a tenant's below ``/status/tenants/<
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from configdb_sync.common.names import percent_encode
 from configdb_sync.tenants.urls import quote_path
@@ -33,6 +33,14 @@ class Links:
     def environment(self, environment_id: int) -> str:
         """Return the URL of an environment's node matrix."""
         return f"{self.environments()}/environments/{environment_id}"
+
+    def node(self, environment_id: int, node_id: str) -> str | None:
+        """Return the URL of a node."""
+        return self._build_subpage_url(environment_id, f"nodes/{percent_encode(node_id)}")
+
+    def search(self, environment_id: int) -> str:
+        """Return the URL of the search over an environment's nodes."""
+        return self._build_subpage_url(environment_id, "search")
 
     def tenants(self) -> str:
         """Return the URL of the list of tenants."""
@@ -72,6 +80,34 @@ class Links:
 
     def _build_subpage_url(self, environment_id: int, subpage: str) -> str:
         return f"{self.environments()}/environments/{environment_id}/{subpage}"
+
+
+@dataclass(frozen=True)
+class Navigation:
+    """The menus at the top of a page, as URLs by label. ``title`` and ``search_url`` belong to ``environment``."""
+
+    site: Mapping[str, str] = field(default_factory=dict)
+    environment: Mapping[str, str] = field(default_factory=dict)
+    title: str = ""
+    search_url: str = ""
+
+
+def build_navigation(links: Links, environment_id: int | None, *, is_operator: bool) -> Navigation:
+    """Return the menus of a page. They follow from the URL alone, so they do not reveal what exists."""
+    site = {"Environments": links.environments()}
+    if is_operator:
+        site = {"Environments": ROOT_URL, "Tenants": links.tenants(), "Audit trail": links.audit()}
+    if environment_id is None:
+        return Navigation(site)
+    urls = {
+        "Nodes": links.environment(environment_id),
+        "Overrides": links.overrides(environment_id),
+        "Findings": links.findings(environment_id),
+        "Runs": links.runs(environment_id),
+        "Lookup": links.lookup(environment_id),
+    }
+    title = f"Environment {environment_id}" + ("" if links.tenant_id is None else f" of {links.tenant_id}")
+    return Navigation(site, {label: url for label, url in urls.items() if url}, title, links.search(environment_id))
 
 
 def format_level(level: Mapping[str, str]) -> str:

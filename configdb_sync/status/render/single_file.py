@@ -1,4 +1,4 @@
-"""The status page as a standalone HTML file with environments, nodes, runs and documents."""
+"""The status page as a standalone HTML file with environments, nodes, overrides, runs and documents."""
 
 from __future__ import annotations
 
@@ -9,12 +9,19 @@ from datetime import datetime
 from configdb_sync.common.names import parse_level_path, percent_encode
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
 from configdb_sync.inventory.nodes import UnknownNodeError
-from configdb_sync.status.parameters import MatrixQuery
+from configdb_sync.status.parameters import MatrixQuery, OverridesQuery
 from configdb_sync.status.queries import SourceOwner
 from configdb_sync.status.reader import StatusReader
 from configdb_sync.status.render import html
-from configdb_sync.status.render.links import Links, format_level
-from configdb_sync.status.representations import EnvironmentStatus, LayersView, MatrixView, RunItem, VersionItem
+from configdb_sync.status.render.links import Links, Navigation, format_level
+from configdb_sync.status.representations import (
+    EnvironmentStatus,
+    LayersView,
+    MatrixView,
+    OverridePage,
+    RunItem,
+    VersionItem,
+)
 from configdb_sync.tenants.errors import ResourceNotFoundError
 from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery
 from configdb_sync.tenants.paths import ResourcePath
@@ -46,6 +53,11 @@ class FileLinks(Links):
         del environment_id, run_id
         return None
 
+    def node(self, environment_id: int, node_id: str) -> str | None:
+        """Return None, because the file has no section for a single node."""
+        del environment_id, node_id
+        return None
+
     def findings(self, environment_id: int) -> str:
         """Return an empty string, because the file does not include findings."""
         del environment_id
@@ -70,6 +82,7 @@ class _EnvironmentSection:
     matrix: MatrixView
     runs: list[RunItem]
     table: str = ""
+    overrides: OverridePage | None = None
     documents: list[_FileDocument] = field(default_factory=list)
     omitted_count: int = 0
     error_message: str = ""
@@ -79,7 +92,12 @@ def render_single_file(reader: StatusReader, environments: Sequence[EnvironmentS
     """Render the file for the given environments."""
     links = FileLinks()
     sections = [_build_section(reader, environment.environment, links) for environment in environments]
-    variables = {**html.build_base_context(now), "policy": html.build_security_policy(is_served_over_http=False)}
+    anchors = {f"Environment {item.environment}": links.environment(item.environment) for item in environments}
+    variables = html.build_base_context(now) | {
+        "policy": html.build_security_policy(is_served_over_http=False),
+        "navigation": Navigation(anchors),
+        "state_counts": {section.matrix.environment: section.matrix.state_counts for section in sections},
+    }
     return html.render("file.html", **variables, environments=environments, links=links, sections=sections)
 
 
@@ -89,6 +107,9 @@ def _build_section(reader: StatusReader, environment_id: int, links: FileLinks) 
         runs=reader.list_runs(None, environment_id, NumberedPageQuery(limit=_MAX_RUNS)).runs,
     )
     try:
+        section.overrides = reader.list_overrides(
+            None, environment_id, OverridesQuery(limit=reader.limits.max_page_size)
+        )
         _add_documents(reader, section)
     except ConfigDBSyncError as error:
         section.error_message = str(error)

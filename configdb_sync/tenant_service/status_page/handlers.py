@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from configdb_sync.status.parameters import LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
+from configdb_sync.status.parameters import FindQuery, LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
 from configdb_sync.status.reader import StatusReader
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
 from configdb_sync.tenant_service.messages import respond_conditionally
@@ -48,6 +48,18 @@ def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Show the status of each node and data source."""
     result = open_status_reader(request).get_matrix(request.match.tenant, request.environment, request.query)
     return _respond_with_etag(request, result.view, is_fresh=result.is_fresh)
+
+
+def show_node(request: Request[Query]) -> ApiResponse:
+    """Show a node with its roles, files, overrides and recent changes."""
+    reader = open_status_reader(request)
+    return _respond_with_etag(request, reader.get_node(request.match.tenant, request.environment, request.node))
+
+
+def search(request: Request[FindQuery]) -> ApiResponse:
+    """Search the names, roles and settings of all nodes. Secrets never match (U26)."""
+    reader = open_status_reader(request)
+    return _respond_with_etag(request, reader.search(request.match.tenant, request.environment, request.query))
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:

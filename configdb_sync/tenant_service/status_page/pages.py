@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import Any
 from urllib.parse import unquote, urlsplit
+from wsgiref.types import WSGIEnvironment
 
 import msgspec
 
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.status.history import StatusHistory
-from configdb_sync.status.parameters import LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
+from configdb_sync.status.parameters import FindQuery, LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
 from configdb_sync.status.render import html
-from configdb_sync.status.render.links import ROOT_URL, SIGN_IN_URL, Links
+from configdb_sync.status.render.links import ROOT_URL, SIGN_IN_URL, Links, Navigation, build_navigation
 from configdb_sync.status.representations import HistoryView, LayersView
 from configdb_sync.tenant_service.context import ServiceContext, SignInFlow
 from configdb_sync.tenant_service.handlers import read_audit_page, read_tenant_page
@@ -33,11 +34,8 @@ from configdb_sync.web.requests import Environ, RequestTarget, parse_query, pars
 from configdb_sync.web.responses import ApiResponse
 
 NODES_PER_PAGE = 100
-_SHORT_RUN_ID_LENGTH = len("req-01234567")
+_NAVIGATION_KEY = "configdb_sync.navigation"
 _HOST = re.compile(r"(?P<name>\[[0-9A-Fa-f:.]+\]|[^:\[\]]+)(?::[0-9]+)?")
-
-Breadcrumb = tuple[str, str | None]
-"""A title and its URL, which is None for the current page."""
 
 
 @dataclass(frozen=True)
@@ -109,40 +107,44 @@ def _check_loopback_host(environ: Environ) -> None:
         raise http_error(403, "without sign-in, the pages are only served at localhost or a loopback address")
 
 
-def render_error(context: ServiceContext, error: HTTPError, request_id: str) -> ApiResponse:
+def enable_navigation(environ: WSGIEnvironment, match: Match, *, is_operator: bool) -> None:
+    """Give the page of an authorized request its menus, which it keeps even if it turns into an error page."""
+    environ[_NAVIGATION_KEY] = build_navigation(
+        _select_links(match, is_operator=is_operator), match.environment, is_operator=is_operator
+    )
+
+
+def _select_links(match: Match, *, is_operator: bool) -> Links:
+    # A data source's URL always names its tenant, but operators arrive there from the pages of all tenants.
+    return Links(None if is_operator and match.data_source is not None else match.tenant)
+
+
+def render_error(context: ServiceContext, environ: Environ, error: HTTPError, request_id: str) -> ApiResponse:
     """Return the error page, or a bare redirect."""
     if error.status < 400:
         return ApiResponse(error.status, headers=(*error.headers, *SECURITY_HEADERS))
-    variables = {"title": HTTPStatus(error.status).phrase, "message": error.message, "request_id": request_id}
-    body = html.render("error.html", **html.build_base_context(context.clock.now()), **variables)
-    return html_response(body, error.status, error.headers)
+    variables = html.build_base_context(context.clock.now()) | {
+        "navigation": environ.get(_NAVIGATION_KEY, Navigation({"Environments": ROOT_URL})),
+        "title": HTTPStatus(error.status).phrase,
+        "message": error.message,
+        "request_id": request_id,
+    }
+    return html_response(html.render("error.html", **variables), error.status, error.headers)
 
 
-def _render_page(
-    request: Request[Any], template: str, breadcrumbs: Sequence[Breadcrumb], **variables: Any
-) -> ApiResponse:
+def _render_page(request: Request[Any], template: str, view: msgspec.Struct | None, **variables: Any) -> ApiResponse:
     context, caller = request.context, request.caller
     user = "" if caller.name == "token" else caller.name
     defaults = {
         **html.build_base_context(context.clock.now(), user=user, can_sign_out=context.sign_in is not None),
-        "breadcrumbs": breadcrumbs,
-        "links": Links(request.match.tenant),
+        "view": view,
+        "environment": request.match.environment,
+        "navigation": request.environ[_NAVIGATION_KEY],
+        "links": _select_links(request.match, is_operator=request.is_operator),
         "page_url": request.match.build_url(),
         "query": dict.fromkeys(request.query.__struct_fields__, "") | request.query.to_parameters(),
     }
     return html_response(html.render(template, **(defaults | variables)))
-
-
-def _render_environment_page(
-    request: Request[Any], template: str, view: msgspec.Struct | None, *subpages: Breadcrumb, **variables: Any
-) -> ApiResponse:
-    links, environment = Links(request.match.tenant), request.environment
-    breadcrumbs = [
-        ("Environments", links.environments()),
-        (f"Environment {environment}", links.environment(environment) if subpages else None),
-        *subpages,
-    ]
-    return _render_page(request, template, breadcrumbs, view=view, environment=environment, **variables)
 
 
 def _build_next_page_url(request: Request[Any], next_api_url: str | None) -> str | None:
@@ -156,33 +158,28 @@ def _build_next_page_url(request: Request[Any], next_api_url: str | None) -> str
 
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render all environments, or those of a tenant."""
-    tenant = request.match.tenant
-    view = open_status_reader(request).list_environments(request.query, tenant)
+    reader, tenant = open_status_reader(request), request.match.tenant
+    view = reader.list_environments(request.query, tenant)
+    state_counts = {item.environment: reader.count_file_states(tenant, item.environment) for item in view.environments}
     more_url = _build_next_page_url(request, view.environments_next)
     return _render_page(
-        request, "environments.html", [("Environments", None)], view=view, tenant_id=tenant, more_url=more_url
+        request, "environments.html", view, state_counts=state_counts, tenant_id=tenant, more_url=more_url
     )
 
 
 def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:
     """Render the tenants, or those that can be recovered."""
     page = read_tenant_page(request)
+    more_url = _build_next_page_url(request, page.tenants_next)
     return _render_page(
-        request,
-        "tenants.html",
-        [("Environments", ROOT_URL), ("Tenants", None)],
-        view=page,
-        more_url=_build_next_page_url(request, page.tenants_next),
-        recoverable=request.query.recoverable == "true",
+        request, "tenants.html", page, more_url=more_url, recoverable=request.query.recoverable == "true"
     )
 
 
 def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render the audit trail."""
     page = read_audit_page(request)
-    breadcrumbs = [("Environments", ROOT_URL), ("Audit trail", None)]
-    more_url = _build_next_page_url(request, page.entries_next)
-    return _render_page(request, "audit.html", breadcrumbs, view=page, more_url=more_url)
+    return _render_page(request, "audit.html", page, more_url=_build_next_page_url(request, page.entries_next))
 
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
@@ -196,41 +193,49 @@ def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
         lambda: html.render_matrix(matrix.view, Links(tenant)),
     )
     more_url = _build_next_page_url(request, matrix.view.nodes_next)
-    return _render_environment_page(
+    return _render_page(
         request, "environment.html", matrix.view, table=table, is_fresh=matrix.is_fresh, more_url=more_url
     )
+
+
+def show_node(request: Request[Query]) -> ApiResponse:
+    """Render a node."""
+    view = open_status_reader(request).get_node(request.match.tenant, request.environment, request.node)
+    return _render_page(request, "node.html", view)
+
+
+def search(request: Request[FindQuery]) -> ApiResponse:
+    """Render the search form, with the matching nodes and keys."""
+    view = open_status_reader(request).search(request.match.tenant, request.environment, request.query)
+    return _render_page(request, "search.html", view, more_url=_build_next_page_url(request, view.keys_next))
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render an environment's runs."""
     view = open_status_reader(request).list_runs(request.match.tenant, request.environment, request.query)
     more_url = _build_next_page_url(request, view.runs_next)
-    return _render_environment_page(request, "runs.html", view, ("Runs", None), more_url=more_url)
+    return _render_page(request, "runs.html", view, more_url=more_url)
 
 
 def show_run(request: Request[Query]) -> ApiResponse:
     """Render a run."""
     view = open_status_reader(request).get_run(request.match.tenant, request.environment, request.run)
     fqdns = {node.node: node.fqdn for node in view.nodes}
-    subpages = (
-        ("Runs", Links(request.match.tenant).runs(request.environment)),
-        (request.run[:_SHORT_RUN_ID_LENGTH], None),
-    )
-    return _render_environment_page(request, "run.html", view, *subpages, fqdns=fqdns)
+    return _render_page(request, "run.html", view, fqdns=fqdns)
 
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """Render an environment's overrides."""
     view = open_status_reader(request).list_overrides(request.match.tenant, request.environment, request.query)
     more_url = _build_next_page_url(request, view.overrides_next)
-    return _render_environment_page(request, "overrides.html", view, ("Overrides", None), more_url=more_url)
+    return _render_page(request, "overrides.html", view, more_url=more_url)
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """Render the problems that the ``watch`` command found."""
     view = open_status_reader(request).list_findings(request.match.tenant, request.environment, request.query)
     more_url = _build_next_page_url(request, view.findings_next)
-    return _render_environment_page(request, "findings.html", view, ("Findings", None), more_url=more_url)
+    return _render_page(request, "findings.html", view, more_url=more_url)
 
 
 def look_up_key(request: Request[LookupFormQuery]) -> ApiResponse:
@@ -239,7 +244,7 @@ def look_up_key(request: Request[LookupFormQuery]) -> ApiResponse:
     if form.node and form.key:
         query = LookupQuery(node=form.node, key=form.key, merge=form.merge)
         view = open_status_reader(request).lookup(request.environment, query)
-    return _render_environment_page(request, "lookup.html", view, ("Lookup", None))
+    return _render_page(request, "lookup.html", view)
 
 
 def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
@@ -254,13 +259,6 @@ def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
     else:
         view = reader.get_layers(request.resource, resource, query)
         current_tab, next_api_url = "layers", view.leaves_next
-    # Operators arrive from the list of all environments, not from a tenant's.
-    links = Links(None if request.is_operator else request.resource.tenant)
-    breadcrumbs = [
-        ("Environments", links.environments()),
-        (f"Environment {request.environment}", links.environment(request.environment)),
-        (resource.name, None),
-    ]
     level_url = add_query(request.match.build_url(), {"level": query.level})
     tabs = [
         ("layers", "Values and overrides", level_url),
@@ -268,16 +266,7 @@ def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
         ("values", "Value history", f"{level_url}&show=history&kind=values"),
     ]
     more_url = _build_next_page_url(request, next_api_url)
-    return _render_page(
-        request,
-        "document.html",
-        breadcrumbs,
-        view=view,
-        links=links,
-        tabs=tabs,
-        current_tab=current_tab,
-        more_url=more_url,
-    )
+    return _render_page(request, "document.html", view, tabs=tabs, current_tab=current_tab, more_url=more_url)
 
 
 def show_sign_in_form(request: Request[SignInQuery]) -> ApiResponse:

@@ -7,6 +7,11 @@
   const countLabel = document.getElementById("match-count");
   let timer = 0;
   const filterRows = () => {
+    if ("partial" in field.dataset) {
+      // Hiding rows would suggest that nothing on the other pages matches.
+      if (countLabel) countLabel.textContent = "(press Enter to search all)";
+      return;
+    }
     const query = field.value.toLowerCase();
     let matchCount = 0;
     rows.forEach((row, index) => {
@@ -36,16 +41,16 @@
     currentLink = link;
     currentLink.tabIndex = 0;
   };
-  const links = body.querySelectorAll("td.cell a");
+  const links = body.querySelectorAll("a");
   for (const link of links) link.tabIndex = -1;
   if (links.length) setTabStop(links[0]);
   body.addEventListener("focusin", (event) => {
-    if (event.target.matches("td.cell a")) setTabStop(event.target);
+    if (event.target.matches("a")) setTabStop(event.target);
   });
   const steps = { ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRight: [0, 1] };
   body.addEventListener("keydown", (event) => {
     const step = steps[event.key];
-    let cell = event.target.closest("td.cell");
+    let cell = event.target.closest("td.cell, th");
     if (!step || !cell) return;
     event.preventDefault();
     const rows = [...body.rows].filter((row) => !row.hidden && row.className !== "problems");

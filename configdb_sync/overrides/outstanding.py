@@ -1,0 +1,70 @@
+"""The keys of a node whose overrides still need a sync or a deployment, with the files that hold them (U34). No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.overrides.node_data import NodeData, RawOverride
+from configdb_sync.overrides.rendering import NEW_KEY_SOURCE, Rendering, find_target_sources, get_blocks
+from configdb_sync.overrides.rules import Rule, RuleSet
+from configdb_sync.overrides.states import (
+    Deployment,
+    KeyDeployment,
+    NodeState,
+    State,
+    compute_removed_states,
+    compute_state,
+    list_overridden_keys,
+)
+
+_UNFINISHED = frozenset({Deployment.WAITING, Deployment.UNKNOWN})
+
+
+class OutstandingKey(NamedTuple):
+    """A key that is pending on a node, or that is synced but not known to be deployed.
+
+    Attributes:
+        deployment: For a synced key, why it does not count as deployed.
+        is_removed: The key's override was removed or has expired.
+    """
+
+    node: str
+    key: KeyPath
+    data_sources: Sequence[str]
+    state: State
+    deployment: Deployment | None = None
+    is_removed: bool = False
+
+
+def iter_outstanding_keys(
+    rendering: Rendering, rule_set: RuleSet, deployments: Sequence[KeyDeployment]
+) -> Iterator[OutstandingKey]:
+    """Yield a node's outstanding keys. ``deployments`` are its tracked keys."""
+    data = rendering.data
+    overrides: list[Rule | RawOverride] = [*rendering.rules, *data.raw]
+    for override in overrides:
+        state = compute_state(rendering, override, (), deployments)
+        if state.state is State.PENDING or state.deployment in _UNFINISHED:
+            if isinstance(override, Rule):
+                key, sources = override.key, find_target_sources(data, override)
+            else:
+                key, sources = (override.address.key,), [override.address.data_source]
+            yield OutstandingKey(data.node.id, key, sources, state.state, state.deployment)
+
+    # Until Nailgun has been asked, a removal may still need a deployment.
+    unknown_keys = {entry.key for entry in deployments if not entry.is_known} - list_overridden_keys(rendering)
+    removals = dict.fromkeys(unknown_keys, NodeState(State.SYNCED, deployment=Deployment.UNKNOWN))
+    for key, state in (removals | compute_removed_states(rendering, deployments)).items():
+        sources = _find_former_sources(data, rule_set, key)
+        yield OutstandingKey(data.node.id, key, sources, state.state, state.deployment, is_removed=True)
+
+
+def _find_former_sources(data: NodeData, rule_set: RuleSet, key: KeyPath) -> Sequence[str]:
+    """Return the data sources that a key's last rule changed or, for a raw override, all that may have had it."""
+    past_rules = (rule for change in reversed(rule_set.history) for rule in change.removed)
+    for rule in (*rule_set.rules, *past_rules):
+        if rule.key == key and rule.scope.matches(data.node):
+            return find_target_sources(data, rule)
+    return list(get_blocks(data.values, key[0])) or [NEW_KEY_SOURCE]
