@@ -225,7 +225,12 @@ def validate_and_convert_value(
         )
     roles = {role for data in nodes for role in data.node.roles}
     if nodes and not replaced_values and not proposal.new_key:
-        _check_new_key(rule, roles, sample_documents, reader_map)
+        try:
+            _check_new_key(rule, roles, sample_documents, reader_map)
+        except UnknownKeyError as error:
+            if gap := next((gap for data in nodes for gap in data.find_unread_gaps({}, top_key)), None):
+                raise replace(error, message=f"{error.message}; however, {gap.description}") from None
+            raise
     if proposal.change_type:
         return rule
     if not replaced_values and reader_map is not None:

@@ -10,7 +10,7 @@ from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import NodeSettings
 from configdb_sync.hiera.lookup import HieraLookupError, MergeStrategy, lookup
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS
+from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS_TASK
 from configdb_sync.readers.model import LookupType, ReaderMap
 
 
@@ -42,7 +42,9 @@ class KeyReaders:
         """The merge behavior of the readers if they agree and it works, and otherwise first match."""
         readers = self.readers or ()
         # The globals task does not see its own file, so its result is not the node's.
-        merges = {reader.merge for reader in readers if reader.task != GLOBALS} or {reader.merge for reader in readers}
+        merges = {reader.merge for reader in readers if reader.task != GLOBALS_TASK} or {
+            reader.merge for reader in readers
+        }
         merge = merges.pop() if len(merges) == 1 else MergeStrategy.FIRST
         return MergeStrategy.FIRST if self.errors_by_merge[merge] else merge
 
@@ -67,7 +69,7 @@ def find_key_readers(reader_map: ReaderMap | None, settings: NodeSettings, key: 
     return KeyReaders(
         readers,
         tuple(map(str, reader_map.list_unscanned(roles))),
-        any(reader.task == GLOBALS for reader in readers),
+        any(reader.task == GLOBALS_TASK for reader in readers),
         {MergeStrategy.FIRST: None, **errors} if readers else plausible_merges,
     )
 

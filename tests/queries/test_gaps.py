@@ -194,6 +194,7 @@ def test_stock_hierarchy_causes_no_warning(cli: CommandLine) -> None:
 def test_rule_below_an_unread_file_is_not_reported_as_working(site: Site) -> None:
     files = {"override/site": {"workers": 9, "nova": {"a": 1}}, "globals": {"nova": {"a": 2}}}
     site.deploy(["override/site", "globals", "astute"], files)
+    assert "override/site.yaml" in site.cli("override", "set", "nova.b=1", "--env", 5, "--all").err
     result = site.cli("override", "set", "workers=4", "nova.a=3", "other=5", "--env", 5, "--all")
     for output in (result.out + result.err, json.dumps(site.sync())):
         assert "shadowed by override/site.yaml" in output
