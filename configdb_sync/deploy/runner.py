@@ -19,6 +19,8 @@ from configdb_sync.errors import ConfigDBSyncError, PlanChangedError
 from configdb_sync.sync.render.wording import format_node_ids
 from configdb_sync.sync.report import Report
 
+_RETRY_HINT = "run `configdb-sync deploy` again"
+
 
 class DeploymentListener:
     """Receives the progress of a deployment. This base class ignores it."""
@@ -106,7 +108,7 @@ class DeploymentRunner:
             if _exceeds(plan, confirmed_rest):
                 raise PlanChangedError(
                     "overrides or nodes have changed since the plan was confirmed, so no reader was run",
-                    hint="run `configdb-sync deploy` again",
+                    hint=_RETRY_HINT,
                 )
         return all(self._run_step(plan, step) for step in plan.steps)
 
@@ -128,25 +130,23 @@ class DeploymentRunner:
             self._report = replace(self._report, transactions=transactions)
             self._add_errors(*result.find_failures())
             if request.is_noop and not result.is_noop:
-                self._add_errors(
-                    DeploymentFailedError(f"Nailgun ignored `noop` and really ran transaction {result.id}")
-                )
+                self._add_errors(DeploymentFailedError(f"Nailgun ignored `noop`, and ran transaction {result.id}"))
         elif not is_resumed:
-            self._add_errors(
-                DeploymentFailedError(
-                    f"Nailgun no longer has transaction {request.id}", hint="run `configdb-sync deploy` again"
-                )
-            )
+            self._add_errors(DeploymentFailedError(f"transaction {request.id} was deleted", hint=_RETRY_HINT))
         # If one of these steps raises, the transaction stays open, and the next call repeats them.
         if result is not None and not result.is_noop:
             self.target.record(result)
-        node_ids = request.step.tasks_by_node.keys()
-        must_restore = request.step.runs_globals and (result is not None or request.id is not None)
-        sync_report = self._record_sync(self.sync(node_ids)) if must_restore else None
+        wiped_ids = self._find_wiped_nodes(request.step) if result is not None or request.id is not None else []
+        sync_report = self._record_sync(self.sync(wiped_ids)) if wiped_ids else None
         self.transactions.close(request, result)
         if sync_report is not None:
-            _check_synced(sync_report, node_ids)
+            _check_synced(sync_report, wiped_ids)
         return not self._report.errors
+
+    def _find_wiped_nodes(self, step: DeploymentStep) -> list[str]:
+        """Return the nodes on which a step may have run ``globals``, except those that have been removed since."""
+        existing_ids = self.transactions.find_conditions() if step.runs_globals else {}
+        return [node_id for node_id in step.tasks_by_node if node_id in existing_ids]
 
     def _record_sync(self, report: Report) -> Report:
         self._has_started = True

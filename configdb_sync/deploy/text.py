@@ -149,7 +149,7 @@ def _summarize(report: DeploymentReport) -> str:
     if report.errors:
         return "Stopped. Keys whose readers have not all run stay undeployed."
     if report.transactions and report.transactions[-1].is_noop:
-        return "Puppet changed nothing, so the keys are not deployed."
+        return "This was a noop run, so the keys are not deployed."
     if report.undeployed or report.plan.left_out:
         return "Not everything was deployed."
     outcome = "The selection is deployed" if report.plan.postponed else "Deployed"

@@ -46,6 +46,7 @@ PLACEHOLDERS = {
 """The value for a placeholder, by the first pattern that its text matches."""
 
 PARSE_ONLY = (
+    "deploy",
     "serve",
     "admin services",
     "admin keystone",

@@ -79,3 +79,15 @@ def test_someone_elses_transaction_is_not_mistaken_for_a_lost_one(fuel: FuelClou
     fuel.engine.deploy_changes()
     report = fuel.env.deploy()
     assert (report.transactions, list(report.plan.left_out)) == ((), ["2"])
+
+
+@pytest.mark.long
+def test_node_that_was_removed_after_an_interruption_does_not_block_deployments(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("debug", True, role="compute")
+    with pytest.raises(KeyboardInterrupt):
+        fuel.env.deploy(listener=Interrupter())
+    fuel.engine.advance()
+    fuel.nailgun.nodes.remove(fuel.nailgun.get_node("3"))
+    fuel.cloud.remove_node(3)
+    fuel.deploy()
+    assert fuel.services["2", "logging"] == {"debug": True}
