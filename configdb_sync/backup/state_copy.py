@@ -19,6 +19,7 @@ from configdb_sync.common.clock import Clock
 from configdb_sync.common.package import __version__
 from configdb_sync.common.private_files import sync_directory
 from configdb_sync.common.staging import create_staging_directory, remove_abandoned_directories
+from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.errors import StateError
 from configdb_sync.settings.state_directory import StateDirectory, read_secret
 from configdb_sync.store.conversion import convert_database
@@ -28,6 +29,7 @@ from configdb_sync.store.keyring import EncryptionKeyError
 from configdb_sync.store.lease import acquire_file_lock
 from configdb_sync.store.records import mark_records_restored
 from configdb_sync.store.sqlite_files import LOCK_SUFFIX, add_suffix, build_sqlite_url, has_database
+from configdb_sync.store.tracked_nodes import list_tracked_environments
 
 _DATABASE_KINDS = {STATE_DATABASE_NAME: STATE_DATABASE, CONFIGDB_DATABASE_NAME: CONFIGDB_DATABASE}
 """In the order of a restore: if that is interrupted, the records already tell a sync that they are from a backup."""
@@ -198,6 +200,8 @@ def _prepare_databases(staged_paths: Mapping[str, Path], files: StateFiles) -> N
                 # Only if ConfigDB is restored too: an external one may have been written to since the backup (U18).
                 if kind is STATE_DATABASE and CONFIGDB_DATABASE_NAME in staged_paths:
                     mark_records_restored(database)
+                for environment_id in list_tracked_environments(database) if kind is STATE_DATABASE else ():
+                    DeploymentTracker(database, environment_id).mark_restored()
         except DamagedDatabaseError as error:
             raise StateError(
                 f"{name} in the backup is damaged: {error.reason}; nothing was changed", hint="use another backup"

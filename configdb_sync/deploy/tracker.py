@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import zlib
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
 from typing import TYPE_CHECKING, TypeAlias
@@ -130,17 +130,19 @@ class DeploymentTracker:
 
     def mark_unknown(self) -> None:
         """Note that a refresh was impossible, so that nothing is shown as deployed until one succeeds."""
-
-        def mark_nodes(bodies: Mapping[str, bytes]) -> dict[str, TrackedRow | None]:
-            return {
-                node_id: _encode_node(
-                    replace(tracked, results=tuple(replace(result, is_known=False) for result in tracked.results))
-                )
-                for node_id, tracked in _decode_nodes(bodies).items()
-            }
-
         if any(key.is_known for keys in self.list_keys().values() for key in keys):
-            self.store.update(mark_nodes)
+            self._update_all(
+                lambda node: replace(node, results=tuple(replace(result, is_known=False) for result in node.results))
+            )
+
+    def mark_restored(self) -> None:
+        """Note that the rows come from a backup, so that they lack the syncs since."""
+        self._update_all(tracking.add_gap)
+
+    def _update_all(self, update: Callable[[TrackedNode], TrackedNode]) -> None:
+        self.store.update(
+            lambda bodies: {node_id: _encode_node(update(node)) for node_id, node in _decode_nodes(bodies).items()}
+        )
 
     def _replay(
         self, nodes: Mapping[str, TrackedNode], nailgun: NailgunClient, find_tasks: FindTasks

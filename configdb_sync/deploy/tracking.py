@@ -61,11 +61,15 @@ class Marker(msgspec.Struct, frozen=True):
 
 
 class QueuedSync(msgspec.Struct, frozen=True):
-    """A sync that has not been replayed for good. ``marker`` is None until Nailgun is next seen."""
+    """A sync that has not been replayed for good. ``marker`` is None until Nailgun is next seen.
+
+    ``precedes_gap`` means that the syncs after it may be missing.
+    """
 
     marker: Marker | None
     keys: tuple[KeyObservation, ...]
     is_new: bool = False
+    precedes_gap: bool = False
 
 
 class KeyState(msgspec.Struct):
@@ -222,6 +226,16 @@ def forget_runs(tracked: TrackedNode) -> TrackedNode:
     return replace(tracked, states=states, syncs=tuple(replace(sync, is_new=True) for sync in tracked.syncs))
 
 
+def add_gap(tracked: TrackedNode) -> TrackedNode:
+    """Note that syncs may be missing, as after a restore. It is unknown what tasks see until the next sync."""
+    return replace(
+        tracked,
+        states=tuple(replace(state, current=ValueDigests()) for state in tracked.states),
+        syncs=(*tracked.syncs[:-1], *(replace(sync, precedes_gap=True) for sync in tracked.syncs[-1:])),
+        rewritten=tuple(result.key for result in tracked.results),
+    )
+
+
 def replay(tracked: TrackedNode, history: Sequence[TransactionRuns], find_tasks: FindTasks) -> TrackedNode:
     """Apply the queued syncs and the transactions after the cursor, and compute the results.
 
@@ -334,13 +348,13 @@ class _NodeReplay:
                 state = replace(state, baseline=ValueDigests(), seen={})
             doubtful = {task: UNKNOWN for task in state.unconfirmed if not state.has_seen(task, entry.before)}
             self.states[entry.key] = KeyState(
-                entry.key,
-                entry.after,
-                entry.after,
-                state.baseline,
-                entry.overridden_sources,
-                entry.is_removed,
-                state.seen | doubtful,
+                key=entry.key,
+                synced=entry.after,
+                current=ValueDigests() if sync.precedes_gap else entry.after,
+                baseline=state.baseline,
+                overridden_sources=entry.overridden_sources,
+                is_removed=entry.is_removed,
+                seen=state.seen | doubtful,
             )
 
 

@@ -177,12 +177,16 @@ class OverrideManager:
         nodes = [
             node for node in self.inventory.nodes if rule_set.may_have_changed(node, sync_times.get(node.id), self.now)
         ]
-        return {
-            (node_id, status.key)
-            for status in (self.list_overrides(nodes, include_removed=True) if nodes else ())
-            for node_id, node_state in status.nodes.items()
-            if node_state.state is State.PENDING
-        }
+        pending: set[tuple[str, KeyPath]] = set()
+        for data in self.read_nodes(node for node in nodes if node.id not in self.inventory.missing_ids):
+            rendering = render(data, rule_set.rules, self.now)
+            states = [
+                *((rule.key, compute_state(rendering, rule)) for rule in rendering.rules),
+                *(((raw.address.key,), compute_state(rendering, raw)) for raw in data.raw),
+                *compute_removed_states(rendering, ()).items(),
+            ]
+            pending.update((data.node.id, key) for key, node_state in states if node_state.state is State.PENDING)
+        return pending
 
     def list_outstanding(self) -> list[OutstandingKey]:
         """Return the keys that still need a sync or a deployment, on all nodes that are not missing."""

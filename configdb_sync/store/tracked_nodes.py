@@ -39,6 +39,12 @@ class TrackedRow(NamedTuple):
     counts: KeyCounts
 
 
+def list_tracked_environments(database: Database) -> list[int]:
+    """Return the IDs of the environments that have rows."""
+    query = sa.select(TRACKED_NODES.c.environment).distinct()
+    return sorted(database.read(lambda connection: connection.execute(query).scalars().all()))
+
+
 @dataclass(frozen=True)
 class TrackedNodeStore:
     """The rows of one environment. Methods raise ``StateError`` if the database is unavailable."""

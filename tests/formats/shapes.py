@@ -25,6 +25,7 @@ from configdb_sync.backup.archive import BackupManifest
 from configdb_sync.common import formats
 from configdb_sync.configdb.dump import DumpEntry, Manifest
 from configdb_sync.configdb_server.schema import SCHEMA
+from configdb_sync.deploy.tracking import TrackedNode
 from configdb_sync.hiera.hierarchy import Hierarchy
 from configdb_sync.inventory.storage import _Index
 from configdb_sync.overrides.file import FileContent
@@ -46,7 +47,7 @@ ALL_FORMATS = {
     **{name: value for name, value in vars(formats).items() if isinstance(value, formats.StoredFormat)},
 }
 
-_USER_DATA_COLUMNS = {"contents.body", "document_blobs.body"}
+_USER_DATA_COLUMNS = {"contents.body", "document_blobs.body", "tracked_nodes.body"}
 
 
 class Description(TypedDict):
@@ -85,7 +86,11 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
         "STATE_DATABASE": [
             *_describe_database(state / "configdb-sync.sqlite"),
             *_describe_types(
-                records=_StoredRecord, fingerprints=NodeFingerprint, changes=_StoredChanges, reports=ReportOutput
+                records=_StoredRecord,
+                fingerprints=NodeFingerprint,
+                changes=_StoredChanges,
+                reports=ReportOutput,
+                tracked=TrackedNode,
             ),
         ],
         "CONFIGDB_DATABASE": _describe_database(state / "configdb.sqlite"),

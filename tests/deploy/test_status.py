@@ -1,0 +1,239 @@
+"""U29, U34: status, lists, the watch, the metrics and the post stage tell pending, synced and deployed apart."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+from prometheus_client.parser import text_string_to_metric_families
+from werkzeug.wrappers import Response
+
+from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.deploy.tracker import DeploymentTracker
+from configdb_sync.store.gauges import render_gauges
+from configdb_sync.store.tracked_nodes import TrackedNodeStore
+from configdb_sync.sync.deployment import DeploymentResult, format_stage_log
+from configdb_sync.sync.run_options import Stage
+from tests.deploy.conftest import FuelCloud
+from tests.support.transactions import STAGE_TASKS
+
+WAITING, DEPLOYED = "synced on 1 of 1, not deployed", "deployed on 1 of 1"
+UNKNOWN = "synced on 1 of 1, deployment unknown"
+
+
+def list_progress(fuel: FuelCloud) -> list[str]:
+    return [status.progress for status in fuel.env.overrides.list(include_removed=True)]
+
+
+def count_keys(fuel: FuelCloud) -> Any:
+    return fuel.cloud.cli("status", "-f", "json").json["environments"][0]["overridden_keys"]
+
+
+def read_gauges(fuel: FuelCloud) -> dict[str, float]:
+    with closing(fuel.env.session.open_database()) as database:
+        text = render_gauges(database, fuel.cloud.clock).decode()
+    samples = (sample for family in text_string_to_metric_families(text) for sample in family.samples)
+    return {sample.name.removeprefix("configdb_sync_"): sample.value for sample in samples}
+
+
+def watch(fuel: FuelCloud) -> list[tuple[str, str]]:
+    (environment,) = fuel.cloud.cli("watch", "-f", "json").json["environments"]
+    return [(finding["kind"], finding["key"]) for finding in environment["findings"]]
+
+
+def set_and_sync(fuel: FuelCloud, key: str = "workers", value: Any = 9) -> str:
+    fuel.env.overrides.set(key, value, node="2")
+    return str(fuel.cloud.sync())
+
+
+@pytest.fixture
+def post_lines(fuel: FuelCloud) -> list[str]:
+    """The last line of each ``post`` stage. Fuel's deployments also rewrite ``astute`` and run ``pre``."""
+    lines: list[str] = []
+
+    def run_post(_: str) -> None:
+        *_, last_line = format_stage_log(fuel.cloud.sync(stage=Stage.POST), DeploymentResult(ExitCode.OK))
+        lines.append(last_line)
+
+    fuel.engine.actions |= {
+        "upload_configuration": lambda node_id: node_id == "master" or fuel.cloud.rewrite(int(node_id)),
+        STAGE_TASKS["pre"]: lambda _: fuel.cloud.sync(stage=Stage.PRE),
+        STAGE_TASKS["post"]: run_post,
+    }
+    return lines
+
+
+def test_override_and_its_expiry_pass_through_all_states(fuel: FuelCloud) -> None:
+    assert count_keys(fuel) is None
+    fuel.env.overrides.set("debug", value=True, role="compute", duration="8h")
+    assert (list_progress(fuel), count_keys(fuel)["pending"]) == (["pending on 2 of 2"], 2)
+    assert "change of debug until you run `configdb-sync deploy --env 5`" in str(fuel.cloud.sync())
+    assert count_keys(fuel) == {"pending": 0, "synced": 2, "deployed": 0}
+    fuel.deploy(node="2")
+    assert "deployed on 1 of 2, synced on 1" in fuel.cloud.cli("override", "list").out
+    fuel.deploy()
+    assert count_keys(fuel) == {"pending": 0, "synced": 0, "deployed": 2}
+
+    fuel.cloud.clock.sleep(9 * 3600)
+    assert list_progress(fuel) == ["expired", "pending on 2 of 2"]
+    assert count_keys(fuel) == {"pending": 2, "synced": 0, "deployed": 0}
+    fuel.cloud.sync()
+    _, removed = fuel.cloud.cli("override", "list", "-f", "json").json["overrides"]
+    assert (removed["kind"], removed["states"][0]["deployment"]) == ("removed", "not deployed")
+    assert "debug (removed)" in fuel.cloud.cli("status").err
+    assert read_gauges(fuel)["removals_undeployed"] == 2
+    fuel.deploy()
+    assert (list_progress(fuel), count_keys(fuel)) == (["expired"], None)
+
+
+@pytest.mark.parametrize("release", ["9.0.1", pytest.param("9.2", marks=pytest.mark.long)])
+def test_fuels_deployments_count_when_the_readers_ran(fuel: FuelCloud, post_lines: list[str]) -> None:
+    fuel.env.overrides.set("debug", value=True, node="2")
+    fuel.engine.deploy_changes()
+    assert "0 pending, 1 synced, 0 deployed; not deployed yet: debug" in post_lines[-1]
+    fuel.engine.deploy_changes(force=True)
+    assert post_lines[-1] == "ok: all in sync; overridden keys: 0 pending, 0 synced, 1 deployed"
+    fuel.engine.deploy_changes()
+    assert list_progress(fuel) == [DEPLOYED]
+
+
+def test_reader_after_the_post_stage_counts(fuel: FuelCloud, post_lines: list[str]) -> None:
+    fuel.engine.tasks.sort(key=lambda task: task["id"] == "top-role-compute")
+    set_and_sync(fuel)
+    fuel.engine.deploy_changes(force=True)
+    assert "not deployed yet: workers" in post_lines[-1]
+    assert list_progress(fuel) == [DEPLOYED]
+
+
+@pytest.mark.usefixtures("post_lines")
+def test_reader_of_a_wiped_override_loses_its_credit(fuel: FuelCloud) -> None:
+    set_and_sync(fuel)
+    fuel.deploy()
+    del fuel.engine.actions[STAGE_TASKS["pre"]], fuel.engine.actions[STAGE_TASKS["main"]]  # tolerated failures
+    fuel.engine.deploy_changes(force=True)
+    assert fuel.services["2", "top-role-compute"]["workers"] == 2
+    assert list_progress(fuel) == [WAITING]
+
+
+def test_reader_that_a_full_deployment_skipped_is_not_waited_for(fuel: FuelCloud) -> None:
+    for task in ("pre_hiera_config", "update_hosts"):
+        fuel.engine.add_task(task, ["/.*/"])
+    fuel.engine.disabled.add("ceilometer-compute")
+    fuel.engine.deploy_changes(force=True)
+    set_and_sync(fuel)
+    fuel.engine.deploy_changes()
+    assert list_progress(fuel) == [WAITING]
+    fuel.engine.due.add(("2", "top-role-compute"))
+    fuel.engine.deploy_changes()
+    assert list_progress(fuel) == [DEPLOYED]
+
+
+def test_raw_override_its_adoption_and_undo_are_tracked(fuel: FuelCloud) -> None:
+    fuel.cloud.put_overrides(2, "astute", {"quantum_settings": {"database": {"passwd": "raw-password"}}})
+    fuel.cloud.sync()
+    assert list_progress(fuel) == [WAITING]
+    fuel.deploy()
+    assert fuel.cloud.cli("override", "adopt", "--yes").code == 0
+    fuel.cloud.sync()
+    assert list_progress(fuel) == [DEPLOYED]
+    set_and_sync(fuel)
+    fuel.deploy()
+    assert fuel.cloud.cli("history", "undo", "last").code == 0
+    fuel.cloud.sync()
+    assert list_progress(fuel) == [DEPLOYED, WAITING]
+
+
+def test_key_without_a_reader_needs_no_deployment(fuel: FuelCloud) -> None:
+    assert "deploy" not in set_and_sync(fuel, "external_ntp", "b").replace(str(fuel.cloud.root), "")
+    assert (list_progress(fuel), watch(fuel)) == (["synced on 1 of 1, no reader found"], [])
+
+
+@pytest.mark.parametrize("missing", [pytest.param("nailgun", marks=pytest.mark.long), "response"])
+def test_deployed_is_unknown_without_nailgun(fuel: FuelCloud, missing: str) -> None:
+    set_and_sync(fuel)
+    fuel.deploy()
+    settings = dict(fuel.cloud.settings)
+    if not fuel.cloud.settings.pop(missing, None):
+        fuel.nailgun.handlers["/transactions"] = lambda _: Response("down", 503)
+    assert list_progress(fuel) == [UNKNOWN]
+    assert count_keys(fuel) == {"pending": 0, "synced": 1, "deployed": None}
+    gauges = read_gauges(fuel)
+    assert (gauges["deployment_known"], gauges.keys() & {"keys_deployed", "keys_undeployed"}) == (0, set())
+    assert "configdb-sync deploy" in set_and_sync(fuel, "debug", value=True)
+    fuel.cloud.settings |= settings
+    fuel.nailgun.handlers.clear()
+    assert sorted(list_progress(fuel)) == [DEPLOYED, WAITING]
+
+
+def test_watch_notifies_after_an_hour_and_never_deploys(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, role="compute")
+    watch(fuel)
+    assert read_gauges(fuel)["keys_pending"] == 2
+    fuel.nailgun.notifications.clear()
+    assert fuel.cloud.cli("watch", "--apply", "--no-notify").code == ExitCode.DRIFT
+    fuel.cloud.settings["manifests"], manifests = None, fuel.cloud.settings["manifests"]
+    assert watch(fuel) == [("not-deployed", "workers")], "not knowing resolves nothing"
+    fuel.cloud.settings["manifests"] = manifests
+    for hours in (0, 1, 1):
+        fuel.cloud.clock.sleep(hours * 3600)
+        watch(fuel)
+        assert len(fuel.nailgun.notifications) == hours
+    assert not fuel.engine.starts
+    fuel.deploy()
+    assert fuel.cloud.cli("watch", "--last").code == ExitCode.OK
+
+
+def test_unchanged_nodes_cost_no_requests(fuel: FuelCloud) -> None:
+    set_and_sync(fuel)
+    fuel.deploy()
+    fuel.cloud.clock.sleep(1)
+    fuel.cloud.sync()
+    fuel.nailgun.requests.clear()
+    fuel.cloud.sync()
+    assert not [path for path, _ in fuel.nailgun.requests if "transactions" in path]
+    fuel.cloud.command_line.requests.clear()
+    assert count_keys(fuel)["deployed"] == 1
+    assert not [path for path, _ in fuel.nailgun.requests if "history" in path]
+    assert not [request for request in fuel.cloud.command_line.requests if "/nodes/" in request.url]
+
+
+def test_override_that_was_synced_before_tracking_is_not_deployed(fuel: FuelCloud) -> None:
+    set_and_sync(fuel)
+    fuel.cloud.sync()  # stores the fingerprint
+    with closing(fuel.env.session.open_database()) as database:
+        TrackedNodeStore(database, 5).delete()
+    assert list_progress(fuel) == [UNKNOWN]
+    fuel.cloud.sync()
+    assert list_progress(fuel) == [WAITING]
+
+
+def test_reinstalled_and_removed_nodes(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, role="compute")
+    fuel.deploy()
+    fuel.engine.add_transaction("provision")
+    fuel.nailgun.get_node("2")["status"] = "provisioned"
+    fuel.nailgun.nodes.remove(fuel.nailgun.get_node("3"))
+    assert count_keys(fuel) == {"pending": 0, "synced": 1, "deployed": 0}
+
+
+def test_tasks_that_ran_since_a_restored_backup_do_not_count(fuel: FuelCloud, tmp_path: Path) -> None:
+    set_and_sync(fuel)
+    assert fuel.cloud.cli("admin", "backup", tmp_path / "backup.tgz").code == 0
+    set_and_sync(fuel, value=10)
+    fuel.deploy()
+    set_and_sync(fuel)
+    fuel.cloud.close()
+    assert fuel.cloud.cli("admin", "restore", tmp_path / "backup.tgz", "--replace").code == 0
+    fuel.cloud.sync()
+    assert list_progress(fuel) == [WAITING]
+
+
+def test_tracking_never_fails_a_sync(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(DeploymentTracker, "record", None)
+        set_and_sync(fuel)
+        fuel.cloud.sync()
+    fuel.cloud.sync()
+    assert list_progress(fuel) == [WAITING]
