@@ -99,6 +99,7 @@ def test_fuels_deployments_count_when_the_readers_ran(fuel: FuelCloud, post_line
     assert list_progress(fuel) == [DEPLOYED]
 
 
+@pytest.mark.long
 def test_reader_after_the_post_stage_counts(fuel: FuelCloud, post_lines: list[str]) -> None:
     fuel.engine.tasks.sort(key=lambda task: task["id"] == "top-role-compute")
     set_and_sync(fuel)
@@ -130,6 +131,7 @@ def test_reader_that_a_full_deployment_skipped_is_not_waited_for(fuel: FuelCloud
     assert list_progress(fuel) == [DEPLOYED]
 
 
+@pytest.mark.long
 def test_raw_override_its_adoption_and_undo_are_tracked(fuel: FuelCloud) -> None:
     fuel.cloud.put_overrides(2, "astute", {"quantum_settings": {"database": {"passwd": "raw-password"}}})
     fuel.cloud.sync()
@@ -196,7 +198,7 @@ def test_unchanged_nodes_cost_no_requests(fuel: FuelCloud) -> None:
     fuel.cloud.command_line.requests.clear()
     assert count_keys(fuel)["deployed"] == 1
     assert not [path for path, _ in fuel.nailgun.requests if "history" in path]
-    assert not [request for request in fuel.cloud.command_line.requests if "/nodes/" in request.url]
+    assert not [request for request in fuel.cloud.command_line.requests if "/nodes/" in request.path]
 
 
 def test_override_that_was_synced_before_tracking_is_not_deployed(fuel: FuelCloud) -> None:
@@ -209,6 +211,7 @@ def test_override_that_was_synced_before_tracking_is_not_deployed(fuel: FuelClou
     assert list_progress(fuel) == [WAITING]
 
 
+@pytest.mark.long
 def test_reinstalled_and_removed_nodes(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, role="compute")
     fuel.deploy()
@@ -218,6 +221,7 @@ def test_reinstalled_and_removed_nodes(fuel: FuelCloud) -> None:
     assert count_keys(fuel) == {"pending": 0, "synced": 1, "deployed": 0}
 
 
+@pytest.mark.long
 def test_tasks_that_ran_since_a_restored_backup_do_not_count(fuel: FuelCloud, tmp_path: Path) -> None:
     set_and_sync(fuel)
     assert fuel.cloud.cli("admin", "backup", tmp_path / "backup.tgz").code == 0
@@ -230,6 +234,7 @@ def test_tasks_that_ran_since_a_restored_backup_do_not_count(fuel: FuelCloud, tm
     assert list_progress(fuel) == [WAITING]
 
 
+@pytest.mark.long
 def test_tracking_never_fails_a_sync(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as patch:
         patch.setattr(DeploymentTracker, "record", None)
