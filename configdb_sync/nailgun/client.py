@@ -39,7 +39,6 @@ from configdb_sync.nailgun import model, transactions
 from configdb_sync.nailgun.model import (
     Cluster,
     DeploymentData,
-    EnabledPlugin,
     NailgunNode,
     NailgunVersion,
     PluginLink,
@@ -231,10 +230,6 @@ class NailgunClient:
         """Return the version of an environment's release, such as ``mitaka-9.0``. It is safe to use in a file name."""
         return self._get_required(f"/api/releases/{self.get_cluster(env).release_id}", model.parse_release_version)
 
-    def list_enabled_plugins(self, env: int) -> tuple[EnabledPlugin, ...]:
-        """Return the plugins that are enabled in an environment, sorted by name."""
-        return self._get_cluster_resource(env, "attributes", model.parse_enabled_plugins)
-
     def get_deployment_tasks(self, env: int) -> tuple[DeploymentTask, ...]:
         """Return the tasks of an environment's default graph, including those of enabled plugins."""
         return self._get_cluster_resource(env, "deployment_tasks", transactions.parse_deployment_tasks)
@@ -372,7 +367,9 @@ class NailgunClient:
                 f"the tasks may or may not have started: {error.message}",
                 hint="run `fuel task` on the master to see whether a deployment is running",
             ) from None
-        reason = json_bodies.extract_error_message(response) or f"HTTP {response.status}"
+        # Nailgun labels its JSON errors as HTML.
+        relabeled_response = dataclasses.replace(response, headers={"content-type": "application/json"})
+        reason = json_bodies.extract_error_message(relabeled_response) or f"HTTP {response.status}"
         message = f"Nailgun refused to run tasks in environment {env}: {reason}"
         # Fuel 9.0 responds with 400.
         if response.status == 409 or "task is already" in reason:

@@ -62,13 +62,6 @@ class UndeployedChange:
     node: str | None = None
 
 
-class EnabledPlugin(msgspec.Struct, frozen=True):
-    """A plugin and its version, such as ``1.0.0``. Both are safe to use in a file name."""
-
-    name: _PathSegment
-    version: _PathSegment
-
-
 @dataclass(frozen=True)
 class Cluster:
     """An environment. ``is_customized`` means that an operator uploaded deployment data to replace the defaults."""
@@ -322,18 +315,6 @@ def parse_plugin_settings(body: Json, plugin: str) -> PluginSettings | None:
         if name != "metadata" and isinstance(attribute, dict) and "value" in attribute
     }
     return PluginSettings(metadata.enabled is True, values, attributes.get("metadata", {}))
-
-
-def parse_enabled_plugins(body: Json) -> tuple[EnabledPlugin, ...]:
-    """Return the plugins that an environment's attributes enable, sorted by name."""
-    plugins = []
-    for name, section in sorted(convert_body(body, _AttributesBody, "the attribute list").editable.items()):
-        # Only a plugin's section has versions.
-        settings = parse_plugin_settings(body, name) if len(_list_attribute_sets(section)) > 1 else None
-        if settings is not None and settings.enabled:
-            fields = {"name": name, "version": settings.metadata.get("plugin_version")}
-            plugins.append(convert_body(fields, EnabledPlugin, "a plugin's name or version"))
-    return tuple(plugins)
 
 
 def parse_cluster_secret_fields(body: Json) -> frozenset[tuple[str, ...]]:

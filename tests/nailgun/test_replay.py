@@ -60,7 +60,7 @@ def send(server: Nailgun, request: str, body: Any = None) -> tuple[int, Any]:
     response = requests.request(
         method, server.url + path, json=body, headers={"X-Auth-Token": EXISTING_TOKEN}, timeout=60
     )
-    return response.status_code, response.json() if "json" in response.headers["Content-Type"] else response.text
+    return response.status_code, response.json() if response.text.startswith(("{", "[")) else response.text
 
 
 def normalize(answer: JSONObject) -> JSONObject:

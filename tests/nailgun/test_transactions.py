@@ -19,7 +19,7 @@ from configdb_sync.errors import (
 from configdb_sync.nailgun import model, transactions
 from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.nailgun.connect import connect
-from configdb_sync.nailgun.model import EnabledPlugin, NailgunVersion, UndeployedChange
+from configdb_sync.nailgun.model import NailgunVersion, UndeployedChange
 from configdb_sync.nailgun.transactions import Transaction
 from tests.nailgun.conftest import ClientFactory
 from tests.support.fixtures import require_data
@@ -243,9 +243,7 @@ def test_changes_saved_in_fuel_are_listed_until_they_are_deployed(server: Nailgu
 
 
 @pytest.mark.parametrize(("release", "version"), [("9.0.1", "mitaka-9.0"), ("newton", "newton-10.0")])
-def test_recorded_release_plugins_and_tasks_are_parsed(
-    create_client: ClientFactory, release: str, version: str
-) -> None:
+def test_recorded_release_and_tasks_are_parsed(create_client: ClientFactory, release: str, version: str) -> None:
     server = load_nailgun(release)
     server.engine.tasks = json.loads(
         (require_data() / f"nailgun/{release}/api_clusters__deployment_tasks.json").read_text()
@@ -253,9 +251,6 @@ def test_recorded_release_plugins_and_tasks_are_parsed(
     with serve_nailgun(server):
         client = create_client(server.url)
         assert client.get_release_version(server.env) == version
-        assert client.list_enabled_plugins(server.env) == (EnabledPlugin("configdb-sync", "1.0.0"),)
-        server.attributes["editable"]["configdb-sync"]["metadata"]["enabled"] = False
-        assert client.list_enabled_plugins(server.env) == ()
         tasks = {task.id: task for task in client.get_deployment_tasks(server.env)}
     assert tasks[STAGE_TASKS["main"]].roles == (MASTER,)
     assert "compute" in (tasks["globals"].tags or tasks["globals"].groups or ())

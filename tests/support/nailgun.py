@@ -385,7 +385,9 @@ def _build_response(value: Any, status: int = 200) -> Response:
 
 def _convert_reply(reply: Reply) -> Response:
     status, body = reply
-    return Response(body, status, content_type="text/plain") if isinstance(body, str) else _build_response(body, status)
+    if isinstance(body, str):
+        return Response(body, status, content_type="text/plain")
+    return Response(json.dumps(body), status, content_type="application/json" if status < 400 else "text/html")
 
 
 def create_nailgun(release: str, env: int, roles_by_node: Mapping[int, Sequence[str]]) -> Nailgun:

@@ -71,7 +71,7 @@ class TransactionEngine:
         tasks: The graph, in the order in which it runs. Each task finishes on all nodes before the next one starts.
         actions: What a task does, by task ID. It gets the node ID or ``master``, and may call Nailgun. Noop runs and
             dry runs do not call it.
-        failing: The (node, task) pairs that fail. The node's remaining tasks stay pending.
+        failing: The (node, task) pairs that fail. The tasks after it stay pending on all nodes.
         disabled: The tasks whose condition is false even when they are forced.
         due: The (node, task) pairs whose data has changed in Fuel, so that they run without being forced.
         noop_reports: The (source, message) pairs that Puppet reports for a task in a noop run.
@@ -402,10 +402,9 @@ class TransactionEngine:
                 self.on_deployment()
         if transaction.is_noop or not _is_dry_run(transaction):
             for index, row in enumerate(transaction.rows):
-                failed_node_ids = (
-                    set() if transaction.is_noop else {node_id for node_id, _ in _list_failed(transaction)}
-                )
-                if row["status"] in {"pending", "running"} and not {row["node_id"], MASTER} & failed_node_ids:
+                # Few roles tolerate a failed node, so Astute finishes only what has started.
+                failed_tasks = set() if transaction.is_noop else {task_id for _, task_id in _list_failed(transaction)}
+                if row["status"] in {"pending", "running"} and failed_tasks <= {row["task_name"]}:
                     for owner in filter(None, (transaction, transaction.parent)):
                         owner.fields["progress"] = 100 * index // len(transaction.rows)
                     self._run_task(transaction, row)
@@ -469,7 +468,11 @@ class TransactionEngine:
             return
         failed_pairs = _list_failed(transaction)
         failed_node_ids = {node_id for node_id, _ in failed_pairs}
-        _set_statuses(transaction.nodes, "stopped" if MASTER in failed_node_ids else "ready")
+        unfinished_node_ids = {row["node_id"] for row in transaction.rows if row["status"] == "pending"}
+        for node in transaction.nodes:
+            node["status"] = (
+                "stopped" if MASTER in failed_node_ids or str(node["id"]) in unfinished_node_ids else "ready"
+            )
         _set_statuses([node for node in transaction.nodes if str(node["id"]) in failed_node_ids], "error")
         is_complete = all(node["status"] == "ready" for node in self.get_nodes())
         self.cluster["status"] = "operational" if is_complete else "partially_deployed"
