@@ -14,7 +14,7 @@ import shlex
 import ssl
 import subprocess
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -29,6 +29,9 @@ from requests.adapters import HTTPAdapter
 PLUGIN = "configdb-sync"
 OVERRIDE_KEY = f"configdb_acceptance_{secrets.token_hex(4)}"
 """No manifest reads this key, so the override changes no service. It is random so that no existing rule has it."""
+ROLE, DEBUG_KEY, READER = "compute", "debug", "top-role-compute"
+"""On this role, this task copies this key to ``NOVA_CONFIG``."""
+NOVA_CONFIG = "/etc/nova/nova.conf"
 CERTIFICATE = "/var/lib/fuel/keys/master/nginx/nginx.crt"
 POLL_SECONDS = 5
 COMMAND_SECONDS = 600
@@ -55,7 +58,7 @@ class Master:
 
     ssh: Sequence[str]
 
-    def run(self, *arguments: str) -> str:
+    def run(self, *arguments: str, seconds: int = COMMAND_SECONDS) -> str:
         """Run a command and return its output. Raises ``CheckError``, without the output: it may hold passwords."""
         command_name = " ".join(arguments[:2])
         try:
@@ -66,30 +69,46 @@ class Master:
                 stdin=subprocess.DEVNULL,
                 capture_output=True,
                 text=True,
-                timeout=COMMAND_SECONDS,
+                timeout=seconds,
                 check=False,
             )
         except OSError as error:
             raise CheckError(f"cannot run {self.ssh[0]}: {error.strerror}; check --ssh") from None
         except subprocess.TimeoutExpired:
-            raise CheckError(f"`{command_name}` did not finish on the master in {COMMAND_SECONDS} s") from None
+            raise CheckError(f"`{command_name}` did not finish on the master in {seconds} s") from None
         if process.returncode:
             raise CheckError(
                 f"`{command_name}` exited with {process.returncode} on the master: {process.stderr.strip()}"
             )
         return process.stdout
 
-    def read_files(self, node: JSONObject) -> dict[str, JSONObject]:
-        """Return a node's parsed Hiera files, by path below ``/etc/hiera``."""
-        command = shlex.join(["ruby", "-ryaml", "-rjson", "-e", "; ".join(_DUMP_FILES.strip().splitlines())])
+    def query(self, *arguments: str) -> JSONObject:
+        """Run a ``configdb-sync`` command and return its JSON output."""
+        return dict(json.loads(self.run(PLUGIN, *arguments, "--format", "json")))
+
+    def run_on_node(self, node: JSONObject, *arguments: str) -> str:
+        """Run a command on a node and return its output, whatever its exit code."""
         # mco takes only one line as an argument. Without a method it would read the nodes from its standard input.
         target_options = ("--json", "--disc-method", "mc", "-I", str(node["id"]))
-        output = self.run("mco", "rpc", *target_options, "execute_shell_command", "execute", f"cmd={command}")
+        command = f"cmd={shlex.join(arguments)}"
+        output = self.run("mco", "rpc", *target_options, "execute_shell_command", "execute", command)
         try:
             (reply,) = json.loads(output)
-            return dict(json.loads(reply["data"]["stdout"]))
+            return str(reply["data"]["stdout"])
         except (ValueError, KeyError, TypeError):
-            raise CheckError(f"cannot read /etc/hiera on node {node['id']}; check its files and `mco ping`") from None
+            raise CheckError(f"cannot run {arguments[0]} on node {node['id']}; check `mco ping`") from None
+
+    def read_files(self, node: JSONObject) -> dict[str, JSONObject]:
+        """Return a node's parsed Hiera files, by path below ``/etc/hiera``."""
+        output = self.run_on_node(node, "ruby", "-ryaml", "-rjson", "-e", "; ".join(_DUMP_FILES.strip().splitlines()))
+        try:
+            return dict(json.loads(output))
+        except (ValueError, TypeError):
+            raise CheckError(f"cannot read /etc/hiera on node {node['id']}; check its files") from None
+
+    def has_nova_debug(self, node: JSONObject, *, value: bool) -> bool:
+        """Return whether Nova's configuration on a node sets ``debug`` to ``value``."""
+        return bool(self.run_on_node(node, "grep", "-ix", f"debug *= *{value}", NOVA_CONFIG))
 
     def read_effective_data(self, node: JSONObject, data_source: str) -> JSONObject:
         """Return the effective data of one of a node's data sources in ConfigDB."""
@@ -101,9 +120,7 @@ class Master:
             "--data-source",
             data_source,
         )
-        return dict(
-            json.loads(self.run(PLUGIN, "config", "get", *document_options, "--show-secrets", "--format", "json"))
-        )
+        return self.query("config", "get", *document_options, "--show-secrets")
 
 
 class PinnedAdapter(HTTPAdapter):
@@ -186,6 +203,20 @@ class Nailgun:
                 version["configdb"]["value"] = "embedded"
         self.request("PATCH", f"clusters/{env}/attributes", {"editable": {PLUGIN: section}})
 
+    def list_deployment_ids(self, env: int) -> set[int]:
+        """Return the IDs of the environment's transactions that have a history of tasks."""
+        transactions = self.request("GET", f"transactions?cluster_id={env}")
+        return {transaction["id"] for transaction in transactions if transaction["name"] == "deployment"}
+
+    def list_executed_tasks(self, transaction_ids: Collection[int]) -> set[tuple[str, str]]:
+        """Return the node ID and the task ID of everything that these transactions ran on a node."""
+        return {
+            (row["node_id"], row["task_name"])
+            for transaction_id in transaction_ids
+            for row in self.request("GET", f"transactions/{transaction_id}/deployment_history?statuses=ready,error")
+            if str(row["node_id"]).isdigit()
+        }
+
     def deploy(self, env: int, minutes: int) -> list[JSONObject]:
         """Press Deploy Changes, wait for at most ``minutes``, and return the nodes, all of which are ready."""
         deadline = time.monotonic() + 60 * minutes
@@ -248,24 +279,88 @@ def check_nodes_match_configdb(master: Master, nodes: Sequence[JSONObject], over
 
 
 @contextmanager
-def temporary_override(master: Master, node: JSONObject) -> Iterator[str]:
-    """Override a key of the node in ConfigDB and yield its value. On exit, remove it from ConfigDB and the node."""
-    value = f"check-{secrets.token_hex(4)}"
-    click.echo(f"Overriding {OVERRIDE_KEY} on node {node['id']} ...")
-    scope_options = ("--env", str(node["cluster"]), "--node", str(node["id"]))
-    options = ("--data-source", "globals", "--new-key", "--reason", "script/acceptance")
+def temporary_override(
+    master: Master, key: str, value: object, scope_options: Sequence[str], *options: str
+) -> Iterator[None]:
+    """Override a key in ConfigDB. On exit, remove the override from ConfigDB and from the nodes' files."""
+    click.echo(f"Overriding {key} ({' '.join(scope_options)}) ...")
     try:
         # The command can fail after it has stored the rule.
-        master.run(PLUGIN, "override", "set", f"{OVERRIDE_KEY}={value}", *scope_options, *options)
-        yield value
+        master.run(
+            PLUGIN, "override", "set", f"{key}={value}", *scope_options, *options, "--reason", "script/acceptance"
+        )
+        yield
     finally:
         click.echo("Removing the override ...")
         try:
-            master.run(PLUGIN, "override", "unset", OVERRIDE_KEY, *scope_options)
+            master.run(PLUGIN, "override", "unset", key, *scope_options)
             master.run(PLUGIN, "sync", *scope_options, "--from", "mcollective")
         except CheckError as error:
             # Raising would hide an earlier failure. If there was none, the last comparison finds what is left.
             error.show()
+
+
+def list_debug_overrides(master: Master, env: int) -> list[JSONObject]:
+    """Return the overrides of ``DEBUG_KEY``, including a removed one whose value some service still has."""
+    overrides = master.query("override", "list", "--env", str(env))["overrides"]
+    return [override for override in overrides if override["key"] == [DEBUG_KEY]]
+
+
+def check_nothing_to_deploy(master: Master, env: int) -> None:
+    """Raise ``CheckError`` if ``configdb-sync deploy`` would run any task."""
+    if master.query("deploy", "--env", str(env), "--dry-run")["steps"]:
+        raise CheckError(f"some overrides are not deployed; see `{PLUGIN} deploy --env {env} --dry-run`")
+
+
+def check_deploy_command(
+    master: Master, nailgun: Nailgun, computes: Sequence[JSONObject], minutes: int, *, debug: bool
+) -> None:
+    """Run ``configdb-sync deploy``. Raises ``CheckError`` unless Nova gets ``debug``, and other nodes run nothing."""
+    env = computes[0]["cluster"]
+    earlier_ids = nailgun.list_deployment_ids(env)
+    click.echo(f"Running `{PLUGIN} deploy` ...")
+    master.run(PLUGIN, "deploy", "--env", str(env), "--yes", seconds=60 * minutes)
+    executed_tasks = nailgun.list_executed_tasks(nailgun.list_deployment_ids(env) - earlier_ids)
+    compute_ids = {str(node["id"]) for node in computes}
+    problems = [
+        f"node {node_id}: {task} ran, although the node has no override"
+        for node_id, task in sorted(executed_tasks)
+        if node_id not in compute_ids
+    ]
+    for node in computes:
+        if (str(node["id"]), READER) not in executed_tasks:
+            problems.append(f"node {node['id']}: {READER} did not run")
+        elif not master.has_nova_debug(node, value=debug):
+            problems.append(f"node {node['id']}: {NOVA_CONFIG} did not get debug = {debug}")
+    if problems:
+        raise CheckError("\n".join(problems))
+    check_nothing_to_deploy(master, env)
+    click.echo(
+        f"ok: Nova has debug = {debug} after {len(executed_tasks)} tasks on {len(computes)} nodes, none elsewhere"
+    )
+
+
+def check_override_reaches_nova(master: Master, nailgun: Nailgun, nodes: Sequence[JSONObject], minutes: int) -> None:
+    """Invert ``debug`` on the computes and deploy it. Then remove the override, and deploy that (U33, U34)."""
+    env, computes = nodes[0]["cluster"], [node for node in nodes if ROLE in node["roles"]]
+    if list_debug_overrides(master, env):
+        raise CheckError(f"{DEBUG_KEY} has an override, which this check would replace; remove it and deploy first")
+    check_nothing_to_deploy(master, env)
+    explanation = master.query("lookup", DEBUG_KEY, "--env", str(env), "--node", str(computes[0]["id"]), "--explain")
+    readers = sorted({reader["task"] for reader in explanation["readers"] or ()})
+    if READER not in readers:
+        raise CheckError(f"{READER} is not among the readers of {DEBUG_KEY}; run `{PLUGIN} doctor` on the master")
+    click.echo(f"ok: {DEBUG_KEY} may be read by {', '.join(readers)}")
+
+    original = explanation["value"] is True
+    with temporary_override(master, DEBUG_KEY, json.dumps(not original), ("--env", str(env), "--role", ROLE)):
+        check_deploy_command(master, nailgun, computes, minutes, debug=not original)
+        states = [group["state"] for override in list_debug_overrides(master, env) for group in override["states"]]
+        if states != ["deployed"]:
+            raise CheckError(f"the override of {DEBUG_KEY} is {' and '.join(states) or 'missing'}, not deployed")
+    check_deploy_command(master, nailgun, computes, minutes, debug=original)
+    if list_debug_overrides(master, env):
+        raise CheckError(f"the override of {DEBUG_KEY} is still listed after its removal was deployed")
 
 
 @click.command()
@@ -277,11 +372,12 @@ def temporary_override(master: Master, node: JSONObject) -> Iterator[str]:
 def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool) -> None:
     """Check the plugin on the test master at URL, such as https://10.20.0.2:8443.
 
-    Enables the plugin, deploys, sets an override, deploys again, and compares ConfigDB with the nodes' files.
+    Enables the plugin, deploys, sets an override, deploys again, and compares ConfigDB with the nodes' files. Then
+    checks that `configdb-sync deploy` brings an override of debug, and its removal, to Nova on the computes.
 
-    The plugin must be installed, and the environment must have nodes. If the plugin is already enabled, its settings
-    are kept. You need an SSH key for root on the master, and the password of Fuel's admin. OS_PASSWORD, OS_USERNAME,
-    OS_PROJECT_NAME and OS_DEFAULT_DOMAIN_NAME are used if they are set.
+    The plugin must be installed, and the environment must have a compute. If the plugin is already enabled, its
+    settings are kept. You need an SSH key for root on the master, and the password of Fuel's admin. OS_PASSWORD,
+    OS_USERNAME, OS_PROJECT_NAME and OS_DEFAULT_DOMAIN_NAME are used if they are set.
     """
     address = urlsplit(url)
     if address.scheme != "https" or not address.hostname or address.username is not None:
@@ -292,14 +388,15 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
     env = int(cluster["id"])
     is_enabled = nailgun.get_plugin_section(env)["metadata"]["enabled"]
     nodes = nailgun.list_nodes(env)
-    if all(node["pending_deletion"] for node in nodes):
-        raise CheckError(f"environment {env} has no nodes to deploy; add nodes in the Fuel UI first")
+    if not any(ROLE in node["roles"] + node["pending_roles"] and not node["pending_deletion"] for node in nodes):
+        raise CheckError(f"environment {env} has no nodes with the role {ROLE}; add one in the Fuel UI first")
 
     click.echo(f"In environment {env} ({cluster['name']}, {len(nodes)} nodes) on {address.hostname}, this check will:")
     if not is_enabled:
         click.echo("- enable the plugin with the embedded ConfigDB, and leave it enabled")
     click.echo("- run Deploy Changes twice; Fuel ERASES THE DISKS of nodes that are being added or removed")
     click.echo(f"- override {OVERRIDE_KEY} on one node, and remove the override again")
+    click.echo(f"- change {DEBUG_KEY} on the role {ROLE} and change it back, which restarts Nova there twice")
     if not yes:
         click.confirm("Continue?", abort=True)
 
@@ -307,8 +404,10 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
         nailgun.enable_plugin(env)
     nodes = nailgun.deploy(env, timeout)
     check_nodes_match_configdb(master, nodes, {})
-    with temporary_override(master, nodes[-1]) as value:
+    value, scope_options = f"check-{secrets.token_hex(4)}", ("--env", str(env), "--node", str(nodes[-1]["id"]))
+    with temporary_override(master, OVERRIDE_KEY, value, scope_options, "--data-source", "globals", "--new-key"):
         check_nodes_match_configdb(master, nailgun.deploy(env, timeout), {nodes[-1]["id"]: value})
+    check_override_reaches_nova(master, nailgun, nodes, timeout)
     check_nodes_match_configdb(master, nodes, {})
     click.echo("PASSED")
 

@@ -1,6 +1,6 @@
 """F6: ``script/acceptance`` passes on a master where the plugin works, and only there.
 
-The nodes, the bus, ``mco`` and ``configdb-sync`` are real. Nailgun is a double whose deployment runs the main stage.
+The nodes, the bus, ``mco`` and ``configdb-sync`` are real. Nailgun is the fake, and its tasks are stand-ins.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from pathlib import Path
 
 import acceptance
 import pytest
+import yaml
 from click.testing import CliRunner, Result
 from werkzeug.wrappers import Request, Response
 
@@ -24,32 +25,26 @@ from tests.lab.laboratory import Laboratory
 from tests.nailgun.conftest import create_small_nailgun
 from tests.support.command_line import CommandLine
 from tests.support.keystone import PASSWORD
+from tests.support.manifests import write_modules
 from tests.support.nailgun import Nailgun, serve_nailgun
+from tests.support.transactions import MASTER, STAGE_TASKS
 from tests.support.trees import create_node_trees
 
 
 @dataclass
 class FakeMaster:
-    """Each deployment calls the next of ``deployments``. ``changes`` lists the requests that changed something."""
+    """``changes`` lists the requests that changed the plugin's settings."""
 
     nailgun: Nailgun
-    deployments: list[Callable[[], object]] = field(default_factory=list)
     changes: list[str] = field(default_factory=list)
 
     def respond(self, request: Request) -> Response:
-        """Serve the plugin's settings and the deployment transaction. Starting a deployment runs it at once."""
+        """Serve the plugin's settings."""
         assert request.headers["X-Auth-Token"] in self.nailgun.keystone.issued
-        name = request.path.rpartition("/")[2]
-        if request.method != "GET":
-            self.changes.append(f"{request.method} {name}")
-        if name == "changes":
-            self.deployments.pop(0)()
-            return Response(json.dumps({"id": 14, "status": "running"}), 202)
-        if name == "14":
-            return Response(json.dumps({"id": 14, "status": "ready", "message": None}))
         if request.method == "PATCH":
+            self.changes.append("PATCH attributes")
             self.nailgun.attributes = request.get_json()
-        return Response(json.dumps(self.nailgun.attributes))
+        return Response(json.dumps(self.nailgun.attributes), content_type="application/json")
 
     def run_acceptance(self, *options: str, reply: str = "y", password: str = PASSWORD) -> Result:
         """Run ``script/acceptance`` against this master, replying to its prompts with ``password`` and ``reply``."""
@@ -65,8 +60,7 @@ def master(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     version = {"metadata": {"plugin_id": 1}, "configdb": {"value": "catalog"}}
     section = {"metadata": {"enabled": False, "chosen_id": 1, "versions": [version]}}
     fake.nailgun.attributes = {"editable": {"configdb-sync": section}}
-    paths = ("/clusters/5/attributes", "/clusters/5/changes", "/transactions/14")
-    fake.nailgun.handlers = dict.fromkeys(paths, fake.respond)
+    fake.nailgun.handlers["/clusters/5/attributes"] = fake.respond
     certificate, key = create_master_certificate(tmp_path)
     monkeypatch.setattr(acceptance, "CERTIFICATE", str(certificate))
     monkeypatch.setattr(acceptance, "POLL_SECONDS", 0)
@@ -90,16 +84,36 @@ def install_mco(laboratory: Laboratory, directory: Path) -> None:
 def run_task(
     master: FakeMaster, cli: CommandLine, laboratory: Laboratory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Callable[[], object]:
-    """Give the master one real node, ``mco`` and ``configdb-sync``. Returns a function that runs the plugin's task."""
+    """Give the master a real compute, ``mco`` and ``configdb-sync``. Returns a function that runs the main stage."""
     node_id, node = next(iter(laboratory.nodes.items()))
-    master.nailgun.nodes = [master.nailgun.nodes[0] | {"id": int(node_id)}]
+    nailgun = master.nailgun
+    nailgun.nodes = [nailgun.nodes[0] | {"id": int(node_id)}]
     shutil.copytree(
         create_node_trees(tmp_path, node_id) / f"node-{node_id}/etc", node.etc, symlinks=True, dirs_exist_ok=True
     )
     install_mco(laboratory, tmp_path)
     monkeypatch.setenv("PATH", f"{tmp_path}:{Path(sys.executable).parent}:{os.environ['PATH']}")
     monkeypatch.setenv("CONFIGDB_SYNC_MCO_CONFIG", str(laboratory.config))
-    return lambda: cli("sync", "--env", 5, "--from", "mcollective", "--node", node_id, "--stage", "main")
+    modules = write_modules(tmp_path / "modules", {acceptance.READER: "$debug = hiera('debug')"})
+    login = {name.removeprefix("OS_").lower(): value for name, value in nailgun.login.items()}
+    settings = {"manifests": str(modules), "nailgun": nailgun.url, "nailgun_ca": acceptance.CERTIFICATE, "login": login}
+    (tmp_path / "settings.yaml").touch(0o600)
+    (tmp_path / "settings.yaml").write_text(yaml.safe_dump(settings))
+    monkeypatch.setenv("CONFIGDB_SYNC_SETTINGS", str(tmp_path / "settings.yaml"))
+
+    def run_stage(_node_id: str = MASTER) -> object:
+        return cli("sync", "--env", 5, "--from", "mcollective", "--node", node_id, "--stage", "main")
+
+    def configure_nova(_node_id: str) -> None:
+        values = yaml.safe_load((node.hiera / "astute.yaml").read_text())
+        for path in node.hiera.glob("override/node/*.yaml"):
+            values |= yaml.safe_load(path.read_text()) or {}
+        (node.etc / "nova").mkdir(exist_ok=True)
+        (node.etc / "nova/nova.conf").write_text(f"[DEFAULT]\ndebug = {values['debug']}\n")
+
+    nailgun.engine.load_tasks(modules)
+    nailgun.engine.actions = {STAGE_TASKS["main"]: run_stage, acceptance.READER: configure_nova}
+    return run_stage
 
 
 def list_overrides(cli: CommandLine) -> list[object]:
@@ -113,11 +127,11 @@ def test_acceptance_passes_with_a_working_plugin_and_keeps_existing_rules(
     cli("override", "set", "configdb_acceptance=mine", "--node", master.nailgun.nodes[0]["id"], "--new-key")
     run_task()
     (rule,) = list_overrides(cli)
-    master.deployments = [run_task, run_task]
     result = master.run_acceptance()
     assert result.exit_code == 0, result.output
     assert list_overrides(cli) == [rule]
-    assert master.changes == ["PATCH attributes", "PUT changes", "PUT changes"]
+    assert master.changes == ["PATCH attributes"]
+    assert [tasks for _, tasks in master.nailgun.engine.starts] == [[acceptance.READER]] * 2
     metadata = master.nailgun.attributes["editable"]["configdb-sync"]["metadata"]
     assert (metadata["enabled"], metadata["versions"][0]["configdb"]["value"]) == (True, "embedded")
 
@@ -125,7 +139,8 @@ def test_acceptance_passes_with_a_working_plugin_and_keeps_existing_rules(
 def test_acceptance_fails_if_the_deployment_skips_the_sync_task(
     master: FakeMaster, run_task: Callable[[], object], cli: CommandLine
 ) -> None:
-    master.deployments = [run_task, lambda: None]
+    stages = [run_task, lambda: None]
+    master.nailgun.engine.actions[STAGE_TASKS["main"]] = lambda _: stages.pop(0)()
     result = master.run_acceptance()
     assert result.exit_code == 1
     assert "globals.yaml did not get the override" in result.output
@@ -133,8 +148,28 @@ def test_acceptance_fails_if_the_deployment_skips_the_sync_task(
     assert list_overrides(cli) == []
 
 
+def test_deploy_check_fails_unless_only_the_computes_ran_and_nova_has_the_value(
+    master: FakeMaster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    engine = master.nailgun.engine
+    engine.add_task(acceptance.READER, ["compute"])
+    engine.due = {("1", acceptance.READER)}
+    monkeypatch.setattr(acceptance.Master, "run", lambda *_, **__: engine.deploy_changes())
+    monkeypatch.setattr(acceptance.Master, "run_on_node", lambda *_: "")
+    monkeypatch.setenv("OS_PASSWORD", PASSWORD)
+    nailgun = acceptance.Nailgun(master.nailgun.url, Path(acceptance.CERTIFICATE).read_text())
+    with pytest.raises(acceptance.CheckError) as raised:
+        acceptance.check_deploy_command(acceptance.Master([]), nailgun, master.nailgun.nodes[:2], 1, debug=True)
+    for problem in (
+        "node 1: /etc/nova/nova.conf did not get",
+        "node 2: top-role-compute did not",
+        "node 3: globals ran",
+    ):
+        assert problem in raised.value.message
+
+
 def test_acceptance_fails_on_stopped_nodes_even_if_the_deployment_succeeded(master: FakeMaster) -> None:
-    master.deployments = [lambda: master.nailgun.set_all_statuses("stopped")]
+    master.nailgun.engine.failing.add((MASTER, STAGE_TASKS["main"]))
     result = master.run_acceptance("--yes", reply="")
     assert result.exit_code == 1
     assert "node 1 is stopped" in result.output
@@ -144,7 +179,7 @@ def test_acceptance_fails_on_stopped_nodes_even_if_the_deployment_succeeded(mast
 def test_nothing_changes_unless_the_user_confirms(master: FakeMaster, reply: str) -> None:
     result = master.run_acceptance(reply=reply)
     assert "Continue?" in result.output
-    assert (result.exit_code, master.changes) == (1, [])
+    assert (result.exit_code, master.changes, master.nailgun.engine.transactions) == (1, [], {})
 
 
 def test_wrong_login_environment_or_setup_is_reported_before_any_change(master: FakeMaster) -> None:
