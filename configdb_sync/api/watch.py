@@ -5,9 +5,10 @@ from __future__ import annotations
 import logging
 import socket
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
+from functools import partial
 from pathlib import Path
 
 from configdb_sync.api.environment import Environment
@@ -18,7 +19,6 @@ from configdb_sync.api.tracking import refresh_deployments
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.errors import ConfigDBSyncError, EnvironmentMismatchError, SettingsError
-from configdb_sync.overrides.progress import DeploymentSummary
 from configdb_sync.plugin.dashboard_link import update_link
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import FindingStore
@@ -96,7 +96,8 @@ class Watcher:
         """Check each environment once. Raises ``BusyError`` if another watch is running, and ``StateError``."""
         checks = []
         with closing(self.session.open_database()) as database:
-            watch = Watch(database, self._open_run, self.session.clock, self.limits, self._refresh_deployments)
+            refresh = partial(refresh_deployments, self.session)
+            watch = Watch(database, self._open_run, self.session.clock, self.limits, refresh)
             with watch.lock(self.session.run_id, socket.gethostname()):
                 for environment_id in self.environment_ids or self._list_environments_and_forget_removed(database):
                     checks.append(self._check_and_sync_if_needed(watch, environment_id))
@@ -180,12 +181,6 @@ class Watcher:
         options, source = build_run_options(session.settings, environment_id), self._get_source(environment_id)
         with self.create_plan_listener() as listener, open_run(session, source, options, listener) as run:
             yield run
-
-    def _refresh_deployments(self, environment_id: int) -> DeploymentSummary:
-        session = self.session
-        with suppress(SettingsError):  # The check reports invalid plugin settings.
-            session = session.for_environment(environment_id)
-        return refresh_deployments(session, environment_id)
 
     def _notify_fuel(self, database: Database, environment_id: int, finding_count: int) -> None:
         """Update the notifications and the dashboard link. A failure is only logged, because the next round retries."""

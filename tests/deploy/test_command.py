@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
+from configdb_sync.api.status import export_status
 from configdb_sync.cli import deploy
 from configdb_sync.common.exit_codes import ExitCode
 from tests.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, FuelCloud
@@ -69,3 +72,12 @@ def test_terminal_gets_a_bar_instead_of_lines(fuel: FuelCloud, monkeypatch: pyte
     monkeypatch.setenv("TERM", "xterm")
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, "/2" in result.err, result.err.count("tasks done")) == (ExitCode.OK, True, 1)
+
+
+def test_status_of_all_environments_finds_nailgun_in_the_plugin_settings(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set_many({"workers": 4}, node=2)
+    fuel.deploy()
+    session = fuel.env.session
+    settings = replace(session.settings, nailgun=None)
+    on_master = replace(session, settings=settings, environment_id=None, load_settings=lambda _: session.settings)
+    assert export_status(on_master, None).progress[fuel.env.id].deployed == 1
