@@ -1,12 +1,11 @@
-"""Show a plan, a sync, an override and its removal on a temporary copy of some node directories."""
+"""Show an override from its rule to its deployment plan, on a temporary copy of some node directories."""
 
 from __future__ import annotations
 
 import argparse
-import difflib
-import hashlib
 import json
 import os
+import re
 import shlex
 import shutil
 import stat
@@ -14,10 +13,8 @@ import subprocess
 import sys
 import tempfile
 import textwrap
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, NamedTuple
 
 from rich.console import Console
 from rich.text import Text
@@ -28,16 +25,18 @@ from configdb_sync.hiera.data_source_config import DEFAULT_DATA_SOURCES
 from configdb_sync.hiera.data_sources import map_data_sources_to_files
 from configdb_sync.hiera.documents import HieraReader
 from configdb_sync.hiera.layouts import NodeFacts, detect_layout, extract_facts
+from configdb_sync.inventory.nodes import Node
 from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.nodes.node_files import NodeSnapshot
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLE = ROOT / "examples/small-cloud"
+EXAMPLE_MANIFESTS = ROOT / "examples/modules"
 NODES = "nodes"
 HIERA_YAML = "hiera.yaml"
 WIDTH = 96
-# The demo overrides one of these keys if the node has it.
-PREFERRED_KEYS = ("debug", "verbose")
+PORT_KEY, TRANSPORT_KEY = "syslog.syslog_port", "syslog.syslog_transport"
+TRANSPORT_VALUE = re.compile(rb"""(syslog_transport: ['"]?)(tcp|udp)""")
 
 # Fuel's files contain YAML aliases. The Ruby of its nodes accepts them; Ruby 3.1 and later must be asked to.
 ALIASES_FILE = "yaml_aliases.rb"
@@ -53,12 +52,9 @@ end
 """
 
 INTRODUCTION = """
-Fuel installs OpenStack clouds. It computes the settings of every server of a cloud, called a "node", and writes them
-to YAML files in /etc/hiera on that node, where Puppet reads them. ConfigDB is a service that stores these settings and
-lets people override them. configdb-sync uploads the nodes' settings to ConfigDB and writes the overrides to the nodes.
-
-This demo works on a copy of {source}, which holds one directory for each node ({count}).
-ConfigDB runs inside the command, with its data in the same temporary directory.
+Fuel installs OpenStack clouds. It writes the settings of each server ("node") to YAML files in /etc/hiera, where
+Puppet's tasks read them. configdb-sync stores these settings in ConfigDB, lets you override them, and has Fuel run the
+tasks that read what you changed. This demo needs no Fuel: it works on a copy of {source}.
 """
 
 
@@ -66,30 +62,11 @@ class DemoError(Exception):
     """The demo cannot continue."""
 
 
-@dataclass(frozen=True)
-class DemoOverride:
-    """The boolean setting to override on a node, and its new value."""
-
-    environment: str
-    node_id: str
-    key: str
-    value: bool
-
-    @property
-    def value_json(self) -> str:
-        return json.dumps(self.value)
-
-
-class BooleanSetting(NamedTuple):
-    key: str
-    data_source: str
-    value: bool
-
-
 class Session:
     """Runs and prints commands in a temporary directory."""
 
-    def __init__(self, directory: Path, console: Console) -> None:
+    def __init__(self, directory: Path, console: Console, manifests: Path | None) -> None:
+        self.has_manifests = manifests is not None
         self.nodes = directory / NODES
         self._directory = directory
         self._console = console
@@ -101,37 +78,36 @@ class Session:
             "CONFIGDB_SYNC_STATE": str(directory / "state"),
             "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ.get('PATH', os.defpath)}",
         }
+        if manifests is not None:
+            overrides["CONFIGDB_SYNC_MANIFESTS"] = str(manifests)
         inherited = {
             name: value for name, value in os.environ.items() if not name.startswith(("CONFIGDB_SYNC_", "OS_"))
         }
         self.environ: Mapping[str, str] = inherited | overrides
 
-    def print_paragraphs(self, text: str) -> None:
-        width = min(WIDTH, self._console.width)
-        for paragraph in text.strip("\n").split("\n\n"):
-            self._console.print(textwrap.fill(" ".join(paragraph.split()), width), highlight=False, markup=False)
-            self._console.print()
+    def print_paragraph(self, text: str) -> None:
+        self._console.print(textwrap.fill(" ".join(text.split()), min(WIDTH, self._console.width)), markup=False)
 
     def print_heading(self, text: str) -> None:
+        self._console.print()
         self._console.rule(Text(text, style="bold"), align="left", style="dim")
 
-    def run_command(self, *arguments: str) -> None:
-        """Print a command and run it. Raises ``DemoError`` if it fails."""
-        self._console.print(f"$ {shlex.join(arguments)}", style="bold", highlight=False, markup=False, soft_wrap=True)
-        sys.stdout.flush()
-        process = subprocess.run(arguments, cwd=self._directory, env=self.environ, check=False)
+    def run_command(self, *arguments: str, summary_only: bool = False, **variables: str) -> None:
+        """Print a command and its output, or only the first line of that. Raises ``DemoError`` if it fails."""
+        command = f"$ {shlex.join(arguments)}{' | head -1' if summary_only else ''}"
+        self._console.print(command, style="bold", markup=False, soft_wrap=True)
+        process = subprocess.run(
+            arguments,
+            cwd=self._directory,
+            env={**self.environ, **variables},
+            check=False,
+            stdout=subprocess.PIPE if summary_only else None,
+            text=True,
+        )
+        if summary_only:
+            self._console.out(process.stdout if process.returncode else process.stdout.partition("\n")[0])
         if process.returncode:
             raise DemoError(f"the command failed with exit code {process.returncode}")
-        self._console.print()
-
-    def run_for_json(self, *arguments: str) -> Any:
-        """Run a command silently and return its parsed JSON output."""
-        process = subprocess.run(
-            arguments, cwd=self._directory, env=self.environ, check=False, stdout=subprocess.PIPE, text=True
-        )
-        if process.returncode:
-            raise DemoError(f"{shlex.join(arguments)} failed with exit code {process.returncode}")
-        return json.loads(process.stdout)
 
     def build_shell_commands(self) -> list[str]:
         """Return the shell commands that put a user into this session's directory and environment."""
@@ -139,21 +115,6 @@ class Session:
         exports = [f"{name}={shlex.quote(self.environ[name])}" for name in names]
         path = f"PATH={shlex.quote(str(Path(sys.executable).parent))}:$PATH"
         return [f"cd {shlex.quote(str(self._directory))}", f"export {' '.join([*exports, path])}"]
-
-    def print_changes(self, old_files: Mapping[str, bytes]) -> None:
-        """Show the changed lines of the nodes' files since ``old_files``."""
-        new_files = read_files(self.nodes)
-        changed_paths = [
-            path for path in sorted(old_files.keys() | new_files.keys()) if old_files.get(path) != new_files.get(path)
-        ]
-        for path in changed_paths:
-            self._console.print(f"{NODES}/{path}", style="bold", highlight=False, markup=False, soft_wrap=True)
-            for line in diff_lines(old_files.get(path, b""), new_files.get(path, b"")):
-                style = "green" if line.startswith("+") else "red"
-                self._console.print(f"  {line}", style=style, highlight=False, markup=False, soft_wrap=True)
-        self._console.print(
-            f"({len(new_files) - len(changed_paths)} other files and links are unchanged.)\n", highlight=False
-        )
 
 
 def read_files(root: Path) -> dict[str, bytes]:
@@ -166,20 +127,6 @@ def read_files(root: Path) -> dict[str, bytes]:
         elif path.is_file():
             contents[name] = path.read_bytes()
     return contents
-
-
-def compute_checksum(files: Mapping[str, bytes]) -> str:
-    hasher = hashlib.sha256()
-    for name, content in files.items():
-        hasher.update(f"{name} {hashlib.sha256(content).hexdigest()}\n".encode())
-    return hasher.hexdigest()
-
-
-def diff_lines(old_content: bytes, new_content: bytes) -> Iterator[str]:
-    old_lines, new_lines = (text.decode(errors="replace").splitlines() for text in (old_content, new_content))
-    for line in difflib.unified_diff(old_lines, new_lines, lineterm="", n=0):
-        if line[:1] in {"+", "-"} and not line.startswith(("+++", "---")):
-            yield f"{line[0]} {line[1:]}"
 
 
 def copy_nodes(source: Path, destination: Path) -> list[str]:
@@ -218,44 +165,27 @@ def read_node_facts(node: NodeSnapshot) -> NodeFacts:
         raise DemoError(f"node {node.node_id}: {error}") from error
 
 
-def choose_override(session: Session, environment: str, node_ids: list[str]) -> DemoOverride:
-    """Choose a node in the middle of the list, and one of its boolean settings."""
-    node_id = node_ids[len(node_ids) // 2]
-    files = read_node(session, node_id).files
-    # Hiera reads globals first, so its keys hide those in the base files.
-    paths = [path for path in ("globals.yaml", *detect_layout(files).base_files) if path in files]
-    candidates = [
-        BooleanSetting(key, path.removesuffix(".yaml"), value)
-        for path in paths
-        for key, value in HieraReader().read(files[path].content).values.items()
-        if isinstance(value, bool)
-    ]
-    candidates.sort(key=lambda candidate: candidate.key not in PREFERRED_KEYS)
-    for key, data_source, value in candidates:
-        if _find_data_source(session, environment, node_id, key) == data_source:
-            return DemoOverride(environment, node_id, key, not value)
-    raise DemoError(f"node {node_id} has no boolean setting for the demo to override")
+def show_values(session: Session, node_id: str, *keys: str) -> None:
+    """Show the values that Puppet reads on a node, with Hiera itself if it is installed."""
+    if not shutil.which("hiera", path=session.environ["PATH"]):
+        for key in keys:
+            session.run_command("configdb-sync", "lookup", key, "--node", node_id)
+        return
+    node = read_node(session, node_id)
+    facts = read_node_facts(node)
+    prepare_hiera(session.nodes.parent, node, facts)
+    scope = [f"::fqdn={facts.fqdn}"] if facts.fqdn else []
+    for key in keys:
+        session.run_command("hiera", "--config", HIERA_YAML, key, *scope, RUBYOPT=f"-r./{ALIASES_FILE}")
 
 
-def _find_data_source(session: Session, environment: str, node_id: str, key: str) -> str:
-    """Return the name of the data source in which ``lookup`` finds a key for a node."""
-    scope = ("--env", environment, "--node", node_id)
-    explanation = session.run_for_json("configdb-sync", "lookup", key, *scope, "--explain", "--format", "json")
-    return str(explanation["data_source"])
-
-
-def show_lookup(session: Session, override: DemoOverride) -> None:
-    """Show the value that Puppet reads, using ``lookup`` and, if it is installed, Hiera."""
-    session.run_command(
-        "configdb-sync", "lookup", override.key, "--env", override.environment, "--node", override.node_id, "--explain"
-    )
-    if shutil.which("hiera", path=session.environ["PATH"]):
-        session.print_paragraphs("Hiera itself reads the same value from the node's files:")
-        node = read_node(session, override.node_id)
-        facts = read_node_facts(node)
-        prepare_hiera(session.nodes.parent, node, facts)
-        scope = [f"::fqdn={facts.fqdn}"] if facts.fqdn else []
-        session.run_command("env", f"RUBYOPT=-r./{ALIASES_FILE}", "hiera", "--config", HIERA_YAML, override.key, *scope)
+def switch_syslog_transport(session: Session, original_files: Mapping[str, bytes]) -> None:
+    """Write the nodes' files as Fuel would after that change in its UI: from its own data, without any override."""
+    for name, content in original_files.items():
+        if not (session.nodes / name).is_symlink():
+            (session.nodes / name).write_bytes(
+                TRANSPORT_VALUE.sub(lambda match: match[1] + (b"udp" if match[2] == b"tcp" else b"tcp"), content)
+            )
 
 
 def prepare_hiera(directory: Path, node: NodeSnapshot, facts: NodeFacts) -> None:
@@ -279,60 +209,51 @@ def prepare_hiera(directory: Path, node: NodeSnapshot, facts: NodeFacts) -> None
 
 
 def run_demo(session: Session, source: Path) -> None:
-    """Copy the nodes in ``source``, then run and narrate the five steps of the demo. Raises ``DemoError``."""
-    node_ids = copy_nodes(source, session.nodes)
-    environment = str(read_node_facts(read_node(session, node_ids[0])).environment)
-    options = ("--env", environment, "--from", NODES)
+    """Copy the nodes in ``source``, then run and narrate the steps of the demo. Raises ``DemoError``."""
+    facts_by_id = {
+        node_id: read_node_facts(read_node(session, node_id)) for node_id in copy_nodes(source, session.nodes)
+    }
+    roles_by_id = {node_id: Node.from_facts(facts, ()).roles for node_id, facts in facts_by_id.items()}
+    node_id = min(roles_by_id, key=lambda candidate: "compute" not in roles_by_id[candidate])
+    role = "compute" if "compute" in roles_by_id[node_id] else next(iter(roles_by_id[node_id]), "compute")
     original_files = read_files(session.nodes)
-    source_name = source.relative_to(ROOT) if source.is_relative_to(ROOT) else source
-    session.print_paragraphs(
-        INTRODUCTION.format(source=source_name, count=f"{len(node_ids)} nodes" if len(node_ids) > 1 else "1 node")
+    session.print_paragraph(INTRODUCTION.format(source=source.relative_to(ROOT) if source == EXAMPLE else source))
+
+    session.print_heading("1. Upload the nodes' settings")
+    environment = str(facts_by_id[node_id].environment)
+    session.run_command("configdb-sync", "sync", "--env", environment, "--from", NODES, summary_only=True)
+
+    session.print_heading(f"2. Override two keys on the {role} nodes for eight hours")
+    assignments = ("debug=true", f"{PORT_KEY}=1514")
+    session.run_command("configdb-sync", "override", "set", *assignments, "--role", role, "--for", "8h")
+
+    session.print_heading("3. Plan the deployment")
+    if session.has_manifests:
+        session.print_paragraph("Fuel would not notice the change. On a master, `deploy` runs just these tasks:")
+        session.run_command("configdb-sync", "deploy", "--dry-run")
+    else:
+        session.print_paragraph("This needs the nodes' Puppet modules: add --manifests DIR.")
+
+    session.print_heading(f"4. Write the files, and read them as Puppet does on node {node_id}")
+    session.run_command("configdb-sync", "sync", summary_only=True)
+    show_values(session, node_id, "debug", PORT_KEY, TRANSPORT_KEY)
+
+    session.print_heading("5. Fuel changes a neighboring key")
+    session.print_paragraph(
+        f"Someone switches {TRANSPORT_KEY} in the Fuel UI, and Fuel rewrites the files without the overrides."
+        " After the next sync, the block has both Fuel's change and ours:"
     )
+    switch_syslog_transport(session, original_files)
+    fuel_files = read_files(session.nodes)
+    session.run_command("configdb-sync", "sync", summary_only=True)
+    show_values(session, node_id, PORT_KEY, TRANSPORT_KEY)
 
-    session.print_heading("1. The plan")
-    session.print_paragraphs(
-        "A plan changes nothing. ConfigDB is still empty, so every file would be uploaded: each becomes a document, "
-        'stored under its node and the name of the file (its "data source").'
-    )
-    session.run_command("configdb-sync", "plan", *options)
-
-    session.print_heading("2. The first run")
-    session.print_paragraphs("This uploads every file. No file on a node changes, because nothing is overridden yet.")
-    session.run_command("configdb-sync", "sync", *options)
-
-    override = choose_override(session, environment, node_ids)
-    scope = ("--env", environment, "--node", override.node_id)
-    session.print_heading("3. An override")
-    session.print_paragraphs(
-        f"Now `{override.key}` is set to {override.value_json} for node {override.node_id} only. "
-        "ConfigDB keeps the value that the node uploaded, and stores the override beside it as a rule."
-    )
-    session.print_paragraphs("Before that, Puppet reads:")
-    show_lookup(session, override)
-    session.run_command("configdb-sync", "override", "set", f"{override.key}={override.value_json}", *scope)
-
-    session.print_heading("4. The second run writes it to the node")
-    session.print_paragraphs("It writes only the files that hold the setting, and changes only this setting in them.")
-    session.run_command("configdb-sync", "sync", *options)
-    session.print_paragraphs("These lines changed in the files:")
-    session.print_changes(original_files)
-    session.print_paragraphs("Now Puppet reads the override:")
-    show_lookup(session, override)
-
-    session.print_heading("5. The override is removed")
-    session.run_command("configdb-sync", "override", "unset", override.key, *scope)
-    session.print_paragraphs("The third run restores the node's own value:")
-    session.run_command("configdb-sync", "sync", *options)
-
-    final_files = read_files(session.nodes)
-    session.print_paragraphs(
-        f"Checksum of the {len(original_files)} files and links at the start: {compute_checksum(original_files)[:16]}, "
-        f"and of the {len(final_files)} now: {compute_checksum(final_files)[:16]}."
-    )
-    if final_files != original_files:
-        session.print_changes(original_files)
-        raise DemoError("the files differ from what they were at the start")
-    session.print_paragraphs("All files are byte for byte the same as at the start.")
+    session.print_heading("6. Remove the overrides early")
+    session.run_command("configdb-sync", "override", "unset", "debug", PORT_KEY, "--role", role, summary_only=True)
+    session.run_command("configdb-sync", "sync", summary_only=True)
+    if changed_names := {name for name, _ in read_files(session.nodes).items() ^ fuel_files.items()}:
+        raise DemoError(f"these files differ from what Fuel wrote: {', '.join(sorted(changed_names))}")
+    session.print_paragraph("All files are byte for byte as Fuel last wrote them.")
 
 
 def main() -> int:
@@ -341,14 +262,17 @@ def main() -> int:
         "directory", nargs="?", type=Path, default=EXAMPLE, help="node trees: DIRECTORY/node-<id>/etc/hiera/..."
     )
     parser.add_argument("--keep", action="store_true", help="keep the copy, so that you can try more commands")
+    parser.add_argument("--manifests", type=Path, metavar="DIR", help="the Puppet modules of your own nodes")
     arguments = parser.parse_args()
+    source = arguments.directory.resolve()
+    manifests = arguments.manifests or (EXAMPLE_MANIFESTS if source == EXAMPLE else None)
     console = Console(highlight=False, width=None if sys.stdout.isatty() else WIDTH)
     temporary_dir = Path(tempfile.mkdtemp(prefix="configdb-sync-demo-"))
     try:
-        session = Session(temporary_dir, console)
-        run_demo(session, arguments.directory.resolve())
+        session = Session(temporary_dir, console, manifests and manifests.resolve())
+        run_demo(session, source)
         if arguments.keep:
-            session.print_paragraphs("The copy was kept. To continue with it, run:")
+            session.print_paragraph("The copy was kept. To continue with it, run:")
             for line in session.build_shell_commands():
                 console.print(f"  {line}", markup=False, soft_wrap=True)
     except (DemoError, ConfigDBSyncError, OSError) as error:

@@ -1,4 +1,4 @@
-"""``script/demo`` on real environments and on invalid directories. The README's test runs it on the example."""
+"""``script/demo`` on the example, on real environments and on invalid directories."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from tests.support import fixtures
 
 ROOT = Path(__file__).resolve().parents[2]
 TIMEOUT_SECONDS = 180
+MAX_LINES = 80
 
 
 def run_demo(*arguments: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
@@ -37,12 +38,12 @@ def read_tree(root: Path) -> dict[str, bytes | str]:
     }
 
 
-def assert_demo_is_accurate(source: Path, temp_dir: Path) -> None:
-    """Run the demo, and compare what it claims with the files in ``source`` and with Hiera's output."""
+def assert_demo_is_accurate(source: Path, temp_dir: Path, *options: str | Path) -> str:
+    """Run the demo, compare what it claims with Hiera's output, and return what it printed."""
     require_programs("ruby", "hiera")
     temp_dir.mkdir()
     original_files = read_tree(source)
-    result = run_demo(source, TMPDIR=str(temp_dir))
+    result = run_demo(source, *options, TMPDIR=str(temp_dir))
     assert (result.returncode, result.stderr) == (0, ""), result.stdout + result.stderr
     assert read_tree(source) == original_files
     assert list(temp_dir.iterdir()) == []
@@ -50,24 +51,18 @@ def assert_demo_is_accurate(source: Path, temp_dir: Path) -> None:
     def find_lines(pattern: str) -> list[str]:
         return re.findall(f"^{pattern}$", result.stdout, flags=re.MULTILINE)
 
-    all_text = b"\n".join(content for content in original_files.values() if isinstance(content, bytes)).decode()
-    (environment,) = set(re.findall(r"^deployment_id: (\d+)$", all_text, flags=re.MULTILINE))
-    summary = f"environment {environment}: {len(list(source.glob('node-*')))} nodes"
-    file_count = sum("/etc/hiera/" in path for path in original_files)
-    assert find_lines(f"Plan for {summary}, {file_count} documents to upload, 0 files to write.*")
-    (node_id,) = find_lines(r"Now `debug` is set to \w+ for node (\d+) only.*")
-    old_value, new_value = find_lines(rf"debug on node {node_id}: (\w+)")
-    assert {old_value, new_value} == {"true", "false"}
-    assert find_lines(r"\$ .* hiera --config hiera.yaml debug.*\n(.*)") == [old_value, new_value]
-    changed_paths = find_lines(rf"nodes/(node-{node_id}/\S+)\n  - +debug: {old_value}\n  \+ +debug: {new_value}")
-    assert changed_paths
-    assert find_lines(rf"\({len(original_files) - len(changed_paths)} other files.*")
-    assert all(f"debug: {old_value}\n" in (source / path).read_text(encoding="utf-8") for path in changed_paths)
-    assert find_lines(rf"Synced {summary}, (.*) files? written in .*") == [
-        f"{file_count} documents uploaded, 0",
-        *[f"0 documents uploaded, {len(changed_paths)}"] * 2,
-    ]
-    assert "byte for byte the same as at the start" in result.stdout
+    def find_values(key: str) -> list[str]:
+        return find_lines(rf"\$ hiera --config hiera.yaml {key}.*\n(.*)")
+
+    node_count = len(list(source.glob("node-*")))
+    first, *later = find_lines(rf"Synced environment .*: {node_count} nodes, .* (\d+) files? written in .*")
+    assert first == "0"
+    assert later == [later[0]] * 3 != ["0"] * 3
+    assert find_values("debug") == ["true"]
+    assert find_values("syslog.syslog_port") == ["1514", "1514"]
+    assert sorted(find_values("syslog.syslog_transport")) == ["tcp", "udp"]
+    assert "byte for byte as Fuel last wrote them" in result.stdout
+    return result.stdout
 
 
 @pytest.mark.parametrize(
@@ -90,13 +85,18 @@ def test_demo_resolves_absolute_links_and_uses_the_hierarchy_of_the_node(tmp_pat
         link.unlink()
         link.symlink_to("/etc/astute.yaml")
     (source / "node-2/etc/hiera/plugins").mkdir()
-    (source / "node-2/etc/hiera/plugins/disabled.yaml").write_text("debug: false\n", encoding="utf-8")
-    assert_demo_is_accurate(source, tmp_path / "scratch")
+    (source / "node-2/etc/hiera/plugins/disabled.yaml").write_text("syslog: {syslog_transport: x}\n", encoding="utf-8")
+    output = assert_demo_is_accurate(source, tmp_path / "scratch", "--manifests", ROOT / "examples/modules")
+    assert "Deployment plan" in output
 
 
-def test_demo_runs_without_hiera_and_keeps_a_usable_copy(tmp_path: Path) -> None:
+def test_demo_runs_without_hiera_fits_its_limit_and_keeps_a_usable_copy(tmp_path: Path) -> None:
     process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path))
     assert process.returncode == 0, process.stdout + process.stderr
+    assert "may be read by globals, logging, top-role-compute" in process.stdout
+    assert "Deployment plan" in process.stdout
+    # A lookup takes as many lines with Hiera as without it.
+    assert process.stdout.count("\n") <= MAX_LINES
     (copy,) = tmp_path.iterdir()
     assert copy.stat().st_mode & 0o077 == 0
     setup_commands = [line.strip() for line in process.stdout.splitlines()[-2:]]  # The demo prints them last.
