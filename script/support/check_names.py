@@ -26,7 +26,7 @@ RETIRED_WORDS = {
     "anew": "again",
     "answer(?:s|ed|ing)?": "response, reply or result",
     "folders?": "directory",
-    "in step(?! [0-9])": "in sync",
+    "in step(?! [0-9]|[.][a-z])": "in sync",
     "mend(?:s|ed|ing)?": "fix",
     "patiently": "retry",
     "product error": "ConfigDBSyncError",

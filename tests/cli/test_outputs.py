@@ -19,6 +19,7 @@ from configdb_sync.common.yaml_input import load_yaml
 from tests.cli.test_help import LEAF_COMMANDS
 from tests.support import outputs
 from tests.support.command_line import CommandLine, Result, create_command_line
+from tests.support.manifests import write_modules
 from tests.support.trees import create_node_trees
 
 LONG_TEXT = "long-" * 40
@@ -29,6 +30,7 @@ VALUE_COMMANDS = [f"config get {DOCUMENT}", "lookup use_syslog --node 1"]
 OBJECT_COMMANDS = [
     "plan",
     "sync",
+    "deploy --dry-run --manifests {directory}/modules",
     "node forget",
     "node show 1",
     "lookup use_syslog --node 1 --explain",
@@ -71,6 +73,7 @@ def synced_cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine
     """An environment with a run, overrides, findings and tenants, all with long texts."""
     directory = tmp_path_factory.mktemp("outputs")
     create_node_trees(directory / "trees", "1", "2")
+    write_modules(directory / "modules", {"nova": "hiera_hash('nova')"})
     (directory / "overrides.yaml").write_text(
         "{version: 2, name: site, environment: 5, overrides: [{all: true, key: nova.debug, value: true}]}"
     )
