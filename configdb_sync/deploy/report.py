@@ -159,6 +159,14 @@ class DeploymentReport:
         return (*(problem for sync in self.syncs for problem in sync.problems), *self.errors)
 
     @property
+    def dropped(self) -> list[NodeTask]:
+        """The confirmed tasks that proved unnecessary, as when the history shows that Fuel always skips them."""
+        if self.errors or self.is_declined:
+            return []
+        sent = {NodeTask(task.node, task.task) for transaction in self.transactions for task in transaction.tasks}
+        return sorted(task for task in self.plan.node_tasks - sent if task.node not in self.plan.left_out)
+
+    @property
     def exit_code(self) -> ExitCode:
         """``OK`` only if everything that was asked for has been done."""
         failure_codes = [*(sync.exit_code for sync in self.syncs if sync.problems), *map(get_exit_code, self.errors)]

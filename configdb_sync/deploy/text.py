@@ -105,6 +105,7 @@ def render_deployment_report(report: DeploymentReport) -> Iterator[str]:
         return
     for transaction in report.transactions:
         yield from _render_transaction(transaction)
+    yield from (f"Not needed after all, or switched off in Fuel: {line}" for line in _group(report.dropped))
     yield from (f"Problem: {problem}" for problem in report.problems)
     if not report.is_declined:
         yield from _render_omissions(plan)

@@ -56,7 +56,7 @@ class FuelTransactions:
             raise UndeployedChangesError(
                 f"{environment} has changes that were saved in Fuel but not deployed: {format_names(names)};"
                 " after a forced task, Fuel would skip them",
-                hint="deploy or discard them in the Fuel UI first",
+                hint="press Deploy Changes in the Fuel UI first",
             )
 
     def list_warnings(self) -> list[str]:

@@ -7,6 +7,8 @@ import pytest
 from configdb_sync.common.masking import Masker
 from configdb_sync.deploy.noop import extract_changes
 from configdb_sync.deploy.planning import ChangedKey, NodeChanges, UnknownTaskError, build_plan, check_tasks
+from configdb_sync.deploy.report import DeploymentReport, TaskResult, TaskStatus, TransactionResult
+from configdb_sync.deploy.text import render_deployment_report
 from configdb_sync.inventory.nodes import Node
 
 TASKS_BY_ROLE = {"primary-controller": "log db", "controller": "log api", "compute": "log nova"}
@@ -31,6 +33,12 @@ def test_nodes_share_a_transaction_unless_that_adds_a_task(
 ) -> None:
     nodes = list(map(build_node, "123", ("compute", "controller", "primary-controller"), tasks))
     assert [(list(step.tasks_by_node), step.tasks) for step in build_plan(1, nodes).steps] == expected_steps
+
+
+def test_confirmed_task_that_was_not_sent_is_reported() -> None:
+    transaction = TransactionResult(1, "ready", (TaskResult("1", "nova", TaskStatus.READY),))
+    report = DeploymentReport(build_plan(1, [build_node("1", "compute", "log nova")]), transactions=(transaction,))
+    assert "Not needed after all, or switched off in Fuel: log (node 1)" in render_deployment_report(report)
 
 
 def test_task_that_the_selected_nodes_do_not_need_is_refused() -> None:
