@@ -8,14 +8,14 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
 import msgspec
 from msgspec.structs import replace
 
 from configdb_sync.deploy import tracking
 from configdb_sync.deploy.required_tasks import find_required_tasks
-from configdb_sync.deploy.tracking import FindTasks, Marker, TrackedNode, TransactionRuns
+from configdb_sync.deploy.tracking import FindTasks, Marker, NodeResults, TrackedNode, TransactionRuns
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.transactions import TaskRun, Transaction
 from configdb_sync.overrides.progress import DeploymentSummary
@@ -33,10 +33,11 @@ if TYPE_CHECKING:
 Deployments: TypeAlias = Mapping[str, Sequence[KeyDeployment]]
 """The tracked keys by node ID."""
 
+NodeT = TypeVar("NodeT", bound=NodeResults)
+
 _LOG = logging.getLogger(__name__)
 _UNDEPLOYED_STATUSES = frozenset({"discover", "provisioning", "provisioned"})
 _MAX_SEARCHED_TRANSACTIONS = 30
-_DECODER = msgspec.json.Decoder(TrackedNode)
 
 
 @dataclass(frozen=True)
@@ -55,9 +56,9 @@ class DeploymentTracker:
         """The environment's rows."""
         return TrackedNodeStore(self.database, self.environment_id)
 
-    def load(self) -> dict[str, TrackedNode]:
+    def load(self) -> dict[str, NodeResults]:
         """Return the stored nodes by ID. A damaged row counts as missing, so the next sync replaces it."""
-        return _decode_nodes(self.store.load())
+        return _decode_nodes(self.store.load(), NodeResults)
 
     def list_keys(self) -> Deployments:
         """Return all tracked keys as of the last refresh."""
@@ -70,7 +71,7 @@ class DeploymentTracker:
         marker, is_exact = (None, False) if transactions is None else _find_marker(transactions, stage)
 
         def add_syncs(bodies: Mapping[str, bytes]) -> dict[str, TrackedRow | None]:
-            nodes = _decode_nodes(bodies)
+            nodes = _decode_nodes(bodies, TrackedNode)
             return {
                 entry.node.id: _encode_node(
                     tracking.add_sync(nodes.get(entry.node.id), entry, marker, is_exact=is_exact)
@@ -88,7 +89,7 @@ class DeploymentTracker:
         ``skipped`` lists the node IDs and tasks that Nailgun skipped although they were forced.
         """
         bodies = self.store.load()
-        nodes = _decode_nodes(bodies)
+        nodes = _decode_nodes(bodies, TrackedNode)
         for node_id, task in skipped:
             if node_id in nodes:
                 nodes[node_id].enabled[task] = False
@@ -110,7 +111,7 @@ class DeploymentTracker:
 
         Each rendering must cover all of its node's keys. Without ``nailgun``, only earlier refreshes count.
         """
-        stored_nodes, nodes = self.load(), {}
+        stored_nodes, nodes = _decode_nodes(self.store.load(), TrackedNode), {}
         transactions = None if nailgun is None else nailgun.list_transactions(self.environment_id)
         for rendering in renderings:
             node = rendering.data.node
@@ -141,7 +142,9 @@ class DeploymentTracker:
 
     def _update_all(self, update: Callable[[TrackedNode], TrackedNode]) -> None:
         self.store.update(
-            lambda bodies: {node_id: _encode_node(update(node)) for node_id, node in _decode_nodes(bodies).items()}
+            lambda bodies: {
+                node_id: _encode_node(update(node)) for node_id, node in _decode_nodes(bodies, TrackedNode).items()
+            }
         )
 
     def _replay(
@@ -265,11 +268,11 @@ def _encode_node(tracked: TrackedNode) -> TrackedRow | None:
     return TrackedRow(zlib.compress(msgspec.json.encode(tracked, order="deterministic")), _count_keys(tracked.results))
 
 
-def _decode_nodes(bodies: Mapping[str, bytes]) -> dict[str, TrackedNode]:
+def _decode_nodes(bodies: Mapping[str, bytes], node_type: type[NodeT]) -> dict[str, NodeT]:
     nodes = {}
     for node_id, body in bodies.items():
         try:
-            nodes[node_id] = _DECODER.decode(zlib.decompress(body))
+            nodes[node_id] = msgspec.json.decode(zlib.decompress(body), type=node_type)
         except (zlib.error, msgspec.DecodeError):
             _LOG.info("the deployment record of node %s is damaged", node_id)
     return nodes

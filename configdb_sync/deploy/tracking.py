@@ -97,29 +97,37 @@ class KeyState(msgspec.Struct):
         return self.seen.get(task, _select_digest(task, self.baseline)) == _select_digest(task, value) != UNKNOWN
 
 
-class TrackedNode(msgspec.Struct, frozen=True):
-    """Everything that is stored about a node.
+class NodeResults(msgspec.Struct, frozen=True):
+    """The part of a ``TrackedNode`` that syncs and lists need. It is much quicker to decode.
 
     Attributes:
         results: The outcome of the last replay, adjusted for the syncs since.
-        states, cursor: The replay up to this transaction. A running one is replayed again each time.
-        syncs: The syncs that ``states`` does not include.
-        enabled: Whether a task's condition holds on this node, as far as the history has shown.
         rewritten: The keys whose override Fuel has wiped from a file since the last sync.
     """
 
     node: Node
     results: tuple[KeyDeployment, ...] = ()
-    states: tuple[KeyState, ...] = ()
-    cursor: int | None = None
-    syncs: tuple[QueuedSync, ...] = ()
-    enabled: dict[str, bool] = {}
     rewritten: tuple[KeyPath, ...] = ()
 
     @property
     def expected_digests(self) -> dict[KeyPath, str]:
         """The digest that each key should have in the files."""
         return {result.key: UNKNOWN if result.key in self.rewritten else result.digest for result in self.results}
+
+
+class TrackedNode(NodeResults, frozen=True):
+    """Everything that is stored about a node.
+
+    Attributes:
+        states, cursor: The replay up to this transaction. A running one is replayed again each time.
+        syncs: The syncs that ``states`` does not include.
+        enabled: Whether a task's condition holds on this node, as far as the history has shown.
+    """
+
+    states: tuple[KeyState, ...] = ()
+    cursor: int | None = None
+    syncs: tuple[QueuedSync, ...] = ()
+    enabled: dict[str, bool] = {}
 
 
 @dataclass(frozen=True)
@@ -159,7 +167,7 @@ def get_newest_id(tracked: TrackedNode | None) -> int:
     return max([tracked.cursor or 0, *(sync.marker.transaction for sync in tracked.syncs if sync.marker)])
 
 
-def has_news(tracked: TrackedNode | None, observation: NodeObservation) -> bool:
+def has_news(tracked: NodeResults | None, observation: NodeObservation) -> bool:
     """Return whether a sync changed a tracked key, or found it different from what was expected."""
     if tracked is None:
         return bool(observation.keys)
@@ -273,7 +281,7 @@ class _NodeReplay:
     def build_node(self, cursor: int) -> TrackedNode:
         """Return a snapshot of the state, without results."""
         states = tuple(map(_copy_state, self.states.values()))
-        return TrackedNode(self._node, (), states, cursor, tuple(self._syncs), dict(self._enabled))
+        return TrackedNode(self._node, states=states, cursor=cursor, syncs=(*self._syncs,), enabled=dict(self._enabled))
 
     def build_results(self) -> tuple[KeyDeployment, ...]:
         """Return the tasks that each key still needs."""
