@@ -82,15 +82,19 @@ class Session:
     author: str = field(default_factory=_get_local_user)
     clock: Clock = field(default_factory=SystemClock)
     environment_id: int | None = None
-    load_settings: Callable[[int], Settings] | None = field(default=None, repr=False)
+    load_settings: Callable[..., Settings] | None = field(default=None, repr=False)
     shared_client: ConfigDBClient | None = field(default=None, repr=False)
     show_secrets: bool = False
 
-    def for_environment(self, environment_id: int) -> Session:
-        """Return a session that includes an environment's plugin settings. Raises ``SettingsError``."""
+    def for_environment(self, environment_id: int, *, offline: bool = False) -> Session:
+        """Return a session that includes an environment's plugin settings. Raises ``SettingsError``.
+
+        With ``offline``, they come only from the master's files, so a Nailgun that hangs costs no time.
+        """
         if self.load_settings is None or environment_id == self.environment_id:
             return self
-        return replace(self, settings=self.load_settings(environment_id), environment_id=environment_id)
+        load_settings = functools.partial(self.load_settings, ask_nailgun=False) if offline else self.load_settings
+        return replace(self, settings=load_settings(environment_id), environment_id=environment_id)
 
     def close(self) -> None:
         """Close the version store if it was used. Other connections are closed by the code that opens them."""

@@ -75,7 +75,7 @@ def _refresh(session: Session, tracker: DeploymentTracker) -> Deployments:
     if not tracker.store.read_stamp():
         return {}
     # On a master, Nailgun's address and the login are among the environment's plugin settings.
-    session = session.for_environment(tracker.environment_id)
+    session = session.for_environment(tracker.environment_id, offline=True)
     nailgun = session.connect_nailgun(fail_fast=True)
     if nailgun is None:
         raise ConfigDBSyncError("Nailgun is not configured")
