@@ -79,5 +79,7 @@ def test_status_of_all_environments_finds_nailgun_in_the_plugin_settings(fuel: F
     fuel.deploy()
     session = fuel.env.session
     settings = replace(session.settings, nailgun=None)
-    on_master = replace(session, settings=settings, environment_id=None, load_settings=lambda _: session.settings)
+    on_master = replace(
+        session, settings=settings, environment_id=None, load_settings=lambda *_, **__: session.settings
+    )
     assert export_status(on_master, None).progress[fuel.env.id].deployed == 1

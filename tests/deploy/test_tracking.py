@@ -28,7 +28,7 @@ Step = tuple[str, object]
 
 @dataclass
 class World:
-    """One key in ``astute``. ``globals`` copies it, which ``direct`` reads, and derives a key that ``derived`` reads."""
+    """One key in ``astute``. ``direct`` reads its copy in ``globals``, and ``derived`` a key derived from it."""
 
     override: int | None = None
     synced: int = OWN_VALUE
@@ -42,7 +42,7 @@ class World:
     def set(self, value: int | None) -> None:
         self.override = value
 
-    def sync(self, has_nailgun: bool = True, stage: Stage | None = None) -> None:  # noqa: FBT001, FBT002  # a step
+    def sync(self, has_nailgun: bool = True, stage: Stage | None = None) -> None:
         if self.override is None and self.tracked is None:
             return
         before, own = self._digest(), ValueDigests(f"{OWN_VALUE}/{self.own_copy}", str(OWN_VALUE))
