@@ -56,7 +56,8 @@ class FuelTransactions:
             raise UndeployedChangesError(
                 f"{environment} has changes that were saved in Fuel but not deployed: {format_names(names)};"
                 " after a forced task, Fuel would skip them",
-                hint="press Deploy Changes in the Fuel UI first",
+                # Discarding saves the old values as one more change, and disables the UI's button.
+                hint=f"press Deploy Changes first; if you discarded them, run `fuel2 env deploy {self.environment_id}`",
             )
 
     def list_warnings(self) -> list[str]:

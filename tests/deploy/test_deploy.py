@@ -178,7 +178,7 @@ def test_deployment_needs_nailgun_manifests_and_the_nodes(fuel: FuelCloud, missi
 def test_nothing_is_changed_while_fuel_has_work_of_its_own(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.save_setting("top-role-compute")
-    with pytest.raises(UndeployedChangesError):
+    with pytest.raises(UndeployedChangesError, match="`fuel2 env deploy 5`"):
         fuel.env.deploy()
     assert "not deployed" in fuel.env.plan_deployment().warnings[0]
     fuel.nailgun.cluster["changes"] = []
