@@ -61,7 +61,7 @@ def iter_outstanding_keys(
         yield OutstandingKey(data.node.id, key, sources, state.state, state.deployment, is_removed=True)
 
 
-def _find_former_sources(data: NodeData, rule_set: RuleSet, key: KeyPath) -> Sequence[str]:
+def _find_former_sources(data: NodeData, rule_set: RuleSet, key: KeyPath) -> list[str]:
     """Return the data sources that a key's last rule changed or, for a raw override, all that may have had it."""
     past_rules = (rule for change in reversed(rule_set.history) for rule in change.removed)
     for rule in (*rule_set.rules, *past_rules):

@@ -118,17 +118,17 @@ def test_page_is_escaped_and_has_security_headers(site: StatusSite, target: str)
 
 
 def test_hostile_values_and_names_are_displayed_literally(site: StatusSite) -> None:
-    texts = "\n".join(parse_page(site.admin.get(GLOBALS)).texts)
+    texts = "".join(parse_page(site.admin.get(GLOBALS)).texts)
     assert SCRIPT in texts
     assert "&lt;b&gt;&amp;nbsp;" in texts
     assert "{{ 7 * 7 }}" in texts
     assert "\\u202eabc\\u202c\\u200f" in texts
     assert "a\\u0001b\\u001b[31m" in texts
     assert "(1,000,002 characters)" in texts
-    assert SCRIPT in "\n".join(parse_page(site.admin.get(f"{GLOBALS}&show=history")).texts)
-    matrix = "\n".join(parse_page(site.admin.get("/status/environments/1")).texts)
+    assert SCRIPT in "".join(parse_page(site.admin.get(f"{GLOBALS}&show=history")).texts)
+    matrix = "".join(parse_page(site.admin.get("/status/environments/1")).texts)
     assert "<i>x&y" in matrix
-    assert "<b>T'\\u202e&amp;<img src=x>" in "\n".join(parse_page(site.admin.get("/status")).texts)
+    assert "<b>T'\\u202e&amp;<img src=x>" in "".join(parse_page(site.admin.get("/status")).texts)
     assert HOSTILE_VALUES["entity"] in texts
 
 

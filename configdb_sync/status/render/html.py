@@ -38,6 +38,8 @@ FILE_STATE_DESCRIPTIONS = {
     FileState.UNKNOWN: "The node or its overrides could not be checked yet.",
     FileState.CURRENT: "Nothing is known to need a sync or a deployment.",
 }
+_AT_PUNCTUATION = re.compile(r"(?<=[/.,;=>@])|(?=\\)")
+_LONG_RUN = re.compile(r"(\S{25,})")
 _AFTER_SEPARATOR = re.compile(r"(?<=[/.])|(?<=::)")
 
 
@@ -115,6 +117,15 @@ def allow_breaks_between_words(name: str) -> Markup:
     return Markup("<wbr>").join(escape_invisible(part) for part in _AFTER_SEPARATOR.split(name))
 
 
+def allow_breaks_in_long_runs(text: str) -> Markup:
+    """Allow a line break at punctuation where a phone would otherwise have to break a word, as in a URL."""
+    # The pattern's group puts the long runs at the odd indexes.
+    return Markup("").join(
+        Markup("<wbr>").join(map(escape_invisible, _AT_PUNCTUATION.split(part) if index % 2 else [part]))
+        for index, part in enumerate(_LONG_RUN.split(text))
+    )
+
+
 def format_age(time: datetime, now: datetime | None) -> str:
     """Format how long ago a time was, such as ``5 min ago``.
 
@@ -162,6 +173,7 @@ def get_jinja_environment() -> Environment:
         "names": format_names,
         "count_of": format_count,
         "breakable": allow_breaks_between_words,
+        "wrappable": allow_breaks_in_long_runs,
         "duration": format_duration,
         "size": format_size,
         "time": _format_time,
