@@ -44,7 +44,7 @@ REWRITTEN_SOURCES: Mapping[str, Sequence[str]] = {
     "copy_cluster_configuration": ("cluster",),
     GLOBALS_TASK: (GLOBALS,),
 }
-"""Fuel's tasks that write files anew, without our overrides."""
+"""Fuel's tasks that rewrite files without our overrides."""
 
 FULL_DEPLOYMENT_TASKS = frozenset({"pre_hiera_config", "update_hosts"})
 """Every node has these tasks, at the two ends of the graph. Fuel runs the first only for a new or forced node."""

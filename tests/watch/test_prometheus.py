@@ -121,7 +121,9 @@ def test_drift_is_reported_and_cleared_everywhere(synced_cli: CommandLine, nodes
         empty_queries = [
             query for query in QUERIES if prometheus.query_value(query.replace("$environment", ".*")) is None
         ]
-        assert [query for query in empty_queries if "rate(" not in query] == []
+        # No override has been synced here, and the gauges of deployments are absent rather than 0.
+        may_be_empty = ("rate(", "keys_synced", "keys_deployed", "_undeployed")
+        assert [query for query in empty_queries if not any(text in query for text in may_be_empty)] == []
         assert synced_cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
         page = check_watch(ExitCode.OK, "No open findings.", ["read"])
         assert "Resolved in the last seven days" in page
