@@ -17,7 +17,7 @@ from configdb_sync.overrides.states import State
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.status.documents import DocumentReader
 from configdb_sync.status.history import StatusHistory
-from configdb_sync.status.representations import FileState, FileStates
+from configdb_sync.status.representations import FileProgress, FileStates
 from configdb_sync.store.runs import RUNNING
 from configdb_sync.store.sync_states import SyncMatrix, SyncState
 from configdb_sync.store.tracked_nodes import TrackedNodeStore
@@ -29,7 +29,7 @@ _BACKGROUND_WAIT_SECONDS = 0.5
 _SUMMARY_CACHE_SECONDS = 10
 _UNLISTED_CACHE_SECONDS = 300
 """How long a raw override may go unnoticed on a server that cannot list its overrides."""
-_STATES_BY_STATUS = {SyncState.ERROR: FileState.FAILED, SyncState.BUILD: FileState.SYNCING}
+_STATES_BY_STATUS = {SyncState.ERROR: FileProgress.FAILED, SyncState.BUILD: FileProgress.SYNCING}
 
 
 @dataclass(frozen=True)
@@ -127,21 +127,23 @@ def compute_file_states(
     The watch reports a pending override as drift too, so "pending" takes precedence. ``unreadable_ids`` are the nodes
     that it could not check.
     """
-    override_states: dict[tuple[str, str], FileState] = {}
+    override_states: dict[tuple[str, str], FileProgress] = {}
     for key in outstanding or ():
         for file in ((key.node, source) for source in key.data_sources):
             if key.state is State.PENDING:
-                override_states[file] = FileState.PENDING
+                override_states[file] = FileProgress.PENDING
             else:
-                override_states.setdefault(file, FileState.SYNCED)
+                override_states.setdefault(file, FileProgress.SYNCED)
     known_states = override_states | {
-        file: FileState.DRIFTED for file in drifted_files if override_states.get(file) is not FileState.PENDING
+        file: FileProgress.DRIFTED for file in drifted_files if override_states.get(file) is not FileProgress.PENDING
     }
 
-    def compute_state(node_id: str, source: str, status: SyncState | None) -> FileState | None:
+    def compute_state(node_id: str, source: str, status: SyncState | None) -> FileProgress | None:
         if status in _STATES_BY_STATUS:
             return _STATES_BY_STATUS[status]
-        default_state = FileState.UNKNOWN if outstanding is None or node_id in unreadable_ids else FileState.CURRENT
+        default_state = (
+            FileProgress.UNKNOWN if outstanding is None or node_id in unreadable_ids else FileProgress.CURRENT
+        )
         # An override may be pending for a file that does not exist yet.
         return known_states.get((node_id, source), None if status is None else default_state)
 
@@ -154,4 +156,4 @@ def compute_file_states(
 def count_file_states(rows: Iterable[FileStates]) -> dict[str, int]:
     """Return the number of files in each state, the most urgent first."""
     counts = Counter(state for states in rows for state in states)
-    return {state.value: counts[state] for state in FileState}
+    return {state.value: counts[state] for state in FileProgress}

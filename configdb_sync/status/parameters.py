@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from configdb_sync.hiera.lookup import MergeStrategy
-from configdb_sync.status.representations import FileState
+from configdb_sync.status.representations import FileProgress
 from configdb_sync.tenants.parameters import PageQuery, Query, RequiredText, Text
 
 
@@ -14,7 +14,7 @@ class MatrixQuery(PageQuery, frozen=True, kw_only=True):
 
     node: Text | None = None
     status: Literal["ACTIVE", "BUILD", "ERROR", "null"] | None = None
-    state: FileState | None = None
+    state: FileProgress | None = None
 
 
 class SearchQuery(PageQuery, frozen=True, kw_only=True):

@@ -39,7 +39,7 @@ from configdb_sync.status.parameters import FindQuery, LookupQuery, MatrixQuery,
 from configdb_sync.status.queries import EnvironmentRuns, SourceOwner
 from configdb_sync.status.representations import (
     EnvironmentPage,
-    FileState,
+    FileProgress,
     FileStates,
     FindingPage,
     HistoryView,
@@ -606,7 +606,10 @@ def _rank_node_by_urgency(row: NodeRow, files: _EnvironmentFiles) -> tuple[bool,
     states = files.states_by_node[row.node]
     return (
         not (row.failed or row.problems),
-        *(state not in states for state in (FileState.FAILED, FileState.PENDING, FileState.DRIFTED, FileState.SYNCED)),
+        *(
+            state not in states
+            for state in (FileProgress.FAILED, FileProgress.PENDING, FileProgress.DRIFTED, FileProgress.SYNCED)
+        ),
         row.node not in files.marks_by_node,
     )
 

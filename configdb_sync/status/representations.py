@@ -35,7 +35,7 @@ from configdb_sync.tenants.urls import build_url
 NodeMark = Literal["drifted", "overridden"]
 
 
-class FileState(StrEnum):
+class FileProgress(StrEnum):
     """What is outstanding for a node's file, the most urgent first. Unlike its status, this covers the overrides."""
 
     FAILED = "failed"
@@ -47,7 +47,7 @@ class FileState(StrEnum):
     CURRENT = "current"
 
 
-FileStates = tuple[FileState | None, ...]
+FileStates = tuple[FileProgress | None, ...]
 """The states of a node's files in the order of the matrix's data sources, with None where it has no file."""
 
 
@@ -330,7 +330,7 @@ class NodeFileItem(Body, kw_only=True):
 
     data_source: str
     tenant: str | None
-    state: FileState
+    state: FileProgress
 
 
 class NodeChangeItem(Body, kw_only=True):

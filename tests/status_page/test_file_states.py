@@ -26,7 +26,7 @@ from configdb_sync.status.parameters import MatrixQuery, OverridesQuery
 from configdb_sync.status.reader import StatusReader
 from configdb_sync.status.render.html import get_jinja_environment
 from configdb_sync.status.render.links import Links
-from configdb_sync.status.representations import FileState
+from configdb_sync.status.representations import FileProgress
 from configdb_sync.store.tracked_nodes import TrackedRow
 from tests.status_page.conftest import CLOUD
 from tests.support.clocks import ManualClock
@@ -55,7 +55,7 @@ class WatchedCloud:
             f"{row.node}/{column.name}": state
             for row in view.nodes
             for column, state in zip(view.data_sources, row.states, strict=True)
-            if state not in {None, FileState.CURRENT}
+            if state not in {None, FileProgress.CURRENT}
         }
 
     def render_file(self) -> str:
@@ -82,7 +82,7 @@ def test_override_is_pending_then_synced_and_so_is_its_removal(cloud: WatchedClo
     assert cloud.list_unfinished_files() == {}
     cloud.run("override", "set", "max_overflow=40", "--node", 3)
     assert cloud.list_unfinished_files() == {"3/globals": "pending"}
-    matrix = cloud.reader.get_matrix(None, 1, MatrixQuery(state=FileState.PENDING)).view
+    matrix = cloud.reader.get_matrix(None, 1, MatrixQuery(state=FileProgress.PENDING)).view
     assert [(row.node, set(row.statuses)) for row in matrix.nodes] == [("3", {"ACTIVE", None})]
     environment_table = cloud.render_file().partition("</table>")[0]
     assert "1 pending" in environment_table

@@ -19,7 +19,7 @@ from configdb_sync.status.history import StampedCache
 from configdb_sync.status.render import html
 from configdb_sync.status.render.links import Links
 from configdb_sync.status.render.single_file import FileLinks
-from configdb_sync.status.representations import FileState, MatrixColumn, RunNodeItem, RunView, UnsafeChangeItem
+from configdb_sync.status.representations import FileProgress, MatrixColumn, RunNodeItem, RunView, UnsafeChangeItem
 from configdb_sync.sync.render.outputs import ProblemOutput
 from configdb_sync.tenants.representations import SelfLink
 
@@ -155,7 +155,7 @@ def test_cached_matrix_cells_link_to_the_level_of_their_row() -> None:
     columns: list[html.Column] = [
         (MatrixColumn(name=name), url) for name, url in [("a", "/a"), ("b", "/b"), ("c", None)]
     ]
-    states = (FileState.CURRENT, None, FileState.FAILED)
+    states = (FileProgress.CURRENT, None, FileProgress.FAILED)
     renderer = html.CellRenderer(columns, [states], "?level=")
     assert [source.name for source, _ in renderer.columns] == ["a", "c"]
     assert [source.name for source, _ in renderer.empty_columns] == ["b"]

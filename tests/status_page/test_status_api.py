@@ -17,7 +17,7 @@ from configdb_sync.status import queries
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.status.parameters import MatrixQuery, SearchQuery
 from configdb_sync.status.reader import StatusReader
-from configdb_sync.status.representations import FileState
+from configdb_sync.status.representations import FileProgress
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.store.database import Database
 from configdb_sync.store.findings import Finding, FindingKind, FindingStore
@@ -72,7 +72,9 @@ def test_matrix_lists_failed_nodes_first(reader: StatusReader) -> None:
     assert (statuses["3"]["globals"], statuses["3"]["astute"]) == ("ERROR", "ACTIVE")
     assert statuses["7"]["override/node"] is None
     assert [row.node for row in reader.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view.nodes] == ["3"]
-    assert [row.node for row in reader.get_matrix(None, ENV, MatrixQuery(state=FileState.FAILED)).view.nodes] == ["3"]
+    assert [row.node for row in reader.get_matrix(None, ENV, MatrixQuery(state=FileProgress.FAILED)).view.nodes] == [
+        "3"
+    ]
     (problem,) = reader.get_matrix("admin", ENV, MatrixQuery()).view.nodes[0].problems
     assert (problem.data_source, problem.message) == ("globals", "the file changed")
 
