@@ -23,7 +23,7 @@ from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.states import Deployment, KeyDeployment
 from configdb_sync.readers.model import ReaderMap
 from configdb_sync.store.database import Database
-from configdb_sync.store.tracked_nodes import KeyCounts, TrackedNodeStore, TrackedRow
+from configdb_sync.store.tracked_nodes import DeploymentCounts, TrackedNodeStore, TrackedRow
 from configdb_sync.sync.observations import NodeObservation, forecast_keys
 from configdb_sync.sync.run_options import Stage
 
@@ -192,10 +192,10 @@ def list_undeployed(deployments: Deployments) -> Deployments:
     return {node_id: keys for node_id, keys in undeployed.items() if keys}
 
 
-def _count_keys(keys: Sequence[KeyDeployment]) -> KeyCounts:
+def _count_keys(keys: Sequence[KeyDeployment]) -> DeploymentCounts:
     progress = DeploymentSummary({"": keys}).count(())
     waiting = [key for key in keys if key.state is Deployment.WAITING]
-    return KeyCounts(
+    return DeploymentCounts(
         synced=progress.synced,
         deployed=progress.deployed or 0,
         waiting=len(waiting),

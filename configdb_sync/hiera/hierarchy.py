@@ -25,7 +25,7 @@ _CUSTOM_BACKEND_KEYS = ("lookup_key", "data_dig", "hiera3_backend")
 _INVALID_PATH = re.compile(r"^/|//|/$|^$")
 
 
-class HierarchyLevel(NamedTuple):
+class HieraLevel(NamedTuple):
     """A level on one node. ``parts`` has text at the even indexes, and unresolved expressions between them."""
 
     template: str
@@ -85,9 +85,9 @@ class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
     merge_notes: tuple[str, ...] = ()
     unread_files: tuple[UnreadFile, ...] = ()
 
-    def resolve(self, scope: Mapping[str, Json]) -> list[HierarchyLevel]:
+    def resolve(self, scope: Mapping[str, Json]) -> list[HieraLevel]:
         """Interpolate the levels with a node's variables."""
-        return [HierarchyLevel(level, tuple(split_template(level, scope))) for level in self.levels]
+        return [HieraLevel(level, tuple(split_template(level, scope))) for level in self.levels]
 
     def with_rejection(self, error: DocumentError) -> Hierarchy:
         """Return this hierarchy as the substitute for a ``hiera.yaml`` that ``parse`` rejected."""

@@ -12,7 +12,7 @@ from configdb_sync.common.names import LevelPath
 from configdb_sync.hiera.data_source_config import list_data_sources
 from configdb_sync.hiera.data_sources import SUFFIX, DataSource, NodeMap, map_data_sources_to_files
 from configdb_sync.hiera.gaps import HierarchyGap
-from configdb_sync.hiera.hierarchy import HIERA_DATADIR, UNKNOWN_HIERARCHY, Hierarchy, HierarchyLevel, UnreadFile
+from configdb_sync.hiera.hierarchy import HIERA_DATADIR, UNKNOWN_HIERARCHY, HieraLevel, Hierarchy, UnreadFile
 from configdb_sync.hiera.layouts import Layout, NodeFacts, detect_layout, extract_facts
 from configdb_sync.hiera.lookup import Layer
 
@@ -226,7 +226,7 @@ def _build_default_hierarchy(sources: Sequence[DataSource], node_map: NodeMap) -
     return Hierarchy(tuple(levels))
 
 
-def _find_unread_gaps(level: HierarchyLevel, position: int, files: Iterable[UnreadFile]) -> Iterator[HierarchyGap]:
+def _find_unread_gaps(level: HieraLevel, position: int, files: Iterable[UnreadFile]) -> Iterator[HierarchyGap]:
     """Yield a gap for each file that a level may refer to, and whose values are unknown."""
     if not {".", ".."}.isdisjoint(str(level).split("/")):
         yield HierarchyGap(f"the level {level} may lead out of {HIERA_DATADIR}, and was not read", position)
@@ -240,5 +240,5 @@ def _find_unread_gaps(level: HierarchyLevel, position: int, files: Iterable[Unre
             yield HierarchyGap(_describe_candidate(level, file.path), position, file.keys)
 
 
-def _describe_candidate(level: HierarchyLevel, file: str) -> str:
+def _describe_candidate(level: HieraLevel, file: str) -> str:
     return f"the level {level} is unresolved, and may be {file}"

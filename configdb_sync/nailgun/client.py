@@ -45,7 +45,7 @@ from configdb_sync.nailgun.model import (
     PluginSettings,
     UndeployedChange,
 )
-from configdb_sync.nailgun.transactions import DeploymentTask, TaskRun, Transaction
+from configdb_sync.nailgun.transactions import TaskDefinition, TaskRun, Transaction
 
 T = TypeVar("T")
 
@@ -230,7 +230,7 @@ class NailgunClient:
         """Return the version of an environment's release, such as ``mitaka-9.0``. It is safe to use in a file name."""
         return self._get_required(f"/api/releases/{self.get_cluster(env).release_id}", model.parse_release_version)
 
-    def get_deployment_tasks(self, env: int) -> tuple[DeploymentTask, ...]:
+    def get_deployment_tasks(self, env: int) -> tuple[TaskDefinition, ...]:
         """Return the tasks of an environment's default graph, including those of enabled plugins."""
         return self._get_cluster_resource(env, "deployment_tasks", transactions.parse_deployment_tasks)
 

@@ -22,7 +22,7 @@ _MAX_MESSAGE_LENGTH = 1000
 
 
 @dataclass(frozen=True)
-class DeploymentTask:
+class TaskDefinition:
     """A task of an environment's deployment graph, from the release or from an enabled plugin.
 
     ``roles``, ``groups`` and ``tags`` select nodes by name or ``/pattern/``, and are None if the task lacks the field.
@@ -176,10 +176,10 @@ class _SummaryBody(msgspec.Struct):
     raw_report: list[_ReportLine] | None = None
 
 
-def parse_deployment_tasks(body: Json) -> tuple[DeploymentTask, ...]:
+def parse_deployment_tasks(body: Json) -> tuple[TaskDefinition, ...]:
     """Parse the response to ``GET /api/clusters/ID/deployment_tasks``, or the content of a task file."""
     return tuple(
-        DeploymentTask(
+        TaskDefinition(
             id=task.id,
             type=task.type,
             roles=_to_names(task.role if task.roles is None else task.roles),

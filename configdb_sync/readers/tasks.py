@@ -10,7 +10,7 @@ import msgspec
 
 from configdb_sync.common.yaml_input import load_yaml
 from configdb_sync.nailgun.model import MASTER_UID
-from configdb_sync.nailgun.transactions import DeploymentTask, parse_deployment_tasks
+from configdb_sync.nailgun.transactions import TaskDefinition, parse_deployment_tasks
 from configdb_sync.nodes.node_files import escape_name
 from configdb_sync.readers.files import NODE_MODULES, ManifestFiles, UnreadableFileError
 from configdb_sync.readers.model import ALL_ROLES, is_role_match
@@ -61,7 +61,7 @@ class _TaskParameters(msgspec.Struct):
     cmd: str = ""
 
 
-def build_task_list(definitions: Iterable[DeploymentTask], problems: Iterable[str] = ()) -> TaskList:
+def build_task_list(definitions: Iterable[TaskDefinition], problems: Iterable[str] = ()) -> TaskList:
     """Return the tasks that can run on a node. Of two definitions with the same ID, the later one counts."""
     definitions_by_id = {definition.id: definition for definition in definitions}
     groups = [definition for definition in definitions_by_id.values() if definition.type == "group"]
@@ -75,7 +75,7 @@ def build_task_list(definitions: Iterable[DeploymentTask], problems: Iterable[st
 
 def read_task_files(files: ManifestFiles, directory: str) -> TaskList:
     """Parse the files below a modules directory that Fuel loads a release's tasks from."""
-    definitions: list[DeploymentTask] = []
+    definitions: list[TaskDefinition] = []
     problems = []
     for module in files.list_directory(directory):
         for path in _find_task_files(files, directory, module, _MAX_DIRECTORY_DEPTH):
@@ -99,7 +99,7 @@ def _find_task_files(files: ManifestFiles, directory: str, name: str, depth: int
                 yield from _find_task_files(files, path, child, depth - 1)
 
 
-def _build_task(definition: DeploymentTask, groups: list[DeploymentTask]) -> TaskSource:
+def _build_task(definition: TaskDefinition, groups: list[TaskDefinition]) -> TaskSource:
     # Nailgun selects nodes by one of the three fields; it does not combine them.
     roles = [role for owner in (definition, *groups) for role in owner.tags or owner.roles or owner.groups or ()]
     if not all(map(_is_valid_pattern, roles)):

@@ -16,7 +16,7 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.findings import SKIPPED, FindingCounts, FindingKind, FindingStore, WatchRound
 from configdb_sync.store.runs import RUNNING, RunStore
 from configdb_sync.store.tenant_schema import HOLDINGS, TENANTS
-from configdb_sync.store.tracked_nodes import KeyCounts, TrackedNodeStore
+from configdb_sync.store.tracked_nodes import DeploymentCounts, TrackedNodeStore
 
 GAUGES = {
     "last_run_timestamp_seconds": "Start time of the last finished run",
@@ -87,7 +87,7 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
                 yield "findings", [*labels, kind.value], counts_by_kind.get(kind, FindingCounts()).findings
 
 
-def _iter_key_samples(counts: KeyCounts) -> Iterator[tuple[str, int]]:
+def _iter_key_samples(counts: DeploymentCounts) -> Iterator[tuple[str, int]]:
     """Yield the progress of the tracked keys, if there are any. What is unknown is left out, not given as 0 (U34)."""
     if not any(counts):
         return

@@ -15,7 +15,7 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.schema import TRACKED_NODES
 
 
-class KeyCounts(NamedTuple):
+class DeploymentCounts(NamedTuple):
     """Numbers of overridden keys that are in the nodes' files. A key counts once per node.
 
     Attributes:
@@ -36,7 +36,7 @@ class TrackedRow(NamedTuple):
     """A node's encoded state. The counts are stored in the clear, so that the metrics need not decode it."""
 
     body: bytes
-    counts: KeyCounts
+    counts: DeploymentCounts
 
 
 def list_tracked_environments(database: Database) -> list[int]:
@@ -94,9 +94,9 @@ class TrackedNodeStore:
             statement = statement.where(TRACKED_NODES.c.node == node_id)
         self.database.write(lambda connection: connection.execute(statement))
 
-    def count_keys(self) -> KeyCounts:
+    def count_keys(self) -> DeploymentCounts:
         """Return the totals of all nodes. All are 0 if nothing is tracked."""
-        return KeyCounts(*self._sum_columns(*KeyCounts._fields))
+        return DeploymentCounts(*self._sum_columns(*DeploymentCounts._fields))
 
     def read_stamp(self) -> int:
         """Return a cheap value that changes whenever a row does. It is 0 if there are no rows."""
