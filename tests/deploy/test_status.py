@@ -54,7 +54,7 @@ def post_lines(fuel: FuelCloud) -> list[str]:
     lines: list[str] = []
 
     def run_post(_: str) -> None:
-        *_, last_line = format_stage_log(fuel.cloud.sync(stage=Stage.POST), DeploymentResult(ExitCode.OK))
+        last_line = list(format_stage_log(fuel.cloud.sync(stage=Stage.POST), DeploymentResult(ExitCode.OK)))[-1]
         lines.append(last_line)
 
     fuel.engine.actions |= {

@@ -16,7 +16,8 @@ from msgspec import structs
 
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
-from configdb_sync.deploy.tracker import DeploymentTracker, _encode_node
+from configdb_sync.deploy.tracker import DeploymentTracker, _decode_nodes, _encode_node
+from configdb_sync.deploy.tracking import TrackedNode
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.overrides.outstanding import OutstandingKey
 from configdb_sync.settings.loader import read_settings
@@ -111,7 +112,7 @@ def test_file_is_current_once_the_readers_have_run(cloud: WatchedCloud) -> None:
     assert cloud.list_unfinished_files() == {"2/globals": "synced", "3/globals": "synced"}
 
     def store_verdicts(bodies: Mapping[str, bytes]) -> dict[str, TrackedRow | None]:
-        del bodies
+        nodes = _decode_nodes(bodies, TrackedNode)
         rows = {}
         for node_id, remaining in (("2", ()), ("3", ("nova",))):
             verdict = structs.replace(nodes[node_id].results[0], is_known=True, readers=("nova",), remaining=remaining)
@@ -119,7 +120,6 @@ def test_file_is_current_once_the_readers_have_run(cloud: WatchedCloud) -> None:
         return rows
 
     tracker = DeploymentTracker(cloud.reader.history.database, 1)
-    nodes = tracker.load()
     tracker.store.update(store_verdicts)
     assert cloud.list_unfinished_files() == {"3/globals": "synced"}
     view = cloud.reader.list_overrides(None, 1, OverridesQuery())

@@ -139,7 +139,7 @@ def test_acceptance_passes_with_a_working_plugin_and_keeps_existing_rules(
 def test_acceptance_fails_if_the_deployment_skips_the_sync_task(
     master: FakeMaster, run_task: Callable[[], object], cli: CommandLine
 ) -> None:
-    stages = [run_task, lambda: None]
+    stages: list[Callable[[], object]] = [run_task, lambda: None]
     master.nailgun.engine.actions[STAGE_TASKS["main"]] = lambda _: stages.pop(0)()
     result = master.run_acceptance()
     assert result.exit_code == 1
