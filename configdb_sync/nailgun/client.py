@@ -63,7 +63,7 @@ _LOGIN_HINT = (
     " settings file, or OS_AUTH_URL, OS_USERNAME, OS_PASSWORD and OS_PROJECT_NAME"
 )
 _ADDRESS_HINT = "check that Nailgun is running and that --nailgun is correct"
-_REFUSAL_STATUSES = frozenset(range(400, 500)) - {401}
+_CLIENT_ERROR_STATUSES = frozenset(range(400, 500)) - {401}
 _HISTORY_BATCH_SIZE = 50
 """Nodes per request. Each has some 200 rows that repeat the task's definition, and a response is limited to 64 MiB."""
 _MAX_TASK_FILTER_LENGTH = 3000
@@ -357,10 +357,10 @@ class NailgunClient:
         query = f"nodes={','.join(sorted(set(nodes), key=int))}&force=1" + ("&noop_run=1" if noop else "")
         body = json.dumps(sorted(set(tasks))).encode()
         session = self._get_session()
-        call = ApiCall("PUT", f"/api/clusters/{env}/deploy_tasks/?{query}", body, accept=_REFUSAL_STATUSES)
+        call = ApiCall("PUT", f"/api/clusters/{env}/deploy_tasks/?{query}", body, accept=_CLIENT_ERROR_STATUSES)
         try:
             response = self._send(session, call)
-            if response.status not in _REFUSAL_STATUSES:
+            if response.status not in _CLIENT_ERROR_STATUSES:
                 return self._parse_response(session, call, response, transactions.parse_transaction)
         except NailgunError as error:
             raise RunOutcomeUnknownError(

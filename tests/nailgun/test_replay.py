@@ -20,6 +20,7 @@ from tests.support.nailgun import Nailgun, create_nailgun, serve_nailgun
 
 RECORDED_RELEASES = ("9.0.1", "9.2", "newton")
 TASK = "top-role-compute"
+REPLY = "answer"  # retired-name: ok  # the field of the recordings
 VARYING_FIELDS = {"id", "uuid", "parent_id", "time_start", "time_end", "summary"}
 
 JSONObject = dict[str, Any]
@@ -43,16 +44,16 @@ def server(release: str) -> Iterator[Nailgun]:
         yield nailgun
 
 
-def serve_answer(server: Nailgun, path: str, answer: Any, status: int = 200) -> None:
-    """Make the server give a recorded answer instead of its own."""
-    content_type, body = ("text/plain", answer) if isinstance(answer, str) else ("application/json", json.dumps(answer))
+def serve_reply(server: Nailgun, path: str, reply: Any, status: int = 200) -> None:
+    """Make the server give a recorded reply instead of its own."""
+    content_type, body = ("text/plain", reply) if isinstance(reply, str) else ("application/json", json.dumps(reply))
     server.handlers[path.removeprefix("/api").partition("?")[0]] = lambda _: Response(
         body, status, content_type=content_type
     )
 
 
 def serve_exchange(server: Nailgun, exchange: JSONObject) -> None:
-    serve_answer(server, exchange["request"].split()[1], exchange["answer"], exchange["status"])
+    serve_reply(server, exchange["request"].split()[1], exchange[REPLY], exchange["status"])
 
 
 def send(server: Nailgun, request: str, body: Any = None) -> tuple[int, Any]:
@@ -63,12 +64,12 @@ def send(server: Nailgun, request: str, body: Any = None) -> tuple[int, Any]:
     return response.status_code, response.json() if response.text.startswith(("{", "[")) else response.text
 
 
-def normalize(answer: JSONObject) -> JSONObject:
+def normalize(reply: JSONObject) -> JSONObject:
     """Return a transaction or a row with only the types of the values that differ from run to run."""
-    normalized = {key: type(value) if key in VARYING_FIELDS else value for key, value in answer.items()}
+    normalized = {key: type(value) if key in VARYING_FIELDS else value for key, value in reply.items()}
     # The recordings lack the tasks' definitions, and the fake's message lacks the plugins' descriptions.
-    if isinstance(answer.get("message"), str):
-        normalized["message"] = answer["message"].partition("\n")[0]
+    if isinstance(reply.get("message"), str):
+        normalized["message"] = reply["message"].partition("\n")[0]
     return {key: value for key, value in normalized.items() if key not in {"version", "roles"}}
 
 
@@ -82,8 +83,8 @@ def test_client_follows_a_recorded_run(
     recording = load_recording(release, "run")
     for name in ("start", poll, history):
         serve_exchange(server, recording[name])
-    parent = recording[poll]["answer"]
-    serve_answer(server, "/transactions", [parent | {"id": parent["id"] + 1, "name": "deployment"}, parent])
+    parent = recording[poll][REPLY]
+    serve_reply(server, "/transactions", [parent | {"id": parent["id"] + 1, "name": "deployment"}, parent])
     client = create_client(server.url)
 
     started = client.run_tasks(1, ["2"], [TASK])
@@ -110,9 +111,9 @@ def test_client_recognizes_recorded_runs_that_change_nothing(
 @pytest.mark.parametrize("release", ["9.2"])
 def test_client_reads_a_recorded_noop_report(server: Nailgun, create_client: ClientFactory) -> None:
     started, transactions, history = load_recording("9.2", "noop").values()
-    serve_answer(server, "/clusters/1/deploy_tasks/", started, 202)
-    serve_answer(server, "/transactions", transactions)
-    serve_answer(server, "/transactions/37/deployment_history", history)
+    serve_reply(server, "/clusters/1/deploy_tasks/", started, 202)
+    serve_reply(server, "/transactions", transactions)
+    serve_reply(server, "/transactions/37/deployment_history", history)
     client = create_client(server.url)
 
     transaction = client.run_tasks(1, ["2"], [TASK], noop=True)
@@ -131,7 +132,7 @@ def test_client_reads_a_recorded_noop_report(server: Nailgun, create_client: Cli
 def test_client_classifies_recorded_errors(server: Nailgun, release: str, create_client: ClientFactory) -> None:
     client = create_client(server.url)
     for name, exchange in load_recording(release, "errors").items():
-        serve_answer(server, "/clusters/1/deploy_tasks/", exchange["answer"], exchange["status"])
+        serve_reply(server, "/clusters/1/deploy_tasks/", exchange[REPLY], exchange["status"])
         with pytest.raises((RunRefusedError, RunOutcomeUnknownError)) as raised:
             client.run_tasks(1, ["2"], [TASK])
         special_errors = {"while another runs": EnvironmentBusyError, "bad force": RunOutcomeUnknownError}
@@ -144,8 +145,8 @@ def test_client_classifies_recorded_errors(server: Nailgun, release: str, create
 @pytest.mark.parametrize("name", ["start", "dry_run", "noop_run"])
 def test_fake_starts_a_run_as_recorded(server: Nailgun, release: str, name: str) -> None:
     exchange = load_recording(release, "run")[name]
-    status, answer = send(server, exchange["request"], exchange["body"])
-    assert (status, normalize(answer)) == (exchange["status"], normalize(exchange["answer"]))
+    status, reply = send(server, exchange["request"], exchange["body"])
+    assert (status, normalize(reply)) == (exchange["status"], normalize(exchange[REPLY]))
 
 
 @pytest.mark.parametrize(("poll", "history"), [("poll, done", "history"), ("poll, failed", "history, failed")])
@@ -157,13 +158,13 @@ def test_fake_ends_a_run_as_recorded(server: Nailgun, release: str, poll: str, h
     server.engine.advance()
 
     _, ended = send(server, f"GET /api/transactions/{started['id']}")
-    assert normalize(ended) == normalize(recording[poll]["answer"])
+    assert normalize(ended) == normalize(recording[poll][REPLY])
 
     owner_id = max(server.engine.transactions) if release == "newton" else started["id"]
     query = recording[history]["request"].partition("?")[2]
     _, rows = send(server, f"GET /api/transactions/{owner_id}/deployment_history?{query}")
     # At most two rows were kept. The second is padding, for some other task.
-    expected_rows = [normalize(row) for row in recording[history]["answer"]]
+    expected_rows = [normalize(row) for row in recording[history][REPLY]]
     for padding in expected_rows[1:]:
         padding |= {"task_name": "upload_configuration", "type": "upload_file"}
     assert [normalize(row) for row in rows[:2]] == expected_rows
@@ -177,7 +178,7 @@ def test_fake_reports_a_noop_run_as_recorded(server: Nailgun) -> None:
     server.engine.advance()
 
     _, listed = send(server, listing)
-    assert [normalize(answer) for answer in listed] == [normalize(answer) for answer in transactions]
+    assert [normalize(reply) for reply in listed] == [normalize(reply) for reply in transactions]
     path = f"/api/transactions/{listed[0]['id']}/deployment_history?statuses=ready,error&include_summary=1"
     _, (row,) = send(server, f"GET {path}")
     assert normalize(row) == normalize(history[1])
@@ -189,4 +190,4 @@ def test_fake_reports_a_noop_run_as_recorded(server: Nailgun) -> None:
 def test_fake_refuses_as_recorded(server: Nailgun, release: str) -> None:
     send(server, "PUT /api/clusters/1/deploy_tasks/?nodes=2", [TASK])
     for exchange in load_recording(release, "errors").values():
-        assert send(server, exchange["request"], exchange["body"]) == (exchange["status"], exchange["answer"])
+        assert send(server, exchange["request"], exchange["body"]) == (exchange["status"], exchange[REPLY])

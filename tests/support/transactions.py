@@ -192,8 +192,8 @@ class TransactionEngine:
         nodes = self._select_nodes(request.args.get("nodes"))
         if nodes is None:
             return _build_error(404, "NodeCollection not found")
-        if refusal := self._find_refusal(nodes):
-            return refusal
+        if error := self._find_start_error(nodes):
+            return error
 
         if self._is_9_0:
             transaction = owner = self._create("dry_run_deployment" if is_dry_run else "deployment", "pending")
@@ -289,7 +289,7 @@ class TransactionEngine:
         nodes = [node for node in self.get_nodes() if str(node["id"]) in node_ids]
         return nodes if len(nodes) == len(node_ids) else None
 
-    def _find_refusal(self, nodes: list[JSONObject]) -> Reply | None:
+    def _find_start_error(self, nodes: list[JSONObject]) -> Reply | None:
         running = self._list_running()
         if not self._is_9_0:
             return _build_error(409, "Deployment already started") if running else None
