@@ -10,7 +10,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
 from configdb_sync.deploy.planning import DeploymentPlan, UnknownTaskError
-from configdb_sync.deploy.report import DeploymentFailedError, DeploymentReport, TaskStatus, TransactionResult
+from configdb_sync.deploy.report import DeploymentFailedError, DeploymentReport, TransactionResult
 from configdb_sync.deploy.runner import DeploymentListener
 from configdb_sync.deploy.transactions import UndeployedChangesError
 from configdb_sync.errors import (
@@ -25,6 +25,7 @@ from configdb_sync.errors import (
 from configdb_sync.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
 from configdb_sync.history.undo import NoSuchEntryError, UndoConflictError
 from configdb_sync.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
+from configdb_sync.nailgun.transactions import TaskStatus
 from configdb_sync.overrides.edits import NoSuchRuleError
 from configdb_sync.overrides.file import InvalidFileError
 from configdb_sync.overrides.file_edit import TakeoverError

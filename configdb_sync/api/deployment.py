@@ -18,11 +18,12 @@ from configdb_sync.common.clock import generate_run_id
 from configdb_sync.deploy.changes import ChangeFinder
 from configdb_sync.deploy.journal import DeploymentJournal
 from configdb_sync.deploy.planning import DeploymentPlan, NodeCondition, build_plan, check_tasks
-from configdb_sync.deploy.report import DeploymentReport, TaskStatus, TransactionResult
+from configdb_sync.deploy.report import DeploymentReport, TransactionResult
 from configdb_sync.deploy.runner import DeploymentListener, DeploymentRunner
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
 from configdb_sync.errors import SettingsError
+from configdb_sync.nailgun.transactions import TaskStatus
 from configdb_sync.store.lease import lock_deployment
 from configdb_sync.sync.report import Report
 

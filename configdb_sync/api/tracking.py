@@ -10,12 +10,11 @@ from dataclasses import dataclass
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
 from configdb_sync.deploy.tracker import Deployments, DeploymentTracker, cache_required_tasks
-from configdb_sync.deploy.tracking import has_news
+from configdb_sync.deploy.tracking import is_worth_recording
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.nailgun.transactions import Transaction
 from configdb_sync.overrides.progress import DeploymentSummary
-from configdb_sync.overrides.states import Deployment
 from configdb_sync.store.findings import FindingKind, FindingStore
 from configdb_sync.sync.observations import NodeObservation
 from configdb_sync.sync.run_options import Stage
@@ -49,10 +48,7 @@ def refresh_deployments(session: Session, environment_id: int) -> DeploymentSumm
 def resolve_findings(session: Session, tracker: DeploymentTracker, deployments: Deployments) -> None:
     """Close the watch's findings for the keys that no longer wait for any task."""
     open_keys = {
-        format_key(entry.key)
-        for entries in deployments.values()
-        for entry in entries
-        if entry.state in {Deployment.WAITING, Deployment.UNKNOWN}
+        format_key(entry.key) for entries in deployments.values() for entry in entries if entry.state.is_outstanding
     }
     FindingStore(tracker.database, session.clock).resolve(
         tracker.environment_id, {FindingKind.NOT_DEPLOYED}, except_keys=open_keys
@@ -107,13 +103,13 @@ class SyncTracker:
         with log_tracking_errors():
             nodes = self.tracker.load() if observations else {}
             # A stage always reports, as proof that the files were right after Fuel had rewritten them.
-            news = [
+            changed = [
                 entry
                 for entry in observations
-                if entry.keys and (self.stage or has_news(nodes.get(entry.node.id), entry))
+                if entry.keys and (self.stage or is_worth_recording(nodes.get(entry.node.id), entry))
             ]
-            if news:
-                self.tracker.record(news, self.stage, self._list_transactions())
+            if changed:
+                self.tracker.record(changed, self.stage, self._list_transactions())
 
     def _list_transactions(self) -> tuple[Transaction, ...] | None:
         try:

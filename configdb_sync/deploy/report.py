@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from enum import StrEnum
 
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.masking import Masker
@@ -13,7 +12,7 @@ from configdb_sync.deploy.noop import PropertyChange, extract_changes
 from configdb_sync.deploy.planning import DeploymentPlan, DeploymentStep, NodeTask
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.nailgun.model import MASTER_UID
-from configdb_sync.nailgun.transactions import TaskRun, Transaction
+from configdb_sync.nailgun.transactions import FINAL_STATUSES, TaskRun, TaskStatus, Transaction
 from configdb_sync.overrides.derived_values import GLOBALS_TASK
 from configdb_sync.sync.render.wording import format_node_ids
 from configdb_sync.sync.report import Report
@@ -24,17 +23,6 @@ _RETRY_HINT = "then run `configdb-sync deploy` again"
 
 class DeploymentFailedError(ConfigDBSyncError):
     """A task failed or did not run, so its keys are not deployed."""
-
-
-class TaskStatus(StrEnum):
-    """The state of a task on a node. ``missing`` means that the transaction's history has no such row."""
-
-    PENDING = "pending"
-    RUNNING = "running"
-    READY = "ready"
-    ERROR = "error"
-    SKIPPED = "skipped"
-    MISSING = "missing"
 
 
 @dataclass(frozen=True)
@@ -72,7 +60,7 @@ class TransactionResult:
     @property
     def is_running(self) -> bool:
         """Whether it has not ended yet."""
-        return self.status not in {"ready", "error"}
+        return self.status not in FINAL_STATUSES
 
     def group_nodes(self, *statuses: TaskStatus) -> dict[str, list[str]]:
         """Return, by task, the nodes on which it has one of these statuses."""
@@ -113,7 +101,9 @@ class TransactionResult:
 def build_task_results(step: DeploymentStep, runs: Iterable[TaskRun], masker: Masker) -> tuple[TaskResult, ...]:
     """Return the result of each task of a step, and of any task that failed on the master, from the history."""
     runs_by_task = {NodeTask(run.node, run.task): run for run in runs}
-    master_failures = [key for key, run in runs_by_task.items() if run.node == MASTER_UID and run.status == "error"]
+    master_failures = [
+        key for key, run in runs_by_task.items() if run.node == MASTER_UID and run.status == TaskStatus.ERROR
+    ]
     return tuple(_build_task_result(key, runs_by_task.get(key), masker) for key in [*step.node_tasks, *master_failures])
 
 

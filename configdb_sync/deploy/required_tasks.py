@@ -6,7 +6,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.overrides.derived_values import GLOBALS_TASK, find_derived_readers
+from configdb_sync.overrides.derived_values import GLOBALS_TASK, find_affected_tasks
 from configdb_sync.readers.model import ReaderMap
 
 
@@ -33,6 +33,5 @@ class RequiredTasks:
 
 def find_required_tasks(reader_map: ReaderMap, key: KeyPath, roles: Collection[str]) -> RequiredTasks:
     """Return the tasks that a key needs on a node with these roles and tags."""
-    readers = (*reader_map.find_readers(key, roles), *find_derived_readers(reader_map, key, roles))
-    tasks = frozenset(reader.task for reader in readers)
+    tasks = find_affected_tasks(reader_map, key, roles)
     return RequiredTasks(GLOBALS_TASK in tasks, tasks - {GLOBALS_TASK})

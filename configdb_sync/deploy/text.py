@@ -8,8 +8,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names, natural_sort_key
 from configdb_sync.deploy.planning import ChangedKey, DeploymentPlan
-from configdb_sync.deploy.report import DeploymentReport, TaskResult, TaskStatus, TransactionResult
+from configdb_sync.deploy.report import DeploymentReport, TaskResult, TransactionResult
 from configdb_sync.hiera.keys import format_key
+from configdb_sync.nailgun.transactions import TaskStatus
 from configdb_sync.sync.render.wording import append_node_ids, format_count, format_node_ids
 
 

@@ -1,4 +1,4 @@
-"""Connect ``tracking`` to the state database and to Nailgun's history (U34)."""
+"""Store what ``tracking`` knows about each node, and feed it the syncs and Nailgun's history (U34)."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ from msgspec.structs import replace
 
 from configdb_sync.deploy import tracking
 from configdb_sync.deploy.required_tasks import find_required_tasks
-from configdb_sync.deploy.tracking import FindTasks, Marker, NodeResults, TrackedNode, TransactionRuns
+from configdb_sync.deploy.tracking import FindTasks, NodeResults, SyncPosition, TrackedNode, TransactionRuns
 from configdb_sync.nailgun.model import MASTER_UID
-from configdb_sync.nailgun.transactions import TaskRun, Transaction
+from configdb_sync.nailgun.roster import UNDEPLOYED_STATUSES
+from configdb_sync.nailgun.transactions import TaskRun, TaskStatus, Transaction
 from configdb_sync.overrides.progress import DeploymentSummary
 from configdb_sync.overrides.rendering import Rendering
 from configdb_sync.overrides.states import Deployment, KeyDeployment
@@ -36,16 +37,16 @@ Deployments: TypeAlias = Mapping[str, Sequence[KeyDeployment]]
 NodeT = TypeVar("NodeT", bound=NodeResults)
 
 _LOG = logging.getLogger(__name__)
-_UNDEPLOYED_STATUSES = frozenset({"discover", "provisioning", "provisioned"})
 _MAX_SEARCHED_TRANSACTIONS = 30
 
 
 @dataclass(frozen=True)
 class DeploymentTracker:
-    """Knows which of an environment's overridden keys are deployed.
+    """Tracks which of an environment's overridden keys are deployed.
 
-    Methods raise ``StateError``, and those with a ``nailgun`` argument also the errors of its client. None needs the
-    environment's lock.
+    Methods raise ``StateError``, and those with a ``nailgun`` argument also the errors of its client. None of them
+    needs
+    the environment's lock.
     """
 
     database: Database
@@ -68,13 +69,13 @@ class DeploymentTracker:
         self, observations: Collection[NodeObservation], stage: Stage | None, transactions: Sequence[Transaction] | None
     ) -> None:
         """Store what a sync has left. ``transactions`` were listed after its writes, or are None without Nailgun."""
-        marker, is_exact = (None, False) if transactions is None else _find_marker(transactions, stage)
+        position, is_exact = (None, False) if transactions is None else _find_position(transactions, stage)
 
         def add_syncs(bodies: Mapping[str, bytes]) -> dict[str, TrackedRow | None]:
             nodes = _decode_nodes(bodies, TrackedNode)
             return {
                 entry.node.id: _encode_node(
-                    tracking.add_sync(nodes.get(entry.node.id), entry, marker, is_exact=is_exact)
+                    tracking.add_sync(nodes.get(entry.node.id), entry, position, is_exact=is_exact)
                 )
                 for entry in observations
             }
@@ -118,13 +119,15 @@ class DeploymentTracker:
             tracked = stored_nodes.get(node.id)
             observation = NodeObservation(node, forecast_keys(rendering, tracking.get_synced_values(tracked)))
             if observation.keys:
-                newest_id = tracking.get_newest_id(tracked) if transactions is None else _get_newest_id(transactions)
-                nodes[node.id] = tracking.add_sync(tracked, observation, Marker(newest_id))
+                newest_id = (
+                    tracking.get_last_known_id(tracked) if transactions is None else _get_newest_id(transactions)
+                )
+                nodes[node.id] = tracking.add_sync(tracked, observation, SyncPosition(newest_id))
         if nailgun is not None:
             return {node_id: tracked.results for node_id, tracked in self._replay(nodes, nailgun, find_tasks).items()}
         return {
             node_id: tracking.replay(
-                tracking.place_syncs(tracked, tracking.get_newest_id(tracked)), (), find_tasks
+                tracking.assign_positions(tracked, tracking.get_last_known_id(tracked)), (), find_tasks
             ).results
             for node_id, tracked in nodes.items()
         }
@@ -138,7 +141,7 @@ class DeploymentTracker:
 
     def mark_restored(self) -> None:
         """Note that the rows come from a backup, so that they lack the syncs since."""
-        self._update_all(tracking.add_gap)
+        self._update_all(tracking.mark_restored)
 
     def _update_all(self, update: Callable[[TrackedNode], TrackedNode]) -> None:
         self.store.update(
@@ -154,9 +157,11 @@ class DeploymentTracker:
         if not nodes:
             return {}
         transactions = nailgun.list_transactions(self.environment_id)
-        deployments = [entry for entry in transactions if entry.has_history and not entry.is_dry_run]
-        nodes = {node_id: tracking.place_syncs(node, _get_newest_id(transactions)) for node_id, node in nodes.items()}
-        cursors = {node_id: tracked.cursor or 0 for node_id, tracked in nodes.items()}
+        deployments = [entry for entry in transactions if entry.is_real_deployment]
+        nodes = {
+            node_id: tracking.assign_positions(node, _get_newest_id(transactions)) for node_id, node in nodes.items()
+        }
+        replayed_ids = {node_id: tracked.replayed_id or 0 for node_id, tracked in nodes.items()}
         tasks = {*tracking.REWRITTEN_SOURCES, *tracking.STAGE_TASKS.values()}.union(
             *(
                 find_tasks(result.key, tracked.node.roles).tasks
@@ -167,15 +172,15 @@ class DeploymentTracker:
         history = [
             _fetch_runs(nailgun, entry, [MASTER_UID, *node_ids], tasks)
             for entry in deployments
-            if (node_ids := [node_id for node_id, cursor in cursors.items() if cursor < entry.id])
+            if (node_ids := [node_id for node_id, replayed_id in replayed_ids.items() if replayed_id < entry.id])
         ]
         replay = partial(tracking.replay, history=history, find_tasks=find_tasks)
         nodes = {node_id: replay(tracked) for node_id, tracked in nodes.items()}
         changed_ids = _find_disabled_tasks(nailgun, deployments, history, nodes)
-        if _get_newest_id(transactions) > min(cursors.values()):
+        if _get_newest_id(transactions) > min(replayed_ids.values()):
             statuses = {node.uid: node.status for node in nailgun.list_nodes(self.environment_id)}
             nodes = {node_id: tracked for node_id, tracked in nodes.items() if node_id in statuses}
-            for node_id in (node_id for node_id in nodes if statuses[node_id] in _UNDEPLOYED_STATUSES):
+            for node_id in (node_id for node_id in nodes if statuses[node_id] in UNDEPLOYED_STATUSES):
                 nodes[node_id] = tracking.forget_runs(nodes[node_id])
                 changed_ids.add(node_id)
         return {node_id: replay(tracked) if node_id in changed_ids else tracked for node_id, tracked in nodes.items()}
@@ -184,12 +189,6 @@ class DeploymentTracker:
 def cache_required_tasks(reader_map: ReaderMap) -> FindTasks:
     """Return ``find_required_tasks`` for a reader map, with a cache: most nodes have the same keys and roles."""
     return cache(partial(find_required_tasks, reader_map))
-
-
-def list_undeployed(deployments: Deployments) -> Deployments:
-    """Return only the keys that tasks must still run for, and only the nodes that have any."""
-    undeployed = {node_id: [key for key in keys if key.remaining] for node_id, keys in deployments.items()}
-    return {node_id: keys for node_id, keys in undeployed.items() if keys}
 
 
 def _count_keys(keys: Sequence[KeyDeployment]) -> DeploymentCounts:
@@ -210,32 +209,36 @@ def _find_disabled_tasks(
     history: Iterable[TransactionRuns],
     nodes: Mapping[str, TrackedNode],
 ) -> set[str]:
-    """Find out from older transactions why Fuel has just skipped a remaining task, and note it in ``enabled``.
+    """Find out whether Fuel skipped a remaining task because its condition is false, and set ``enabled`` in ``nodes``.
 
-    Each task is looked up once per node. Returns the IDs of the nodes that have a newly disabled task.
+    The proof comes from older transactions. Each task is looked up once per node, and stays enabled without proof.
+    Returns
+    the IDs of the nodes that have a newly disabled task.
     """
-    open_pairs = {
+    unexplained = {
         (node_id, task)
         for entry in history
         for node_id, tracked in nodes.items()
         for result in tracked.results
         for task in result.remaining
-        if task not in tracked.enabled and (run := entry.runs.get(node_id, {}).get(task)) and run.status == "skipped"
+        if task not in tracked.enabled
+        and (run := entry.runs.get(node_id, {}).get(task))
+        and run.status == TaskStatus.SKIPPED
     }
-    for node_id, task in open_pairs:
+    for node_id, task in unexplained:
         nodes[node_id].enabled[task] = True
     changed_ids = set()
     for transaction in reversed(deployments[-_MAX_SEARCHED_TRANSACTIONS:]):
-        if not open_pairs:
+        if not unexplained:
             break
-        node_ids = {node_id for node_id, _ in open_pairs}
-        entry = _fetch_runs(nailgun, transaction, node_ids, {task for _, task in open_pairs})
+        node_ids = {node_id for node_id, _ in unexplained}
+        entry = _fetch_runs(nailgun, transaction, node_ids, {task for _, task in unexplained})
         for node_id in node_ids:
             for task, is_enabled in entry.find_enabled_tasks(node_id).items():
-                if (node_id, task) in open_pairs and not is_enabled:
+                if (node_id, task) in unexplained and not is_enabled:
                     nodes[node_id].enabled[task] = False
                     changed_ids.add(node_id)
-                open_pairs.discard((node_id, task))
+                unexplained.discard((node_id, task))
     return changed_ids
 
 
@@ -248,14 +251,14 @@ def _fetch_runs(
     return TransactionRuns(transaction, dict(runs))
 
 
-def _find_marker(transactions: Sequence[Transaction], stage: Stage | None) -> tuple[Marker, bool]:
-    """Return the marker of a sync that has just ended, and whether no task can have run since its writes."""
+def _find_position(transactions: Sequence[Transaction], stage: Stage | None) -> tuple[SyncPosition, bool]:
+    """Return the position of a sync that has just ended, and whether no task can have run since its writes."""
     running = [entry for entry in transactions if entry.has_history and entry.is_running]
     if stage is None or not running:
-        return Marker(_get_newest_id(transactions)), not running
+        return SyncPosition(_get_newest_id(transactions)), not running
     # The later graphs of a transaction wait as "pending". Fuel 9.0 may also call the one that runs so.
     started = [entry for entry in running if entry.status == "running"]
-    return Marker((started[-1] if started else running[0]).id, stage), True
+    return SyncPosition((started[-1] if started else running[0]).id, stage), True
 
 
 def _get_newest_id(transactions: Sequence[Transaction]) -> int:

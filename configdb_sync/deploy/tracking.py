@@ -1,10 +1,10 @@
 """Decide whether an overridden key is deployed on a node (U34). This module does no I/O.
 
-Syncs report what a node's files contain, and Nailgun's history reports when tasks ran. Replaying both in order gives
-the value that each task saw in its last run. A key is deployed when that is the current value for all of its readers.
-Whenever the value or the order is in doubt, the task counts as having seen an unknown value.
+There are two logs. Each sync reports digests of what a node's files contain, and Nailgun's history reports when tasks
+ran. *Replaying* both in order gives the value that each task *saw* in its last run. A key is deployed if all of its
+readers saw the current value. If the value or the order is uncertain, a task counts as having seen ``UNKNOWN``.
 
-The order comes from Nailgun's transaction IDs and times, never from our clock.
+The order comes from Nailgun's transaction IDs and times, never from our clock. ``tracker`` does the I/O.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import is_overlapping, is_prefix
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nailgun.model import MASTER_UID
-from configdb_sync.nailgun.transactions import TaskRun, Transaction
+from configdb_sync.nailgun.transactions import TaskRun, TaskStatus, Transaction
 from configdb_sync.overrides.derived_values import GLOBALS, GLOBALS_TASK
 from configdb_sync.overrides.states import KeyDeployment
 from configdb_sync.sync.observations import UNKNOWN, KeyObservation, NodeObservation, ValueDigests
@@ -44,43 +44,53 @@ REWRITTEN_SOURCES: Mapping[str, Sequence[str]] = {
     "copy_cluster_configuration": ("cluster",),
     GLOBALS_TASK: (GLOBALS,),
 }
-"""Fuel's tasks that rewrite files without our overrides."""
+"""Fuel's tasks that rewrite files without our overrides, each with the data sources that it rewrites."""
 
 FULL_DEPLOYMENT_TASKS = frozenset({"pre_hiera_config", "update_hosts"})
-"""Every node has these tasks, at the two ends of the graph. Fuel runs the first only for a new or forced node."""
+"""If both tasks ran on a node, it was deployed in full.
+
+They are at the two ends of every node's graph, and Fuel runs the first only for a new or forced node.
+"""
 
 _MAX_QUEUED_SYNCS = 30
 _END_OF_TIME = datetime.max.replace(tzinfo=UTC)
+# The order of events with the same time.
+_REWRITE, _SYNC, _TASK_START = range(3)
 
 
-class Marker(msgspec.Struct, frozen=True):
-    """The place of a sync in Nailgun's history: after a transaction, or within it at the end of a stage's task."""
+class SyncPosition(msgspec.Struct, frozen=True):
+    """Where a sync belongs in Nailgun's history: after a transaction or, with a ``stage``, after that task in it."""
 
     transaction: int
     stage: Stage | None = None
 
 
 class QueuedSync(msgspec.Struct, frozen=True):
-    """A sync that has not been replayed for good. ``marker`` is None until Nailgun is next seen.
+    """A sync that the next replay must apply.
 
-    ``precedes_gap`` means that the syncs after it may be missing.
+    Attributes:
+        position: None if Nailgun could not be asked. The next refresh assigns one.
+        is_new: No task has read the keys yet, as on a node that has just been installed.
+        is_last_in_backup: The state was restored, so the records of later syncs may be lost.
     """
 
-    marker: Marker | None
+    position: SyncPosition | None
     keys: tuple[KeyObservation, ...]
     is_new: bool = False
-    precedes_gap: bool = False
+    is_last_in_backup: bool = False
 
 
 class KeyState(msgspec.Struct):
-    """One key during the replay.
+    """The values of one key on one node, at some point of the replay.
 
     Attributes:
         synced: What the last sync left in the files.
         current: What the files have now. Unknown once Fuel has rewritten one that held the override.
-        baseline: What the tasks that are not in ``seen`` have seen.
-        seen: The digest that each task saw in its last run.
-        unconfirmed: The tasks that ran since the last sync. The next one shows whether the files were left alone.
+        baseline: The value before tracking began, which the tasks that are not in ``seen`` still have.
+        overridden_sources, is_removed: As in the last sync's ``KeyObservation``.
+        seen: By task, the digest that it saw in its last run.
+        unconfirmed: The tasks that ran since the last sync. If the next sync finds that someone has edited the
+            files, it is unknown what they saw.
     """
 
     key: KeyPath
@@ -101,7 +111,7 @@ class NodeResults(msgspec.Struct, frozen=True):
     """The part of a ``TrackedNode`` that syncs and lists need. It is much quicker to decode.
 
     Attributes:
-        results: The outcome of the last replay, adjusted for the syncs since.
+        results: The outcome of the last replay. Keys that a sync has changed since then are unknown.
         rewritten: The keys whose override Fuel has wiped from a file since the last sync.
     """
 
@@ -119,37 +129,38 @@ class TrackedNode(NodeResults, frozen=True):
     """Everything that is stored about a node.
 
     Attributes:
-        states, cursor: The replay up to this transaction. A running one is replayed again each time.
-        syncs: The syncs that ``states`` does not include.
-        enabled: Whether a task's condition holds on this node, as far as the history has shown.
+        states: The keys as of the transaction ``replayed_id``.
+        replayed_id: The last transaction that need not be replayed again, because it had ended. None at first.
+        syncs: The syncs that ``states`` does not include yet, oldest first.
+        enabled: By task, whether its condition in Fuel holds on this node, as far as the history has shown.
     """
 
     states: tuple[KeyState, ...] = ()
-    cursor: int | None = None
+    replayed_id: int | None = None
     syncs: tuple[QueuedSync, ...] = ()
     enabled: dict[str, bool] = {}
 
 
 @dataclass(frozen=True)
 class TransactionRuns:
-    """A transaction that really ran tasks, and its rows by node ID and task."""
+    """A transaction that really ran tasks, and its history by node ID and task."""
 
     transaction: Transaction
     runs: Mapping[str, Mapping[str, TaskRun]] = field(repr=False)
 
     def find_enabled_tasks(self, node_id: str) -> dict[str, bool]:
-        """Return the tasks whose condition on a node is proved to be true or false.
+        """Return, by task, whether its condition holds on a node. Tasks for which this proves neither are omitted.
 
-        A skipped task proves nothing, unless the transaction deployed the node in full.
+        Fuel also skips a task because nothing has changed, so a skip counts only in a full deployment of the node.
         """
         statuses = {task: run.status for task, run in self.runs.get(node_id, {}).items()}
-        is_full = self.transaction.status == "ready" and all(
-            statuses.get(task) == "ready" for task in FULL_DEPLOYMENT_TASKS
+        is_full = self.transaction.has_succeeded and all(
+            statuses.get(task) == TaskStatus.READY for task in FULL_DEPLOYMENT_TASKS
         )
         return {
-            task: status != "skipped"
+            task: status != TaskStatus.SKIPPED
             for task, status in statuses.items()
-            if status in {"ready", "error"} or (is_full and status == "skipped")
+            if status in {TaskStatus.READY, TaskStatus.ERROR} or (is_full and status == TaskStatus.SKIPPED)
         }
 
 
@@ -160,14 +171,14 @@ def get_synced_values(tracked: TrackedNode | None) -> dict[KeyPath, ValueDigests
     return {state.key: state.synced for state in (tracked.states if tracked else ())}
 
 
-def get_newest_id(tracked: TrackedNode | None) -> int:
+def get_last_known_id(tracked: TrackedNode | None) -> int:
     """Return the newest transaction that a node's state refers to."""
     if tracked is None:
         return 0
-    return max([tracked.cursor or 0, *(sync.marker.transaction for sync in tracked.syncs if sync.marker)])
+    return max([tracked.replayed_id or 0, *(sync.position.transaction for sync in tracked.syncs if sync.position)])
 
 
-def has_news(tracked: NodeResults | None, observation: NodeObservation) -> bool:
+def is_worth_recording(tracked: NodeResults | None, observation: NodeObservation) -> bool:
     """Return whether a sync changed a tracked key, or found it different from what was expected."""
     if tracked is None:
         return bool(observation.keys)
@@ -182,50 +193,56 @@ def has_news(tracked: NodeResults | None, observation: NodeObservation) -> bool:
 
 
 def add_sync(
-    tracked: TrackedNode | None, observation: NodeObservation, marker: Marker | None, *, is_exact: bool = True
+    tracked: TrackedNode | None, observation: NodeObservation, position: SyncPosition | None, *, is_exact: bool = True
 ) -> TrackedNode:
     """Queue a sync for the next replay. Until then, it is unknown whether the keys that it changed are deployed.
 
-    Without ``is_exact``, tasks may have run between the write and ``marker``.
+    Without ``is_exact``, tasks may have run between the write and ``position``, and seen either value.
     """
     tracked = tracked or TrackedNode(observation.node)
     syncs, is_new = tracked.syncs, observation.is_new
     changed_keys = {entry.key for entry in observation.keys if entry.before != entry.after}
-    doubtful_keys = set() if is_exact and marker else set(changed_keys)
-    if syncs and syncs[-1].marker is None:
-        # Merge it into this one, so that the queue stays short where there is no Nailgun.
+    uncertain_keys = set() if is_exact and position else set(changed_keys)
+    if syncs and syncs[-1].position is None:
+        # Merge the previous sync into this one, so that the queue stays short where there is no Nailgun.
         syncs, previous = syncs[:-1], syncs[-1]
         unchanged = {(entry.key, entry.after) for entry in previous.keys if entry.before == entry.after}
-        doubtful_keys |= {entry.key for entry in previous.keys} - {
+        uncertain_keys |= {entry.key for entry in previous.keys} - {
             entry.key for entry in observation.keys if (entry.key, entry.before) in unchanged
         }
         is_new |= previous.is_new
     if len(syncs) >= _MAX_QUEUED_SYNCS:
         tracked, syncs, is_new = TrackedNode(observation.node, enabled=tracked.enabled), (), True
     keys = tuple(
-        replace(entry, before=ValueDigests()) if entry.key in doubtful_keys else entry for entry in observation.keys
+        replace(entry, before=ValueDigests()) if entry.key in uncertain_keys else entry for entry in observation.keys
     )
-    old_results = {} if is_new or tracked.node != observation.node else {(r.key, r.digest): r for r in tracked.results}
+    old_results = (
+        {}
+        if is_new or tracked.node != observation.node
+        else {(result.key, result.digest): result for result in tracked.results}
+    )
     results = []
     for entry in keys:
         result = None if entry.key in changed_keys else old_results.get((entry.key, entry.after.files))
         results.append(replace(result or KeyDeployment(entry.key, entry.after.files), is_removed=entry.is_removed))
-    syncs = (*syncs, QueuedSync(marker, keys, is_new))
+    syncs = (*syncs, QueuedSync(position, keys, is_new))
     return replace(tracked, node=observation.node, results=tuple(results), syncs=syncs, rewritten=())
 
 
-def place_syncs(tracked: TrackedNode, newest_id: int) -> TrackedNode:
-    """Give the syncs that lack a marker the newest transaction, and a node that is new to tracking its cursor."""
-    if get_newest_id(tracked) > newest_id:
+def assign_positions(tracked: TrackedNode, newest_id: int) -> TrackedNode:
+    """Put the syncs that lack a position after the newest transaction. A new node's replay starts at its first sync."""
+    if get_last_known_id(tracked) > newest_id:
         # Nailgun has lost transactions, as after a restore of the master.
         tracked = forget_runs(tracked)
-        tracked = replace(tracked, cursor=newest_id, syncs=tuple(replace(sync, marker=None) for sync in tracked.syncs))
-    markers = [sync.marker or Marker(newest_id) for sync in tracked.syncs]
-    syncs = tuple(replace(sync, marker=marker) for sync, marker in zip(tracked.syncs, markers, strict=True))
-    cursor = tracked.cursor
-    if cursor is None:
-        cursor = markers[0].transaction - (markers[0].stage is not None)
-    return replace(tracked, syncs=syncs, cursor=cursor)
+        tracked = replace(
+            tracked, replayed_id=newest_id, syncs=tuple(replace(sync, position=None) for sync in tracked.syncs)
+        )
+    positions = [sync.position or SyncPosition(newest_id) for sync in tracked.syncs]
+    syncs = tuple(replace(sync, position=position) for sync, position in zip(tracked.syncs, positions, strict=True))
+    replayed_id = tracked.replayed_id
+    if replayed_id is None:
+        replayed_id = positions[0].transaction - (positions[0].stage is not None)
+    return replace(tracked, syncs=syncs, replayed_id=replayed_id)
 
 
 def forget_runs(tracked: TrackedNode) -> TrackedNode:
@@ -234,40 +251,41 @@ def forget_runs(tracked: TrackedNode) -> TrackedNode:
     return replace(tracked, states=states, syncs=tuple(replace(sync, is_new=True) for sync in tracked.syncs))
 
 
-def add_gap(tracked: TrackedNode) -> TrackedNode:
-    """Note that syncs may be missing, as after a restore. It is unknown what tasks see until the next sync."""
+def mark_restored(tracked: TrackedNode) -> TrackedNode:
+    """Return the node as restored from a backup: it is unknown what tasks see until the next sync."""
     return replace(
         tracked,
         states=tuple(replace(state, current=ValueDigests()) for state in tracked.states),
-        syncs=(*tracked.syncs[:-1], *(replace(sync, precedes_gap=True) for sync in tracked.syncs[-1:])),
+        syncs=(*tracked.syncs[:-1], *(replace(sync, is_last_in_backup=True) for sync in tracked.syncs[-1:])),
         rewritten=tuple(result.key for result in tracked.results),
     )
 
 
 def replay(tracked: TrackedNode, history: Sequence[TransactionRuns], find_tasks: FindTasks) -> TrackedNode:
-    """Apply the queued syncs and the transactions after the cursor, and compute the results.
+    """Apply the queued syncs and the new transactions, and compute the results.
 
-    ``history`` is oldest first. Call ``place_syncs`` before.
+    ``history`` is oldest first. Call ``assign_positions`` before. A running transaction counts for the results, but is
+    replayed again next time. A removed override is forgotten once its readers have run.
     """
     node_replay = _NodeReplay(tracked, find_tasks)
-    settled, cursor = None, tracked.cursor or 0
+    checkpoint, replayed_id = None, tracked.replayed_id or 0
     for entry in history:
-        if entry.transaction.id <= cursor:
+        if entry.transaction.id <= replayed_id:
             continue
         node_replay.apply_syncs_before(entry.transaction.id)
-        if entry.transaction.is_running and settled is None:
-            settled = node_replay.build_node(cursor)
+        if entry.transaction.is_running and checkpoint is None:
+            checkpoint = node_replay.build_node(replayed_id)
         node_replay.apply_transaction(entry)
-        cursor = entry.transaction.id
+        replayed_id = entry.transaction.id
     node_replay.apply_syncs_before(None)
     results = node_replay.build_results()
-    if settled is None:
+    if checkpoint is None:
         finished_keys = {result.key for result in results if result.is_removed and not result.remaining}
         results = tuple(result for result in results if result.key not in finished_keys)
         node_replay.states = {key: state for key, state in node_replay.states.items() if key not in finished_keys}
-        settled = node_replay.build_node(cursor)
+        checkpoint = node_replay.build_node(replayed_id)
     rewritten = tuple(key for key, state in node_replay.states.items() if state.current != state.synced)
-    return replace(settled, results=results, rewritten=rewritten)
+    return replace(checkpoint, results=results, rewritten=rewritten)
 
 
 class _NodeReplay:
@@ -278,25 +296,30 @@ class _NodeReplay:
         self._syncs, self._enabled = list(tracked.syncs), dict(tracked.enabled)
         self.states = {state.key: _copy_state(state) for state in tracked.states}
 
-    def build_node(self, cursor: int) -> TrackedNode:
+    def build_node(self, replayed_id: int) -> TrackedNode:
         """Return a snapshot of the state, without results."""
         states = tuple(map(_copy_state, self.states.values()))
-        return TrackedNode(self._node, states=states, cursor=cursor, syncs=(*self._syncs,), enabled=dict(self._enabled))
+        return TrackedNode(
+            self._node, states=states, replayed_id=replayed_id, syncs=(*self._syncs,), enabled=dict(self._enabled)
+        )
 
     def build_results(self) -> tuple[KeyDeployment, ...]:
         """Return the tasks that each key still needs."""
         results = []
         for key, state in self.states.items():
-            tasks = sorted(self._find_tasks(key, self._node.roles).tasks)
-            disabled = tuple(task for task in tasks if not self._enabled.get(task, True))
-            readers = tuple(task for task in tasks if task not in disabled)
+            tasks = self._find_tasks(key, self._node.roles).tasks
+            readers = tuple(sorted(task for task in tasks if self._enabled.get(task, True)))
             remaining = tuple(task for task in readers if not state.has_seen(task, state.synced))
-            results.append(KeyDeployment(key, state.synced.files, state.is_removed, True, readers, remaining, disabled))
+            results.append(
+                KeyDeployment(
+                    key, state.synced.files, state.is_removed, is_known=True, readers=readers, remaining=remaining
+                )
+            )
         return tuple(results)
 
     def apply_syncs_before(self, transaction_id: int | None) -> None:
         """Apply the syncs that precede a transaction, or all of them."""
-        while self._syncs and (transaction_id is None or _get_marker(self._syncs[0]).transaction < transaction_id):
+        while self._syncs and (transaction_id is None or _get_position(self._syncs[0]).transaction < transaction_id):
             self._apply_next_sync()
 
     def apply_transaction(self, entry: TransactionRuns) -> None:
@@ -310,21 +333,21 @@ class _NodeReplay:
 
     def _iter_run_events(self, entry: TransactionRuns) -> Iterator[_Event]:
         for run in entry.runs.get(self._node.id, {}).values():
-            if run.status in {"pending", "skipped"}:
+            if not run.has_started:
                 continue
-            is_running = run.status == "running" and entry.transaction.is_running
-            yield run.started_at or _END_OF_TIME, 2, partial(self._apply_run, run, is_running=is_running)
+            is_running = run.status == TaskStatus.RUNNING and entry.transaction.is_running
+            yield run.started_at or _END_OF_TIME, _TASK_START, partial(self._apply_run, run, is_running=is_running)
             if run.task in REWRITTEN_SOURCES:
-                yield run.ended_at or run.started_at or _END_OF_TIME, 0, partial(self._apply_rewrite, run.task)
+                yield run.ended_at or run.started_at or _END_OF_TIME, _REWRITE, partial(self._apply_rewrite, run.task)
 
     def _iter_stage_events(self, entry: TransactionRuns) -> Iterator[_Event]:
         for sync in self._syncs:
-            marker = _get_marker(sync)
-            if marker.transaction != entry.transaction.id or marker.stage is None:
+            position = _get_position(sync)
+            if position.transaction != entry.transaction.id or position.stage is None:
                 return
-            run = entry.runs.get(MASTER_UID, {}).get(STAGE_TASKS[marker.stage])
-            has_ended = run is not None and run.status in {"ready", "error"}
-            yield (run and has_ended and run.ended_at) or _END_OF_TIME, 1, self._apply_next_sync
+            run = entry.runs.get(MASTER_UID, {}).get(STAGE_TASKS[position.stage])
+            has_ended = run is not None and run.status in {TaskStatus.READY, TaskStatus.ERROR}
+            yield (run and has_ended and run.ended_at) or _END_OF_TIME, _SYNC, self._apply_next_sync
 
     def _apply_run(self, run: TaskRun, *, is_running: bool) -> None:
         for key, state in self.states.items():
@@ -335,14 +358,14 @@ class _NodeReplay:
             value = ValueDigests() if is_globals_stale and run.task != GLOBALS_TASK else state.current
             if is_running and state.has_seen(run.task, value):
                 continue
-            has_succeeded = run.status == "ready" and run.started_at is not None
+            has_succeeded = run.status == TaskStatus.READY and run.started_at is not None
             state.seen[run.task] = _select_digest(run.task, value) if has_succeeded else UNKNOWN
             state.unconfirmed.add(run.task)
 
     def _apply_rewrite(self, task: str) -> None:
         for state in self.states.values():
             if task == GLOBALS_TASK or not set(state.overridden_sources).isdisjoint(REWRITTEN_SOURCES[task]):
-                # Whatever the next sync finds in the files is explained, and says nothing about earlier runs.
+                # The next sync will find these files changed by Fuel, which casts no doubt on the earlier runs.
                 state.unconfirmed &= {task}
             if not set(state.overridden_sources).isdisjoint(REWRITTEN_SOURCES[task]):
                 state.current = ValueDigests(inputs=state.current.inputs) if task == GLOBALS_TASK else ValueDigests()
@@ -354,20 +377,20 @@ class _NodeReplay:
             state = old_states.get(entry.key) or _start_state(entry, sync.keys, old_states.values())
             if sync.is_new:
                 state = replace(state, baseline=ValueDigests(), seen={})
-            doubtful = {task: UNKNOWN for task in state.unconfirmed if not state.has_seen(task, entry.before)}
+            uncertain = {task: UNKNOWN for task in state.unconfirmed if not state.has_seen(task, entry.before)}
             self.states[entry.key] = KeyState(
                 key=entry.key,
                 synced=entry.after,
-                current=ValueDigests() if sync.precedes_gap else entry.after,
+                current=ValueDigests() if sync.is_last_in_backup else entry.after,
                 baseline=state.baseline,
                 overridden_sources=entry.overridden_sources,
                 is_removed=entry.is_removed,
-                seen=state.seen | doubtful,
+                seen=state.seen | uncertain,
             )
 
 
 _Event: TypeAlias = tuple[datetime, int, Callable[[], None]]
-"""A time, a rank for equal times, and the event's effect."""
+"""A time, the order among events with the same time, and the event's effect."""
 
 
 def _start_state(entry: KeyObservation, entries: Iterable[KeyObservation], states: Iterable[KeyState]) -> KeyState:
@@ -394,6 +417,6 @@ def _select_digest(task: str, value: ValueDigests) -> str:
     return value.inputs if task == GLOBALS_TASK else value.files
 
 
-def _get_marker(sync: QueuedSync) -> Marker:
-    assert sync.marker is not None  # see place_syncs
-    return sync.marker
+def _get_position(sync: QueuedSync) -> SyncPosition:
+    assert sync.position is not None  # see assign_positions
+    return sync.position

@@ -15,17 +15,18 @@ from configdb_sync.common.names import format_names
 from configdb_sync.deploy.journal import DeploymentJournal, FailedAttempt, JournalEntry, OpenTransaction
 from configdb_sync.deploy.planning import DeploymentStep, NodeCondition
 from configdb_sync.deploy.report import DeploymentFailedError, TransactionResult, build_task_results, mask_message
+from configdb_sync.deploy.tracking import STAGE_TASKS
 from configdb_sync.errors import AccessError, BusyError, RunOutcomeUnknownError, RunRefusedError, UnsafeError
 from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.nailgun.model import MASTER_UID, NailgunNode
-from configdb_sync.nailgun.roster import READY, get_skip_reason
+from configdb_sync.nailgun.roster import FAILED_STATUSES, READY, get_skip_reason
 from configdb_sync.nailgun.transactions import PARENT_NAME, Transaction, find_child
+from configdb_sync.sync.run_options import Stage
 
-SYNC_TASK = "upload_data_to_configdb"
+SYNC_TASK = STAGE_TASKS[Stage.MAIN]
 """The plugin's task on the master that syncs after ``globals``."""
 
 _POLL_SECONDS = 2.0
-_FAILED_STATUSES = frozenset({"error", "stopped"})
 
 
 class UndeployedChangesError(UnsafeError):
@@ -73,7 +74,7 @@ class FuelTransactions:
     def find_conditions(self) -> dict[str, NodeCondition]:
         """Return the condition of each node of the environment, by ID."""
         nodes, entry = self.nailgun.list_nodes(self.environment_id), self.journal.load()
-        failed_ids = {node.uid for node in nodes if node.status in _FAILED_STATUSES}
+        failed_ids = {node.uid for node in nodes if node.status in FAILED_STATUSES}
         failures = self._select_latest({key: value for key, value in entry.failures.items() if key in failed_ids})
         # The status of these nodes is due to an interrupted call.
         open_ids = entry.open_transaction.step.tasks_by_node if entry.open_transaction else {}
@@ -92,7 +93,7 @@ class FuelTransactions:
         existing_ids = {transaction.id for transaction in transactions}
         node_ids = {node_id for node_id, failure in failures.items() if failure.transaction_id in existing_ids}
         for transaction in transactions:
-            if transaction.has_history and not transaction.is_dry_run:
+            if transaction.is_real_deployment:
                 earlier_ids = [node_id for node_id in node_ids if failures[node_id].transaction_id < transaction.id]
                 node_ids -= {run.node for run in self.nailgun.get_task_runs(transaction, earlier_ids)}
         return {node_id: failures[node_id] for node_id in node_ids}
@@ -164,7 +165,7 @@ class FuelTransactions:
         if not candidate.has_history and candidate.name != PARENT_NAME:
             return None
         runs = self.nailgun.get_task_runs(candidate, request.step.tasks_by_node)
-        started_tasks = {run.task for run in runs if run.status not in {"pending", "skipped"}}
+        started_tasks = {run.task for run in runs if run.has_started}
         # The history of a running transaction may not have been created yet.
         is_ours = started_tasks.issubset(request.step.tasks) and (bool(runs) or candidate.is_running)
         return candidate if is_ours else None

@@ -260,7 +260,7 @@ class NailgunClient:
         if not upload_times:
             return False
         for transaction in reversed(self._list_transactions("transactions", env)):
-            if transaction.has_history and not transaction.is_dry_run:
+            if transaction.is_real_deployment:
                 # Fuel 9.0 has times only in the history. The master takes part in every transaction.
                 runs = self.get_task_runs(transaction, [model.MASTER_UID])
                 if start_times := [run.started_at for run in runs if run.started_at is not None]:

@@ -15,6 +15,12 @@ DEPLOYING = "deploying"
 READY = "ready"
 """The status of a deployed node outside a running deployment."""
 
+FAILED_STATUSES = frozenset({"error", "stopped"})
+"""The statuses of a node whose last deployment did not finish."""
+
+UNDEPLOYED_STATUSES = frozenset({"discover", "provisioning", "provisioned"})
+"""The statuses of a node on which no task has run since it was added or reset."""
+
 _SKIP_REASONS = {
     "discover": "the node has no operating system yet",
     "provisioning": "the node's operating system is being installed",

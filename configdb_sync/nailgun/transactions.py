@@ -9,6 +9,7 @@ import itertools
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from enum import StrEnum
 from typing import Annotated
 
 import msgspec
@@ -18,7 +19,20 @@ from configdb_sync.nailgun.model import MASTER_UID, UID_PATTERN, Id, Name, check
 
 PARENT_NAME = "deploy"
 _DRY_RUN_NAME = "dry_run_deployment"
+FINAL_STATUSES = frozenset({"ready", "error"})
+"""The statuses of a transaction that has ended."""
 _MAX_MESSAGE_LENGTH = 1000
+
+
+class TaskStatus(StrEnum):
+    """The state of a task on a node. ``missing`` means that the transaction's history has no such row."""
+
+    PENDING = "pending"
+    RUNNING = "running"
+    READY = "ready"
+    ERROR = "error"
+    SKIPPED = "skipped"
+    MISSING = "missing"
 
 
 @dataclass(frozen=True)
@@ -45,7 +59,6 @@ class Transaction:
 
     Attributes:
         status: ``pending``, ``running``, ``ready`` or ``error``. ``ready`` does not prove that any task ran.
-        progress: A percentage.
         is_dry_run: This is a dry run or a noop run. Its tasks become ``ready`` without having changed anything.
         message: One printable line. It may quote deployment data, so mask it before showing it.
     """
@@ -54,19 +67,28 @@ class Transaction:
     env: int | None
     name: str
     status: str
-    progress: int = 0
     is_dry_run: bool = False
     message: str = field(default="", repr=False)
 
     @property
     def is_running(self) -> bool:
         """Whether the transaction is pending or running."""
-        return self.status not in {"ready", "error"}
+        return self.status not in FINAL_STATUSES
+
+    @property
+    def has_succeeded(self) -> bool:
+        """Whether it has ended without an error."""
+        return self.status == "ready"
 
     @property
     def has_history(self) -> bool:
         """Whether the transaction runs tasks itself, unlike a parent, a network check or a provisioning."""
         return self.name in {"deployment", _DRY_RUN_NAME}
+
+    @property
+    def is_real_deployment(self) -> bool:
+        """Whether it runs tasks itself, and they can change nodes."""
+        return self.has_history and not self.is_dry_run
 
 
 @dataclass(frozen=True)
@@ -105,6 +127,11 @@ class TaskRun:
     ended_at: datetime | None = None
     summary: TaskSummary | None = None
 
+    @property
+    def has_started(self) -> bool:
+        """Whether the task is running or has run."""
+        return self.status not in {TaskStatus.PENDING, TaskStatus.SKIPPED}
+
 
 def find_child(parent: Transaction, transactions: Iterable[Transaction]) -> Transaction | None:
     """Return the child that runs a parent's tasks, given all transactions of its environment, oldest first.
@@ -141,7 +168,6 @@ class _TransactionBody(msgspec.Struct):
     cluster: int | None
     name: Name
     status: Name
-    progress: int | None = None
     dry_run: bool | None = None
     message: str | None = None
 
@@ -211,7 +237,6 @@ def parse_transaction(body: Json) -> Transaction:
         env=transaction.cluster,
         name=transaction.name,
         status=transaction.status,
-        progress=min(max(transaction.progress or 0, 0), 100),
         is_dry_run=bool(transaction.dry_run) or transaction.name == _DRY_RUN_NAME,
         message="".join(character if character.isprintable() else "?" for character in message),
     )

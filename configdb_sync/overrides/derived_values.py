@@ -15,7 +15,7 @@ from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import get_value, iter_leaves
 from configdb_sync.overrides.ledger import CopiedValue, compute_digest
 from configdb_sync.overrides.node_data import Documents
-from configdb_sync.readers.model import Reader, ReaderMap
+from configdb_sync.readers.model import ReaderMap
 
 GLOBALS = "globals"
 """The data source that the task writes."""
@@ -56,14 +56,14 @@ def is_read_by_globals_task(source: str) -> bool:
     return source in BASE_SOURCES or source.startswith("override/")
 
 
-def find_derived_readers(reader_map: ReaderMap, key: KeyPath, roles: Collection[str] | None) -> tuple[Reader, ...]:
-    """Return the other tasks that read what a node's ``globals`` task derives from a key, if it reads the key."""
+def find_affected_tasks(reader_map: ReaderMap, key: KeyPath, roles: Collection[str] | None) -> frozenset[str]:
+    """Return a node's tasks that may read a key, or a key that its ``globals`` task derives from it."""
+    tasks = frozenset(reader.task for reader in reader_map.find_readers(key, roles))
     patterns = DERIVED_KEYS.get(key[0], ())
-    if not patterns or all(reader.task != GLOBALS_TASK for reader in reader_map.find_readers(key, roles)):
-        return ()
+    if not patterns or GLOBALS_TASK not in tasks:
+        return tasks
     derived_keys = [name for name in reader_map.keys if any(fnmatchcase(name, pattern) for pattern in patterns)]
-    readers = (reader for name in derived_keys for reader in reader_map.find_readers((name,), roles))
-    return tuple(sorted(reader for reader in readers if reader.task != GLOBALS_TASK))
+    return tasks.union(reader.task for name in derived_keys for reader in reader_map.find_readers((name,), roles))
 
 
 def find_values_copied_to_globals(

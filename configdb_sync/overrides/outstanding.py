@@ -19,8 +19,6 @@ from configdb_sync.overrides.states import (
     list_overridden_keys,
 )
 
-_UNFINISHED = frozenset({Deployment.WAITING, Deployment.UNKNOWN})
-
 
 class OutstandingKey(NamedTuple):
     """A key that is pending on a node, or that is synced but not known to be deployed.
@@ -46,7 +44,7 @@ def iter_outstanding_keys(
     overrides: list[Rule | RawOverride] = [*rendering.rules, *data.raw]
     for override in overrides:
         state = compute_state(rendering, override, (), deployments)
-        if state.state is State.PENDING or state.deployment in _UNFINISHED:
+        if state.state is State.PENDING or (state.deployment and state.deployment.is_outstanding):
             if isinstance(override, Rule):
                 key, sources = override.key, find_target_sources(data, override)
             else:

@@ -24,8 +24,8 @@ def format_progress(states: Collection[NodeState]) -> str:
     reasons = {node_state.deployment for node_state in states if node_state.deployment}
     if Deployment.UNKNOWN in reasons:
         parts.append(Deployment.UNKNOWN)
-    elif reasons == {Deployment.UNREAD}:
-        parts.insert(1 + bool(counts[State.DEPLOYED]), Deployment.UNREAD)
+    elif reasons == {Deployment.NO_READER}:
+        parts.insert(1 + bool(counts[State.DEPLOYED]), Deployment.NO_READER)
     elif reasons and not counts[State.DEPLOYED]:
         parts.insert(1, Deployment.WAITING)
     return ", ".join(parts)

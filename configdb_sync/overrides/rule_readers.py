@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 
 from configdb_sync.common.names import format_names
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS_TASK, find_derived_readers
+from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS_TASK, find_affected_tasks
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.service_options import FUEL_9_0_NAMES, iter_option_leaves
 from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
@@ -21,9 +21,7 @@ def list_reading_tasks(reader_map: ReaderMap, key: KeyPath, roles: Collection[st
 
     ``globals`` configures nothing. It comes first, and only if another task follows.
     """
-    tasks = {
-        reader.task for reader in (*reader_map.find_readers(key, roles), *find_derived_readers(reader_map, key, roles))
-    }
+    tasks = find_affected_tasks(reader_map, key, roles)
     return () if tasks <= {GLOBALS_TASK} else tuple(sorted(tasks, key=lambda task: (task != GLOBALS_TASK, task)))
 
 

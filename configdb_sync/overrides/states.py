@@ -39,20 +39,24 @@ class Deployment(StrEnum):
 
     DEPLOYED = "deployed"
     WAITING = "not deployed"
-    UNREAD = "no reader found"
+    NO_READER = "no reader found"
     UNKNOWN = "deployment unknown"
+
+    @property
+    def is_outstanding(self) -> bool:
+        """Whether a task may still have to run."""
+        return self in {Deployment.WAITING, Deployment.UNKNOWN}
 
 
 class KeyDeployment(msgspec.Struct, frozen=True):
-    """The verdict of ``deploy.tracking`` on one key of one node.
+    """Whether one key is deployed on one node, as ``deploy.tracking`` has found.
 
     Attributes:
-        digest: The key's values in the files, as in ``Ledger.synced``. The verdict holds only for them.
+        digest: The key's values in the files, as in ``Ledger.synced``. The result holds only for them.
         is_removed: The key's override was removed or has expired.
         is_known: The tasks below are up to date. That takes Nailgun and the manifests.
-        readers: The tasks that must see the key.
-        remaining: Those of them that have not.
-        disabled: Further readers, which Fuel skips on this node even when they are forced.
+        readers: The tasks that must see the key. Those that Fuel skips even when they are forced are left out.
+        remaining: Those of them that have not seen it.
     """
 
     key: KeyPath
@@ -61,16 +65,15 @@ class KeyDeployment(msgspec.Struct, frozen=True):
     is_known: bool = False
     readers: tuple[str, ...] = ()
     remaining: tuple[str, ...] = ()
-    disabled: tuple[str, ...] = ()
 
     @property
     def state(self) -> Deployment:
-        """The verdict."""
+        """Whether the key is deployed, or why not."""
         if not self.is_known:
             return Deployment.UNKNOWN
         if self.remaining:
             return Deployment.WAITING
-        return Deployment.DEPLOYED if self.readers else Deployment.UNREAD
+        return Deployment.DEPLOYED if self.readers else Deployment.NO_READER
 
 
 @dataclass(frozen=True)

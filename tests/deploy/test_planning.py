@@ -7,9 +7,10 @@ import pytest
 from configdb_sync.common.masking import Masker
 from configdb_sync.deploy.noop import extract_changes
 from configdb_sync.deploy.planning import ChangedKey, NodeChanges, UnknownTaskError, build_plan, check_tasks
-from configdb_sync.deploy.report import DeploymentReport, TaskResult, TaskStatus, TransactionResult
+from configdb_sync.deploy.report import DeploymentReport, TaskResult, TransactionResult
 from configdb_sync.deploy.text import render_deployment_report
 from configdb_sync.inventory.nodes import Node
+from configdb_sync.nailgun.transactions import TaskStatus
 
 TASKS_BY_ROLE = {"primary-controller": "log db", "controller": "log api", "compute": "log nova"}
 

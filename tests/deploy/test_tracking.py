@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from configdb_sync.deploy import tracking
 from configdb_sync.deploy.required_tasks import RequiredTasks
-from configdb_sync.deploy.tracking import STAGE_TASKS, Marker, TrackedNode, TransactionRuns
+from configdb_sync.deploy.tracking import STAGE_TASKS, SyncPosition, TrackedNode, TransactionRuns
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nailgun.transactions import TaskRun, Transaction
 from configdb_sync.overrides.states import Deployment
@@ -51,9 +51,9 @@ class World:
         sources = ("astute",) * (self.synced != OWN_VALUE) + ("globals",) * (self.files["direct"] != self.own_copy)
         key = KeyObservation(("debug",), before, self._digest(), before != own, sources, self.override is None)
         observation = NodeObservation(Node("1"), (key,))
-        if stage or tracking.has_news(self.tracked, observation):
-            marker = Marker(len(self.history), stage) if has_nailgun else None
-            self.tracked = tracking.add_sync(self.tracked, observation, marker)
+        if stage or tracking.is_worth_recording(self.tracked, observation):
+            position = SyncPosition(len(self.history), stage) if has_nailgun else None
+            self.tracked = tracking.add_sync(self.tracked, observation, position)
 
     def run(self, outcomes: dict[str, str]) -> None:
         """Run a transaction. A stage is ``ready`` in Nailgun even if it ``missed`` the node or was ``offline``."""
@@ -87,7 +87,7 @@ class World:
             stored = msgspec.json.decode(msgspec.json.encode(self.tracked), type=TrackedNode)
             required = RequiredTasks(needs_globals=True, readers=frozenset(READERS))
             tracked = tracking.replay(
-                tracking.place_syncs(stored, len(self.history)), self.history, lambda *_: required
+                tracking.assign_positions(stored, len(self.history)), self.history, lambda *_: required
             )
             self.tracked = tracked if tracked.results else None
             if self.is_deployed:

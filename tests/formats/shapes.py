@@ -25,6 +25,7 @@ from configdb_sync.backup.archive import BackupManifest
 from configdb_sync.common import formats
 from configdb_sync.configdb.dump import DumpEntry, Manifest
 from configdb_sync.configdb_server.schema import SCHEMA
+from configdb_sync.deploy.journal import JournalEntry
 from configdb_sync.deploy.tracking import TrackedNode
 from configdb_sync.hiera.hierarchy import Hierarchy
 from configdb_sync.inventory.storage import _Index
@@ -91,6 +92,7 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
                 changes=_StoredChanges,
                 reports=ReportOutput,
                 tracked=TrackedNode,
+                deployments=JournalEntry,
             ),
         ],
         "CONFIGDB_DATABASE": _describe_database(state / "configdb.sqlite"),

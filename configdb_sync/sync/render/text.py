@@ -7,7 +7,6 @@ from dataclasses import replace
 
 from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.hiera.keys import format_key
-from configdb_sync.overrides.states import Deployment
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
@@ -79,7 +78,7 @@ def _render_undeployed_keys(report: Report) -> Iterator[str]:
     keys = {
         entry.key
         for node_id, entry in (report.deployment.iter_keys() if report.deployment else ())
-        if (node_id, entry.key) in changed_keys and entry.state in {Deployment.WAITING, Deployment.UNKNOWN}
+        if (node_id, entry.key) in changed_keys and entry.state.is_outstanding
     }
     if keys:
         yield (
