@@ -64,6 +64,12 @@ def test_noop_output_has_no_secret(fuel: FuelCloud, output_format: str) -> None:
     assert "Neutron-pw" not in result.out + result.err
 
 
+def test_noop_run_does_not_count_as_a_deployment(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("external_ntp", "b", node=1)
+    fuel.deploy(noop=True)
+    assert (fuel.engine.executed, fuel.list_remaining()) == ([], [("1", "ntp-server")])
+
+
 @pytest.mark.long
 def test_terminal_gets_a_bar_instead_of_lines(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
     fuel.env.overrides.set("workers", 9, node=2)

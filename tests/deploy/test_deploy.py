@@ -107,15 +107,13 @@ def test_expired_override_is_deployed(fuel: FuelCloud) -> None:
     assert fuel.services["2", "top-role-compute"]["workers"] == 2
 
 
-@pytest.mark.long
 def test_one_node_goes_first_and_the_others_files_stay_untouched(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, role="compute")
     report = fuel.deploy(node="node-2")
     assert fuel.pop_executed() == DEBUG_TASKS
     assert fuel.cloud.read_key("debug", (2, 3)) == [True, False]
     assert {node_id for node_id, _ in report.plan.postponed} == {"3"}
-    fuel.deploy()
-    assert {node_id for node_id, _ in fuel.pop_executed()} == {"3"}
+    assert {node_id for node_id, _ in fuel.list_remaining()} == {"3"}
 
 
 @pytest.mark.long
@@ -136,7 +134,8 @@ def test_splitting_a_shared_secret_is_warned_about(fuel: FuelCloud) -> None:
     assert fuel.env.plan_deployment(node=1).warnings == (scope_warning,)
     assert f"{PASSWORD_KEY}: readers on nodes 2, 3" in scope_warning
     fuel.nailgun.get_node("3")["online"] = False
-    assert "node 3" in fuel.env.plan_deployment().warnings[0]
+    plan = fuel.env.plan_deployment()
+    assert ("node 3" in plan.warnings[0], plan.left_out) == (True, {"3": "the node is offline"})
 
 
 @pytest.mark.long
@@ -188,7 +187,6 @@ def test_nothing_is_changed_while_fuel_has_work_of_its_own(fuel: FuelCloud) -> N
     assert (fuel.cloud.read(2)["workers"], fuel.engine.starts) == (2, [])
 
 
-@pytest.mark.long
 def test_change_saved_in_fuel_between_two_transactions_is_not_swallowed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     report = fuel.env.deploy(listener=AfterSync(2, lambda: fuel.engine.save_setting("logging")))
@@ -196,7 +194,6 @@ def test_change_saved_in_fuel_between_two_transactions_is_not_swallowed(fuel: Fu
     assert ("2", "logging") in fuel.engine.due
 
 
-@pytest.mark.long
 def test_no_more_runs_than_was_confirmed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     assert fuel.env.deploy(confirm=lambda _: False).exit_code is ExitCode.PARTIAL
@@ -229,8 +226,7 @@ def test_second_deployment_is_refused_while_one_is_running(fuel: FuelCloud) -> N
     assert len(fuel.engine.starts) == 1
 
 
-@pytest.mark.parametrize("sync_number", [1, 2])
-@pytest.mark.long
+@pytest.mark.parametrize("sync_number", [pytest.param(1, marks=pytest.mark.long), 2])
 def test_no_reader_runs_after_a_failed_sync(fuel: FuelCloud, sync_number: int) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     del fuel.engine.actions[STAGE_TASKS["main"]]

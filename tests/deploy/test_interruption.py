@@ -69,7 +69,6 @@ def test_failure_of_a_followed_transaction_is_reported_before_it_is_retried(fuel
     fuel.deploy()
 
 
-@pytest.mark.long
 def test_someone_elses_transaction_is_not_mistaken_for_a_lost_one(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.lost_responses = 1

@@ -36,6 +36,11 @@ def test_nodes_share_a_transaction_unless_that_adds_a_task(
     assert [(list(step.tasks_by_node), step.tasks) for step in build_plan(1, nodes).steps] == expected_steps
 
 
+def test_selected_task_still_runs_after_globals() -> None:
+    plan = build_plan(1, [build_node("1", "compute", "globals log nova")], tasks=["log"])
+    assert ([step.tasks for step in plan.steps], plan.postponed) == ([["globals"], ["log"]], (("1", "nova"),))
+
+
 def test_confirmed_task_that_was_not_sent_is_reported() -> None:
     transaction = TransactionResult(1, "ready", (TaskResult("1", "nova", TaskStatus.READY),))
     report = DeploymentReport(build_plan(1, [build_node("1", "compute", "log nova")]), transactions=(transaction,))

@@ -211,7 +211,6 @@ def test_override_that_was_synced_before_tracking_is_not_deployed(fuel: FuelClou
     assert list_progress(fuel) == [WAITING]
 
 
-@pytest.mark.long
 def test_reinstalled_and_removed_nodes(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, role="compute")
     fuel.deploy()
@@ -234,7 +233,6 @@ def test_tasks_that_ran_since_a_restored_backup_do_not_count(fuel: FuelCloud, tm
     assert list_progress(fuel) == [WAITING]
 
 
-@pytest.mark.long
 def test_tracking_never_fails_a_sync(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as patch:
         patch.setattr(DeploymentTracker, "record", None)

@@ -82,6 +82,9 @@ class World:
             self.run({task: outcome for task, outcome in outcomes.items() if task in READERS})
             self.sync()
 
+    def restore(self, backup: TrackedNode) -> None:
+        self.tracked = tracking.mark_restored(backup)
+
     def refresh(self, _: object = None) -> None:
         if self.tracked is not None:
             stored = msgspec.json.decode(msgspec.json.encode(self.tracked), type=TrackedNode)
@@ -152,7 +155,7 @@ CASES: dict[str, tuple[bool, list[Step]]] = {
 
 
 @pytest.mark.parametrize(("is_deployed", "steps"), CASES.values(), ids=CASES)
-def test_verdict(steps: list[Step], *, is_deployed: bool) -> None:
+def test_key_is_deployed_only_if_all_readers_saw_it(steps: list[Step], *, is_deployed: bool) -> None:
     assert play(steps).is_deployed is is_deployed
 
 
@@ -174,6 +177,11 @@ _STEPS = st.one_of(
 def test_deployed_is_always_true_and_deploy_always_gets_there(start: list[Step], steps: list[Step]) -> None:
     play([*start, *steps])
     assert play([*start, *steps, ("refresh", None), *DEPLOY]).is_deployed
+
+
+def test_tasks_that_ran_since_a_backup_saw_an_unknown_value() -> None:
+    backup = play(SYNCED).tracked
+    assert not play([*SYNCED, ("set", 2), *DEPLOY, *SYNCED, ("restore", backup), ("sync", True)]).is_deployed
 
 
 def test_queue_stays_short_without_nailgun_or_manifests() -> None:
