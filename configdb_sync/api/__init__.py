@@ -9,14 +9,16 @@ from configdb_sync.api.workspace import Workspace
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
-from configdb_sync.deploy.planning import DeploymentPlan, UnknownTaskError
-from configdb_sync.deploy.report import DeploymentFailedError, DeploymentReport, TransactionResult
+from configdb_sync.deploy.noop import PropertyChange
+from configdb_sync.deploy.planning import ChangedKey, DeploymentPlan, DeploymentStep, NodeTask, UnknownTaskError
+from configdb_sync.deploy.report import DeploymentFailedError, DeploymentReport, TaskResult, TransactionResult
 from configdb_sync.deploy.runner import DeploymentListener
 from configdb_sync.deploy.transactions import UndeployedChangesError
 from configdb_sync.errors import (
     BusyError,
     ConfigDBError,
     ConfigDBSyncError,
+    NailgunError,
     PlanChangedError,
     SettingsError,
     UnknownNameError,
@@ -41,7 +43,7 @@ from configdb_sync.overrides.results import (
     ValueChange,
 )
 from configdb_sync.overrides.rules import Change, DamagedRulesError, Rule, Scope
-from configdb_sync.overrides.states import NodeState, State
+from configdb_sync.overrides.states import Deployment, NodeState, State
 from configdb_sync.overrides.validation import (
     InvalidRuleError,
     RuleConflictError,
@@ -73,14 +75,17 @@ __all__ = [
     "ChangeDetails",
     "ChangeEntry",
     "ChangeResult",
+    "ChangedKey",
     "Comparison",
     "ConfigDBError",
     "ConfigDBSyncError",
     "DamagedRulesError",
+    "Deployment",
     "DeploymentFailedError",
     "DeploymentListener",
     "DeploymentPlan",
     "DeploymentReport",
+    "DeploymentStep",
     "Environment",
     "ExitCode",
     "Explanation",
@@ -92,6 +97,7 @@ __all__ = [
     "Log",
     "LookupResult",
     "MissingKeyError",
+    "NailgunError",
     "NewerFormatError",
     "NoSuchEntryError",
     "NoSuchKeyError",
@@ -99,11 +105,13 @@ __all__ = [
     "Node",
     "NodeDetails",
     "NodeState",
+    "NodeTask",
     "NotOverriddenError",
     "OverrideStatus",
     "OverrideWarning",
     "Plan",
     "PlanChangedError",
+    "PropertyChange",
     "RawOverride",
     "RawResult",
     "RemovedOverride",
@@ -122,6 +130,7 @@ __all__ = [
     "StoredKey",
     "StoredRun",
     "TakeoverError",
+    "TaskResult",
     "TaskStatus",
     "TenantError",
     "Tenants",
