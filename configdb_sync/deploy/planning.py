@@ -52,11 +52,11 @@ class SecretDigests(NamedTuple):
 
 @dataclass(frozen=True)
 class NodeCondition:
-    """What a node's status in Fuel means for a deployment.
+    """Whether a node's status in Fuel allows a deployment, or requires one.
 
     Attributes:
         obstacle: Why no task may run on the node, if there is a reason.
-        failed_tasks: The node's tasks in the failed transaction of ``deploy`` that left it ``error`` or ``stopped``.
+        failed_tasks: If a transaction of ``deploy`` left the node ``error`` or ``stopped``, its tasks on that node.
     """
 
     obstacle: str | None = None

@@ -130,7 +130,12 @@ class DeploymentRunner:
             self._report = replace(self._report, transactions=transactions)
             self._add_errors(*result.find_failures())
             if request.is_noop and not result.is_noop:
-                self._add_errors(DeploymentFailedError(f"Nailgun ignored `noop`, and ran transaction {result.id}"))
+                self._add_errors(
+                    DeploymentFailedError(
+                        f"Nailgun ignored `noop`, and really ran the tasks of transaction {result.id}",
+                        hint="check the services on these nodes, and use `dry_run` with this release",
+                    )
+                )
         elif not is_resumed:
             self._add_errors(DeploymentFailedError(f"transaction {request.id} was deleted", hint=_RETRY_HINT))
         # If one of these steps raises, the transaction stays open, and the next call repeats them.

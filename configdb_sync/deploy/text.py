@@ -120,7 +120,9 @@ def _join_tasks(tasks_by_node: Mapping[str, frozenset[str]]) -> list[tuple[str, 
 
 def _render_transaction(transaction: TransactionResult) -> Iterator[str]:
     ready_count = sum(task.status is TaskStatus.READY for task in transaction.tasks)
-    remarks = [*(["noop"] * transaction.is_noop), *(["from an earlier call"] * transaction.is_resumed)]
+    remarks = ["noop"] if transaction.is_noop else []
+    if transaction.is_resumed:
+        remarks.append("from an earlier call")
     suffix = f" ({', '.join(remarks)})" if remarks else ""
     yield f"Transaction {transaction.id}{suffix}: {ready_count} of {format_count(len(transaction.tasks), 'task')} ran"
     has_failed = any(transaction.find_failures())

@@ -182,7 +182,7 @@ class OverrideManager:
             rendering = render(data, rule_set.rules, self.now)
             states = [
                 *((rule.key, compute_state(rendering, rule)) for rule in rendering.rules),
-                *(((raw.address.key,), compute_state(rendering, raw)) for raw in data.raw),
+                *((raw.key, compute_state(rendering, raw)) for raw in data.raw),
                 *compute_removed_states(rendering, ()).items(),
             ]
             pending.update((data.node.id, key) for key, node_state in states if node_state.state is State.PENDING)

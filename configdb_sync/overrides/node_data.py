@@ -9,6 +9,7 @@ from typing import NamedTuple, TypeAlias
 from configdb_sync.common.jsonvalues import Document, Json
 from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.hiera.gaps import HierarchyGap
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import is_caller_specific
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.ledger import Ledger
@@ -45,6 +46,11 @@ class RawOverride:
     value: Json = field(repr=False)
     hidden_by: LevelPath | None = None
     is_hidden_by_values: bool = field(default=False, compare=False)
+
+    @property
+    def key(self) -> KeyPath:
+        """The top-level key, as a path like a rule's."""
+        return (self.address.key,)
 
 
 @dataclass(frozen=True)

@@ -46,10 +46,10 @@ def iter_outstanding_keys(
         state = compute_state(rendering, override, (), deployments)
         if state.state is State.PENDING or (state.deployment and state.deployment.is_outstanding):
             if isinstance(override, Rule):
-                key, sources = override.key, find_target_sources(data, override)
+                sources = find_target_sources(data, override)
             else:
-                key, sources = (override.address.key,), [override.address.data_source]
-            yield OutstandingKey(data.node.id, key, sources, state.state, state.deployment)
+                sources = [override.address.data_source]
+            yield OutstandingKey(data.node.id, override.key, sources, state.state, state.deployment)
 
     # Until Nailgun has been asked, a removal may still need a deployment.
     unknown_keys = {entry.key for entry in deployments if not entry.is_known} - list_overridden_keys(rendering)

@@ -1,4 +1,4 @@
-"""Sum up how far overrides have got: pending, synced or deployed (U34). This module does no I/O."""
+"""Summarize the progress of overrides: pending, synced or deployed (U34). This module does no I/O."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class DeploymentSummary:
         return ((node_id, entry) for node_id, entries in self.keys.items() for entry in entries)
 
     def group_waiting(self) -> dict[KeyPath, dict[str, KeyDeployment]]:
-        """Return the keys that tasks are known to have yet to run for, each by node ID."""
+        """Return the keys that are known to wait for a reader, each with its entries by node ID."""
         groups: dict[KeyPath, dict[str, KeyDeployment]] = defaultdict(dict)
         for node_id, entry in self.iter_keys():
             if entry.state is Deployment.WAITING:
@@ -66,7 +66,7 @@ class DeploymentSummary:
         return dict(sorted(groups.items()))
 
     def list_waiting_names(self) -> list[str]:
-        """Return the names of those keys. They are marked if no node has the override any more."""
+        """Return the names of the waiting keys, with "(removed)" if no node has the override any more."""
         return [
             format_key(key) + (" (removed)" if all(entry.is_removed for entry in entries.values()) else "")
             for key, entries in self.group_waiting().items()

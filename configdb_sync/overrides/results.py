@@ -60,7 +60,7 @@ class OverrideRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 @dataclass(frozen=True)
 class RemovedOverride:
-    """A key whose override was removed or has expired. Its states tell how far the removal has got (U34)."""
+    """A key whose override was removed or has expired. Its states tell the progress of the removal (U34)."""
 
     key: KeyPath
 
@@ -84,11 +84,11 @@ class OverrideStatus:
     @property
     def key(self) -> KeyPath:
         """The overridden key."""
-        return (self.override.address.key,) if isinstance(self.override, RawOverride) else self.override.key
+        return self.override.key
 
     @property
     def progress(self) -> str:
-        """How far it has got, such as ``deployed on 12 of 14, pending on 2`` (U34)."""
+        """Its progress, such as ``deployed on 12 of 14, pending on 2`` (U34)."""
         return "expired" if self.is_expired and not self.nodes else format_progress(self.nodes.values())
 
     @property

@@ -125,9 +125,10 @@ def compute_state(
     if rendering.data.node.id in missing_ids:
         return NodeState(State.MISSING)
     if isinstance(override, Rule):
-        key, blocked_or_shadowed = override.key, _get_blocked_or_shadowed_state(rendering, override)
+        blocked_or_shadowed = _get_blocked_or_shadowed_state(rendering, override)
     else:
-        key, blocked_or_shadowed = (override.address.key,), _get_raw_shadowed_state(rendering, override)
+        blocked_or_shadowed = _get_raw_shadowed_state(rendering, override)
+    key = override.key
     if blocked_or_shadowed or not _is_synced(rendering, key):
         return blocked_or_shadowed or _PENDING
     # As in _is_synced, the key may be tracked as part of a larger one. The closest one decides.
@@ -155,7 +156,7 @@ def compute_removed_states(rendering: Rendering, deployments: Iterable[KeyDeploy
 
 def list_overridden_keys(rendering: Rendering) -> set[KeyPath]:
     """Return the keys of the rules and raw overrides that are in force on a node."""
-    raw_keys = [(override.address.key,) for override in rendering.data.raw if override.hidden_by is None]
+    raw_keys = [override.key for override in rendering.data.raw if override.hidden_by is None]
     return {*raw_keys, *(rule.key for rule in rendering.rules)}
 
 

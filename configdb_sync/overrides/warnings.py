@@ -79,7 +79,7 @@ def find_state_warnings(
 def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
     """Yield a warning for each override that seems to work, but that something unread may hide from Hiera (U33)."""
     for override in overrides:
-        key = override.key if isinstance(override, Rule) else (override.address.key,)
+        key = override.key
         gaps = rendering.data.find_unread_gaps(rendering.effective, key[0])
         if gaps and compute_state(rendering, override).has_effect:
             message = f"the override of {format_key(key)} may be shadowed: {gaps[0].description}"

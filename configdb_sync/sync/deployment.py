@@ -165,7 +165,8 @@ def _format_status(result: DeploymentResult) -> str:
 def _suggest_next_step(report: Report) -> str:
     has_omitted_nodes = report.missing_ids or any(node.plan.is_skipped for node in report.nodes)
     if report.exit_code is ExitCode.OK and has_omitted_nodes:
-        return sanitize_line(summarize_outcome(report), MAX_LINE_CHARS).removesuffix("." * _has_overridden_keys(report))
+        outcome = sanitize_line(summarize_outcome(report), MAX_LINE_CHARS)
+        return outcome.removesuffix(".") if _has_overridden_keys(report) else outcome  # The line continues.
     if report.exit_code is ExitCode.OK:
         return "all in sync" if _has_overridden_keys(report) else "all in sync, nothing to do"
     if report.unsafe_digest:

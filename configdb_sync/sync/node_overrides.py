@@ -140,7 +140,7 @@ def find_orphan_warnings(
     for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):
         name, value = levels[-1]
         if name == addresses.node_level and value not in occupied_values:
-            key_paths = sorted({(override.address.key,) for override in storage.read_raw_overrides(levels)})
+            key_paths = sorted({override.key for override in storage.read_raw_overrides(levels)})
             if key_paths:
                 subject = (
                     f"the raw overrides of {format_names(map(format_key, key_paths))} at {format_level_path(levels)}"
