@@ -109,8 +109,11 @@ def test_expired_override_is_deployed(fuel: FuelCloud) -> None:
 
 def test_one_node_goes_first_and_the_others_files_stay_untouched(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, role="compute")
+    # The plugin's sync task would reach node 3, so only the second sync can restore this after `globals`.
+    fuel.env.overrides.set("neutron_config.database.passwd", NEW_PASSWORD, node=2)
     report = fuel.deploy(node="node-2")
-    assert fuel.pop_executed() == DEBUG_TASKS
+    assert sorted(fuel.pop_executed()) == sorted([*DEBUG_TASKS, ("2", "neutron-agent")])
+    assert fuel.services["2", "neutron-agent"]["neutron_config"]["database"]["passwd"] == NEW_PASSWORD
     assert fuel.cloud.read_key("debug", (2, 3)) == [True, False]
     assert {node_id for node_id, _ in report.plan.postponed} == {"3"}
     assert {node_id for node_id, _ in fuel.list_remaining()} == {"3"}
