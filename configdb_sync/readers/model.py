@@ -19,6 +19,9 @@ CONFIGURATION_KEY = "configuration"
 
 ALL_ROLES = "*"
 
+_HOST_TYPES = frozenset({"hiera_config", "l23_stored_config", "vs_config"})
+"""Resource types that are named like a service's, but set up Hiera and the network."""
+
 
 class LookupType(StrEnum):
     """How a task asks for a key: with ``hiera`` or as a class parameter, ``hiera_hash``, or ``hiera_array``."""
@@ -164,7 +167,8 @@ def _may_update(task: ScannedTask, resource_type: str | None) -> bool:
     From Fuel 9.2 on nearly every task reads that key, but changes only its own resources with it.
     """
     if resource_type is None:
-        return task.triggers != ()
+        service_types = task.resource_types - _HOST_TYPES
+        return task.triggers != () or any(name.endswith("_config") and "::" not in name for name in service_types)
     is_trigger = task.triggers is None or resource_type in task.triggers
     if resource_type in task.resource_types:
         # Few tasks have a service's type such as nova_config, but most have Puppet's own: file, service, package.

@@ -22,6 +22,7 @@ _LOOKUP_TYPES = {
 }
 _CLASS_FUNCTIONS = frozenset({"include", "contain", "require", "inherits"})
 _RESOURCE_FUNCTIONS = frozenset({"create_resources", "ensure_resource", "ensure_resources"})
+_UNFOLLOWED_FUNCTIONS = frozenset({"import", "lookup", "epp", "inline_epp", "loadyaml"})
 _OVERRIDE_KEYS = frozenset({CONFIGURATION_KEY, "configuration_options"})
 _OPENING, _CLOSING = frozenset("([{"), frozenset(")]}")
 
@@ -246,8 +247,8 @@ class _ManifestParser:
             self._add_names(references.classes, argument_index, "a class name is computed")
         elif function == "template":
             self._add_names(references.templates, argument_index, "a template's name is computed")
-        elif function == "import":
-            self._add_problem("import is not followed", index)
+        elif function in _UNFOLLOWED_FUNCTIONS:
+            self._add_problem(f"{function} is not followed", index)
         elif function not in _RESOURCE_FUNCTIONS:
             references.functions.add(function)
         elif (resource_type := self._get_literal(argument_index)) is None:

@@ -12,7 +12,7 @@ from configdb_sync.nodes.node_files import escape_name
 from configdb_sync.readers.files import ManifestFiles, ManifestLocations, UnreadableFileError
 from configdb_sync.readers.model import HieraCall, ReaderMap, ScannedTask
 from configdb_sync.readers.parsing import FileReferences, parse_manifest, parse_ruby, parse_template
-from configdb_sync.readers.tasks import HIERA_MENTION, TaskList, TaskSource
+from configdb_sync.readers.tasks import HIERA_MENTION, TaskList, TaskSource, describe_old_style_tasks
 
 _FUNCTION_DIRECTORIES = ("lib/puppet/parser/functions", "lib/puppet/functions")
 _MAX_NAME_DEPTH = 20
@@ -25,7 +25,8 @@ def scan_tasks(files: ManifestFiles, locations: ManifestLocations, task_list: Ta
     """Return the readers among the tasks (U33). What cannot be scanned is named in the result, and is no error."""
     scanner = _TaskScanner(files, locations)
     scanned_tasks = tuple(map(scanner.scan, task_list.tasks))
-    return ReaderMap(locations.modules, scanned_tasks, scanner.class_parameters, (*task_list.problems, *files.problems))
+    problems = (*task_list.problems, *describe_old_style_tasks(files, locations), *files.problems)
+    return ReaderMap(locations.modules, scanned_tasks, scanner.class_parameters, problems)
 
 
 @dataclass

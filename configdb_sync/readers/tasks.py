@@ -12,7 +12,7 @@ from configdb_sync.common.yaml_input import load_yaml
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.transactions import TaskDefinition, parse_deployment_tasks
 from configdb_sync.nodes.node_files import escape_name
-from configdb_sync.readers.files import NODE_MODULES, ManifestFiles, UnreadableFileError
+from configdb_sync.readers.files import NODE_MODULES, ManifestFiles, ManifestLocations, UnreadableFileError
 from configdb_sync.readers.model import ALL_ROLES, is_role_match
 
 HIERA_MENTION = re.compile(r"(?<![a-z])hiera(?![a-z/])", re.IGNORECASE)
@@ -86,6 +86,18 @@ def read_task_files(files: ManifestFiles, directory: str) -> TaskList:
             except ValueError as error:
                 problems.append(f"cannot parse {escape_name(path)}: {error}")
     return build_task_list(definitions, problems)
+
+
+def describe_old_style_tasks(files: ManifestFiles, locations: ManifestLocations) -> Iterator[str]:
+    """Yield a problem for each installed plugin with tasks in ``tasks.yaml``. Nailgun does not list these."""
+    for directory in sorted(locations.plugins.values()):
+        path = f"{posixpath.dirname(directory)}/{_TASK_FILE_SUFFIX}"
+        try:
+            has_tasks = files.has_entry(path) and bool(load_yaml(files.read_text(path), unique_keys=False))
+        except (UnreadableFileError, ValueError):
+            has_tasks = True
+        if has_tasks:
+            yield f"{escape_name(path)} has old-style tasks, which may run if that plugin is enabled"
 
 
 def _find_task_files(files: ManifestFiles, directory: str, name: str, depth: int) -> Iterator[str]:

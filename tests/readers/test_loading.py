@@ -161,6 +161,14 @@ def test_master_scans_the_release_and_enabled_plugins(nailgun: Nailgun, tmp_path
     assert list_readers(reader_map, "k") == ["core"]
 
 
+def test_old_style_tasks_of_a_plugin_are_named(master: Path, nailgun: Nailgun, tmp_path: Path) -> None:
+    for text, gap_count in (("# none\n[]", 0), ("- {role: '*', stage: post_deployment, type: puppet}", 1)):
+        write_files(master, {"var/www/nailgun/plugins/lma-1.0/tasks.yaml": text})
+        reader_map = load_on_master(tmp_path, nailgun.url)
+        assert reader_map is not None
+        assert ["lma-1.0/tasks.yaml" in gap.reason for gap in reader_map.unscanned] == [True] * gap_count
+
+
 def test_last_tasks_are_used_while_nailgun_is_down(master: Path, nailgun: Nailgun, tmp_path: Path) -> None:
     load_on_master(tmp_path, nailgun.url)
     write_files(master, {"etc/puppet/mitaka-9.0/modules/site/core.pp": ""})

@@ -152,6 +152,8 @@ def test_class_parameters_are_read_by_the_tasks_that_reach_the_class(
         ("include nova::compute", "the module nova was not found"),
         ("m::missing { 'x': }", "the definition of m::missing was not found"),
         ("import 'other.pp'", "import is not followed"),
+        ("$x = lookup('other')", "lookup is not followed"),
+        ("$x = loadyaml('/etc/astute.yaml')", "loadyaml is not followed"),
         ("$x = parseyaml($::astute_settings_yaml)", "astute.yaml is read without Hiera"),
         ("$x = 'open", "does not end"),
         ("include 'a\x1b[2J'", "a\\x1b[2j was not found"),

@@ -107,8 +107,8 @@ def test_configuration_is_read_for_fixed_types_in_fuel_9_0(scan: Scan, modules: 
         ("configuration.cinder_config", "cinder create_resources partly-scanned"),
         ("configuration.file", "create_resources compute partly-scanned"),
         ("configuration.package", "create_resources partly-scanned unconditional"),
-        ("configuration", "cinder compute create_resources partly-scanned unconditional"),
-        ("configuration_options.create", "cinder compute create_resources partly-scanned unconditional"),
+        ("configuration", "cinder compute create_resources migration partly-scanned unconditional"),
+        ("configuration_options.create", "cinder compute create_resources migration partly-scanned unconditional"),
     ],
 )
 def test_configuration_concerns_few_of_its_readers_from_fuel_9_2(
@@ -120,6 +120,7 @@ def test_configuration_concerns_few_of_its_readers_from_fuel_9_2(
     )
     cases = {
         "compute": ("nova_config { 'a': } file { 'a': }", "changedAny($.debug, $.configuration)"),
+        "netconfig": ("l23_stored_config { 'a': }", "changed($.network_scheme)"),
         "migration": ("create_resources('nova_config', {})", "changed($.debug)"),
         "logging": ("file { 'a': } include rsyslog", "changed($.neutron_advanced_configuration)"),
         "partly-scanned": ("include heat", "changed($.get('configuration', {}))"),
