@@ -173,6 +173,7 @@ def _format_states(status: OverrideStatus) -> list[str]:
         return ["expired" if status.is_expired else "applies to no known node"]
     return [
         f"{format_node_ids(node_ids)}: {state}{f', {state.deployment}' if state.deployment else ''}"
+        + (", may be shadowed" if state.may_be_shadowed else "")
         for state, node_ids in status.group_nodes().items()
     ]
 

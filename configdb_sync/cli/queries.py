@@ -233,6 +233,8 @@ def _format_readers(explanation: Explanation) -> Iterator[str]:
         yield f"Tasks that may read it by {merge.label}: {', '.join(tasks)}"
     if explanation.is_globals_input:
         yield "It is an input of Fuel's globals task, which must run before the keys derived from it change."
+    if explanation.derived_readers:
+        yield f"Further tasks that may read those keys: {', '.join(explanation.derived_readers)}"
     if explanation.unscanned:
         first_reason, *other_reasons = explanation.unscanned
         remainder = f" (and {len(other_reasons)} more; see --format json)" if other_reasons else ""

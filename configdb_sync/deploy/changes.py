@@ -70,7 +70,7 @@ class ChangeFinder:
                         is_pending=synced_digests.get(node.id, {}).get(key.key) != key.digest,
                     )
                     for key in forecast.get(node.id, ())
-                    if key.remaining or not self.find_tasks(key.key, node.roles)
+                    if key.remaining or not self.find_tasks(key.key, node.roles).readers
                 ),
                 known_tasks=frozenset(self.reader_map.list_tasks(node.roles)),
                 secrets=secrets.get(node.id, {}),

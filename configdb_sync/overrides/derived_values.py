@@ -23,29 +23,50 @@ GLOBALS = "globals"
 GLOBALS_TASK = "globals"
 
 DERIVED_KEYS: Mapping[str, tuple[str, ...]] = {
-    "amqp_ports": ("amqp_port", "amqp_hosts"),
-    "ceilometer": ("use_ceilometer",),
+    "amqp_hosts": ("transport_url",),
+    "amqp_ports": ("amqp_port", "amqp_hosts", "transport_url"),
+    "aodh": ("aodh_hash",),
+    "ceilometer": ("use_ceilometer", "apache_ports"),
     "cinder_report_interval": ("cinder",),
     "cinder_service_down_time": ("cinder",),
     "debug": ("default_log_levels", "*::default_log_levels"),
-    "memcache_server_port": ("memcached_servers",),
+    "heat_roles": ("heat_nodes",),
+    "memcache_roles": ("memcached_addresses", "memcached_servers"),
+    "memcache_server_port": ("memcached_port", "memcached_servers", "local_memcached_server"),
     "memcached_addresses": ("memcached_servers",),
+    "mp": ("mountpoints",),
+    "murano_roles": ("murano_nodes",),
     "murano_settings": ("murano",),
-    "network_metadata": ("*_vip", "*_nodes", "service_endpoint", "node", "roles", "amqp_hosts", "memcached_*"),
-    "network_scheme": ("*_vip", "apache_*", "amqp_hosts", "local_memcached_server"),
+    "network_metadata": (
+        *("*_vip", "*_nodes", "service_endpoint", "node", "roles", "amqp_hosts", "memcached_*", "transport_url"),
+        *("node_name", "*primary_*", "swift_proxies", "external_lb", "sql_connection"),
+    ),
+    "network_scheme": (
+        *("*_vip", "apache_*", "amqp_hosts", "local_memcached_server", "transport_url", "service_endpoint"),
+        *("private_int", "management_network_range", "sql_connection"),
+    ),
     "neutron_agent_down_time": ("neutron_config",),
     "neutron_report_interval": ("neutron_config",),
     "nova": ("nova_db_password", "sql_connection"),
+    "nova_rate_limits": ("nova",),
     "nova_report_interval": ("nova",),
     "nova_service_down_time": ("nova",),
+    "novanetwork_parameters": ("nova", "network_config", "novanetwork_params", "vlan_start"),
     "public_ssl": ("nova",),
     "quantum": ("use_neutron", "use_ovs"),
     "quantum_settings": ("neutron_config", "neutron_*_password", "neutron_metadata_proxy_secret", "base_mac"),
+    "rabbit": ("transport_url",),
+    "sahara_roles": ("sahara_nodes",),
     "storage": ("ceph_tuning_settings", "glance_backend", "glance_known_stores", "manage_volumes"),
+    "swift_object_roles": ("swift_nodes",),
+    "swift_proxy_roles": ("swift_proxies",),
     "use_ssl": ("nova",),
     "workers_ratio": ("workers_max",),
 }
 """The task's inputs in fuel-library 9.0 to 10, with patterns for the differently named keys derived from each."""
+
+OPTIONAL_INPUTS = frozenset({("rabbit", "user"), ("storage", "tuning_settings")})
+"""Leaves that the task derives other keys from, although Fuel leaves them out of its base files."""
 
 _MIN_SUBSTRING_LENGTH = 4
 """Shorter strings occur in other values by chance."""

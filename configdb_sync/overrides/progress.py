@@ -28,6 +28,8 @@ def format_progress(states: Collection[NodeState]) -> str:
         parts.insert(1 + bool(counts[State.DEPLOYED]), Deployment.NO_READER)
     elif reasons and not counts[State.DEPLOYED]:
         parts.insert(1, Deployment.WAITING)
+    if doubtful_count := sum(node_state.may_be_shadowed for node_state in states):
+        parts.append(f"may be shadowed on {doubtful_count}")
     return ", ".join(parts)
 
 

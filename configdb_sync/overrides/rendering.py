@@ -20,7 +20,7 @@ from configdb_sync.errors import ConcurrentChangeError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
-from configdb_sync.overrides.derived_values import DERIVED_KEYS
+from configdb_sync.overrides.derived_values import DERIVED_KEYS, OPTIONAL_INPUTS
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rules import Rule, select_active_rules
 from configdb_sync.readers.model import CONFIGURATION_KEY
@@ -164,6 +164,8 @@ def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
     # From Fuel 9.2 on, the task `globals` sees only the base files. It must not get a part of a block that they lack.
     if rule.key[0] in DERIVED_KEYS and blocks.keys().isdisjoint(BASE_SOURCES) and (len(rule.key) == 1 or not blocks):
         first_matches += [source for source in data.hierarchy if source in BASE_SOURCES][-1:]
+    if rule.key in OPTIONAL_INPUTS:
+        first_matches += [source for source in data.hierarchy if source in BASE_SOURCES and source in blocks][:1]
     if not first_matches:
         first_matches = [NEW_KEY_SOURCE] if NEW_KEY_SOURCE in data.hierarchy else list(data.hierarchy[-1:])
     return list(dict.fromkeys([*sources_with_key, *first_matches]))

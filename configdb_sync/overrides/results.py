@@ -30,6 +30,7 @@ class NodeStateRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     cause: str | None
     nodes: list[str]
     deployment: Deployment | None = None
+    may_be_shadowed: bool = False
 
 
 class OverrideRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -120,7 +121,7 @@ class OverrideStatus:
             state=summary or ("expired" if self.is_expired else "no node"),
             progress=self.progress,
             states=[
-                NodeStateRecord(state.state, state.cause, node_ids, state.deployment)
+                NodeStateRecord(state.state, state.cause, node_ids, state.deployment, state.may_be_shadowed)
                 for state, node_ids in groups.items()
             ],
             expired=self.is_expired,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import reduce
 
@@ -14,6 +14,7 @@ from configdb_sync.common.names import format_level_path
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.lookup import deep_merge
 from configdb_sync.inventory.keys import is_overlapping, is_prefix
+from configdb_sync.overrides.derived_values import GLOBALS_TASK
 from configdb_sync.overrides.ledger import KeyDigest, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.overrides.rendering import Blocks, Rendering, apply_rules, get_block_value, get_blocks
@@ -73,7 +74,8 @@ class KeyDeployment(msgspec.Struct, frozen=True):
             return Deployment.UNKNOWN
         if self.remaining:
             return Deployment.WAITING
-        return Deployment.DEPLOYED if self.readers else Deployment.NO_READER
+        # `globals` configures nothing, so a key that only it reads has reached no service.
+        return Deployment.DEPLOYED if set(self.readers) - {GLOBALS_TASK} else Deployment.NO_READER
 
 
 @dataclass(frozen=True)
@@ -84,12 +86,14 @@ class NodeState:
         cause: What shadows or blocks the override, as a noun phrase.
         winner: The rule that shadows it, if it is shadowed by a rule.
         deployment: For a synced override, why it does not count as deployed.
+        may_be_shadowed: It seems to have an effect, but a part of the hierarchy that was not read may hide it (U33).
     """
 
     state: State
     cause: str | None = None
     winner: Rule | None = None
     deployment: Deployment | None = None
+    may_be_shadowed: bool = False
 
     def __str__(self) -> str:
         return f"{self.state} by {self.cause}" if self.cause else str(self.state)
@@ -128,9 +132,17 @@ def compute_state(
         blocked_or_shadowed = _get_blocked_or_shadowed_state(rendering, override)
     else:
         blocked_or_shadowed = _get_raw_shadowed_state(rendering, override)
-    key = override.key
-    if blocked_or_shadowed or not _is_synced(rendering, key):
-        return blocked_or_shadowed or _PENDING
+    if blocked_or_shadowed:
+        return blocked_or_shadowed
+    state = _compute_progress(rendering, override.key, deployments)
+    gaps = rendering.data.find_unread_gaps(rendering.effective, override.key[0])
+    return replace(state, may_be_shadowed=True) if gaps else state
+
+
+def _compute_progress(rendering: Rendering, key: KeyPath, deployments: Iterable[KeyDeployment]) -> NodeState:
+    """Return whether an override that has an effect is pending, synced or deployed."""
+    if not _is_synced(rendering, key):
+        return _PENDING
     # As in _is_synced, the key may be tracked as part of a larger one. The closest one decides.
     candidates = (entry for entry in deployments if is_prefix(entry.key, key))
     entry = max(candidates, key=lambda entry: len(entry.key), default=None)

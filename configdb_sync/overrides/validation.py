@@ -233,7 +233,7 @@ def validate_and_convert_value(
             raise
     if proposal.change_type:
         return rule
-    if not replaced_values and reader_map is not None:
+    if reader_map is not None and (not replaced_values or rule.value is None):
         _check_mergeable(rule, roles, reader_map)
     return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.spelling))
 
@@ -264,10 +264,10 @@ def _check_new_key(
 
 
 def _check_mergeable(rule: Rule, roles: Collection[str], reader_map: ReaderMap) -> None:
-    """Raise ``TypeMismatchError`` if a task's merging lookup would fail on the value of a new top-level key."""
-    if len(rule.key) > 1 or rule.value is None:
+    """Raise ``TypeMismatchError`` if a task's merging lookup would fail on the value of a top-level key."""
+    if len(rule.key) > 1:
         return
-    type_name = _TYPE_NAMES[type(rule.value)]
+    type_name = "null" if rule.value is None else _TYPE_NAMES[type(rule.value)]
     for reader in reader_map.find_readers(rule.key, roles):
         expected_types = _MERGEABLE_TYPES.get(reader.lookup_type, (type_name,))
         if type_name not in expected_types:

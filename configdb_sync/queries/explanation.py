@@ -58,6 +58,7 @@ class Explanation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The result of a lookup on one node, the documents that have the key, and its readers. Secrets are masked.
 
     The data source is null unless the value comes from exactly one. The readers are null without manifests.
+    "derived_readers" are further tasks that may read the keys that Fuel's globals task derives from this one.
     "unevaluated" names what may give Hiera on the node another result. "unresolved_levels" depend on unknown
     variables, whether or not that matters for this key. Without a hiera.yaml, Fuel's default order is assumed.
     """
@@ -72,6 +73,7 @@ class Explanation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     readers: tuple[ExplainedReader, ...] | None
     unscanned: tuple[str, ...]
     is_globals_input: bool
+    derived_readers: tuple[str, ...]
     has_hiera_yaml: bool
     unknown_variables: tuple[str, ...]
     unevaluated: tuple[str, ...]
@@ -188,6 +190,7 @@ def explain(
         readers=key_readers.readers,
         unscanned=key_readers.unscanned,
         is_globals_input=key_readers.is_globals_input,
+        derived_readers=key_readers.derived_readers,
         has_hiera_yaml=bool(settings.hierarchy.levels),
         unknown_variables=mask_variable_names(hiera_result.unknown_variables, settings, masker),
         unevaluated=tuple(dict.fromkeys([*list_unevaluated(settings, hiera_result, merge), *other_clauses])),

@@ -10,7 +10,7 @@ from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import NodeSettings
 from configdb_sync.hiera.lookup import HieraLookupError, MergeStrategy, lookup
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS_TASK
+from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS_TASK, find_affected_tasks
 from configdb_sync.readers.model import LookupType, ReaderMap
 
 
@@ -30,12 +30,14 @@ class KeyReaders:
         readers: None if they are unknown.
         unscanned: The places where readers may have been missed.
         errors_by_merge: The merge behaviors to show, each with the reason why it fails for the readers, or None.
+        derived_readers: The other tasks that may read what ``globals`` derives from the key.
     """
 
     readers: tuple[ExplainedReader, ...] | None
     unscanned: tuple[str, ...]
     is_globals_input: bool
     errors_by_merge: dict[MergeStrategy, str | None]
+    derived_readers: tuple[str, ...] = ()
 
     @property
     def default_merge(self) -> MergeStrategy:
@@ -71,6 +73,7 @@ def find_key_readers(reader_map: ReaderMap | None, settings: NodeSettings, key: 
         tuple(map(str, reader_map.list_unscanned(roles))),
         any(reader.task == GLOBALS_TASK for reader in readers),
         {MergeStrategy.FIRST: None, **errors} if readers else plausible_merges,
+        tuple(sorted(find_affected_tasks(reader_map, key, roles) - {reader.task for reader in readers})),
     )
 
 

@@ -21,7 +21,7 @@ from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.outstanding import OutstandingKey
 from configdb_sync.overrides.results import OverrideStatus
-from configdb_sync.overrides.states import OWN_LEVEL, Deployment, NodeState, State
+from configdb_sync.overrides.states import OWN_LEVEL, Deployment, State
 from configdb_sync.status.parameters import OverridesQuery
 from configdb_sync.status.queries import SourceOwner
 from configdb_sync.status.representations import FindingItem, NodeItem, NodeMark, OverrideItem, RemovedOverrideItem
@@ -37,9 +37,7 @@ def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner
     record = status.to_record()
     if is_tenant:
         states = {
-            node_id: NodeState(
-                state.state, state.cause and _redact_cause(state.cause, owners), deployment=state.deployment
-            )
+            node_id: replace(state, cause=state.cause and _redact_cause(state.cause, owners), winner=None)
             for node_id, state in status.nodes.items()
         }
         # Keep the original ``ineffective`` flag. It cannot be recomputed, because the redacted states omit which rule

@@ -12,6 +12,7 @@ from werkzeug.wrappers import Response
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.deploy.tracker import DeploymentTracker
+from configdb_sync.overrides.states import Deployment, KeyDeployment
 from configdb_sync.store.gauges import render_gauges
 from configdb_sync.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.sync.deployment import DeploymentResult, format_stage_log
@@ -116,6 +117,11 @@ def test_reader_of_a_wiped_override_loses_its_credit(fuel: FuelCloud) -> None:
     fuel.engine.deploy_changes(force=True)
     assert fuel.services["2", "top-role-compute"]["workers"] == 2
     assert list_progress(fuel) == [WAITING]
+
+
+def test_key_that_only_globals_reads_is_never_deployed() -> None:
+    deployment = KeyDeployment(("mirror_type",), "digest", is_known=True, readers=("globals",))
+    assert deployment.state is Deployment.NO_READER
 
 
 def test_reader_that_a_full_deployment_skipped_is_not_waited_for(fuel: FuelCloud) -> None:

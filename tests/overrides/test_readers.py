@@ -131,3 +131,17 @@ def test_resource_type_that_the_release_may_name_differently_gives_a_warning(
     assert {(warning.kind, warning.key[1]) for warning in warnings} == {
         (WarningKind.OPTION_NAME, name) for name in doubtful_names
     }
+
+
+def test_null_is_refused_for_a_key_that_a_task_merges(cloud: Cloud) -> None:
+    for key in ("ntp_servers", "nova"):
+        with pytest.raises(TypeMismatchError):
+            cloud.env.overrides.set(key, None, role="compute")
+
+
+def test_input_that_fuel_omits_is_written_where_globals_reads_it(cloud: Cloud) -> None:
+    cloud.write(2, "astute", {**cloud.read(2), "rabbit": {"port": 1}})
+    cloud.write(2, "globals", {"rabbit": {"port": 1, "user": "nova"}})
+    cloud.sync()
+    result = cloud.env.overrides.set("rabbit.user", "ops", node=2)
+    assert {change.data_source for change in result.value_changes} == {"astute", "globals"}

@@ -203,6 +203,10 @@ def test_rule_below_an_unread_file_is_not_reported_as_working(site: Site) -> Non
     assert site.ask_hiera("workers") == 9
     overrides = site.cli("override", "list", "--env", 5, "--format", "json").json["overrides"]
     assert [override["key"] for override in overrides if "override/site.yaml" in str(override)] == [["workers"]]
+    doubtful = [override for override in overrides if override["states"][0]["may_be_shadowed"]]
+    assert [(entry["key"], "may be shadowed on 1" in entry["progress"]) for entry in doubtful] == [
+        (["nova", "a"], True)
+    ]
 
 
 def test_rule_reaches_the_file_of_an_unresolved_level(site: Site) -> None:

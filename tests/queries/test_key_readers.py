@@ -82,6 +82,16 @@ def test_readers_are_named_with_their_lookup_types(
     assert all(part in text for part in ("No reader found", "Not scanned: logging"))
 
 
+@pytest.mark.parametrize(
+    ("key", "derived_key"), [("rabbit", "transport_url"), ("memcache_server_port", "local_memcached_server")]
+)
+def test_readers_behind_globals_are_named(
+    cli: CommandLine, options: tuple[object, ...], tmp_path: Path, key: str, derived_key: str
+) -> None:
+    modules = write_modules(tmp_path / "modules", {"globals": f"hiera('{key}')", "api": f"hiera('{derived_key}')"})
+    assert "may read those keys: api" in cli("lookup", key, "--explain", *options, "--manifests", modules).out
+
+
 def test_given_merge_wins_and_plain_lookup_ignores_the_readers(
     cli: CommandLine, options: tuple[object, ...], modules: Path
 ) -> None:
