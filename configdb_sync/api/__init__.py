@@ -19,6 +19,7 @@ from configdb_sync.errors import (
     ConfigDBError,
     ConfigDBSyncError,
     NailgunError,
+    NewerFormatError,
     PlanChangedError,
     SettingsError,
     UnknownNameError,

@@ -111,11 +111,11 @@ class _Target:
         unscanned = self.finder.reader_map.list_unscanned(roles) if plan.keys else ()
         return replace(plan, unscanned=tuple(map(str, unscanned)))
 
-    def record(self, result: TransactionResult) -> None:
+    def record(self, result: TransactionResult | None = None) -> None:
         finder = self.finder
         assert finder.nailgun is not None
         # After a failure, Astute also skips the tasks that depend on the failed one.
-        tasks = () if any(result.find_failures()) else result.tasks
+        tasks = () if result is None or any(result.find_failures()) else result.tasks
         skipped_tasks = [(task.node, task.task) for task in tasks if task.status is TaskStatus.SKIPPED]
         deployments = finder.tracker.refresh(finder.nailgun, finder.find_tasks, skipped_tasks)
         resolve_findings(self.session, finder.tracker, deployments)

@@ -21,7 +21,7 @@ from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.node_data import Documents
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.rules import RuleSet
-from configdb_sync.overrides.states import list_overridden_keys
+from configdb_sync.overrides.states import has_pending_keys, list_overridden_keys
 from configdb_sync.readers.model import ReaderMap
 
 
@@ -47,14 +47,18 @@ class ChangeFinder:
             node_id: {key.key: key.digest for key in keys} for node_id, keys in self.tracker.list_keys().items()
         }
         secret_keys: set[KeyPath] = set()
+        pending_ids: set[str] = set()
+        known_tasks = {roles: frozenset(self.reader_map.list_tasks(roles)) for roles in {node.roles for node in nodes}}
 
-        def render_and_note_secrets() -> Iterator[Rendering]:
+        def render_and_inspect() -> Iterator[Rendering]:
             for rendering in _render(manager, rule_set, nodes):
                 keys = {*list_overridden_keys(rendering), *synced_digests.get(rendering.data.node.id, ())}
                 secret_keys.update(key for key in keys - secret_keys if _holds_secret(rendering, key, masker))
+                if has_pending_keys(rendering):
+                    pending_ids.add(rendering.data.node.id)
                 yield rendering
 
-        forecast = self.tracker.forecast(render_and_note_secrets(), self.nailgun, self.find_tasks)
+        forecast = self.tracker.forecast(render_and_inspect(), self.nailgun, self.find_tasks)
         secret_keys &= {key.key for keys in forecast.values() for key in keys if key.remaining}
         # Nodes are too large to keep in memory, so they are read again if a secret has changed.
         renderings = _render(manager, rule_set, nodes if secret_keys else (), {key[0] for key in secret_keys})
@@ -72,9 +76,10 @@ class ChangeFinder:
                     for key in forecast.get(node.id, ())
                     if key.remaining or not self.find_tasks(key.key, node.roles).readers
                 ),
-                known_tasks=frozenset(self.reader_map.list_tasks(node.roles)),
+                known_tasks=known_tasks[node.roles],
                 secrets=secrets.get(node.id, {}),
                 condition=conditions[node.id],
+                is_pending=node.id in pending_ids,
             )
             for node in nodes
         ]

@@ -70,6 +70,7 @@ class NodeChanges:
     Attributes:
         known_tasks: The tasks that Fuel would run on this node if a transaction named them.
         secrets: The secrets that have changed on any node, and that a task of this node reads.
+        is_pending: A sync would change an overridden key, even if no task has to run for it.
     """
 
     node: Node
@@ -77,6 +78,7 @@ class NodeChanges:
     known_tasks: frozenset[str]
     secrets: Mapping[KeyPath, SecretDigests] = field(default_factory=dict, repr=False)
     condition: NodeCondition = NodeCondition()
+    is_pending: bool = False
 
     @property
     def tasks(self) -> frozenset[str]:
@@ -119,6 +121,7 @@ class DeploymentPlan:
         left_out: The selected nodes that need tasks but cannot run them, each with the reason.
         postponed: The tasks that are needed, but are not part of the selection.
         unscanned: The places in the manifests where readers may have been missed.
+        has_pending: The selected nodes need a sync, even if there are no steps.
         has_pending_elsewhere: A sync of all nodes would write overrides to nodes that were not selected.
         is_deployed_known: False without Nailgun. The plan may then list tasks that have already run.
     """
@@ -131,6 +134,7 @@ class DeploymentPlan:
     warnings: tuple[str, ...] = ()
     unscanned: tuple[str, ...] = ()
     is_noop: bool = False
+    has_pending: bool = False
     has_pending_elsewhere: bool = False
     is_deployed_known: bool = True
 
@@ -176,9 +180,8 @@ def build_plan(
         ),
         warnings=tuple(_warn_about_globals(globals_step) if noop else _warn_about_split_secrets(nodes, planned)),
         is_noop=noop,
-        has_pending_elsewhere=any(
-            key.is_pending for changes in nodes if changes.node.id not in chosen_tasks for key in changes.keys
-        ),
+        has_pending=any(changes.is_pending and not changes.condition.obstacle for changes in selected),
+        has_pending_elsewhere=any(changes.is_pending for changes in nodes if changes.node.id not in chosen_tasks),
     )
 
 
@@ -219,15 +222,16 @@ def _group_readers(nodes: Sequence[NodeChanges], planned: Mapping[str, frozenset
         is_primary, is_controller = "primary-controller" in node.roles, node.has_role("controller")
         return not is_primary, not is_controller, sorted(planned[node.id]), sorted(node.roles)
 
-    groups: list[list[NodeChanges]] = []
+    groups: list[list[str]] = []
+    named_tasks = unwanted_tasks = frozenset[str]()
     for changes in sorted((changes for changes in nodes if planned.get(changes.node.id)), key=get_order):
-        members = [*groups[-1], changes] if groups else []
-        named_tasks = {task for member in members for task in planned[member.node.id]}
-        if members and all(named_tasks & member.known_tasks <= planned[member.node.id] for member in members):
-            groups[-1] = members
-        else:
-            groups.append([changes])
-    ids_by_group = (sorted((member.node.id for member in group), key=natural_sort_key) for group in groups)
+        tasks = planned[changes.node.id]
+        named_tasks, unwanted_tasks = named_tasks | tasks, unwanted_tasks | (changes.known_tasks - tasks)
+        if not groups or named_tasks & unwanted_tasks:
+            groups.append([])
+            named_tasks, unwanted_tasks = tasks, changes.known_tasks - tasks
+        groups[-1].append(changes.node.id)
+    ids_by_group = (sorted(group, key=natural_sort_key) for group in groups)
     return [DeploymentStep({node_id: planned[node_id] for node_id in node_ids}) for node_ids in ids_by_group]
 
 

@@ -145,8 +145,8 @@ class DeploymentReport:
 
     @property
     def problems(self) -> tuple[ConfigDBSyncError, ...]:
-        """The problems of the syncs, and then the ``errors``."""
-        return (*(problem for sync in self.syncs for problem in sync.problems), *self.errors)
+        """The distinct problems of the syncs, and then the ``errors``."""
+        return (*{str(problem): problem for sync in self.syncs for problem in sync.problems}.values(), *self.errors)
 
     @property
     def dropped(self) -> list[NodeTask]:

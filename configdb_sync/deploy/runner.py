@@ -42,8 +42,8 @@ class DeploymentTarget(Protocol):
     def plan(self, *, check: bool = False) -> DeploymentPlan:
         """Return what is left to deploy. With ``check``, raise ``UnknownTaskError`` for a task that is not needed."""
 
-    def record(self, result: TransactionResult) -> None:
-        """Update the keys' status after a transaction that really ran tasks."""
+    def record(self, result: TransactionResult | None = None) -> None:
+        """Update the keys' status. ``result`` is a transaction that has just really run tasks."""
 
 
 @dataclass
@@ -82,7 +82,7 @@ class DeploymentRunner:
         finished_step = interrupted.step if interrupted and has_resumed_noop else None
         plan = _remove_step(plan, finished_step)
         self._report = replace(self._report, plan=plan)
-        if not plan.steps or not self._ask(plan):
+        if not (plan.steps or plan.has_pending) or not self._ask(plan):
             return
         sync_report = self._record_sync(self.sync(self.target.node_ids))
         # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.
@@ -92,6 +92,9 @@ class DeploymentRunner:
             return
         self._report = replace(self._report, plan=plan)
         if self._run_steps(plan) and not plan.is_noop:
+            if plan.steps:
+                # A plugin's task may have rewritten a Hiera file, so that later readers missed an override.
+                self._record_sync(self.sync(self.target.node_ids))
             self._record_remaining_tasks()
 
     def _ask(self, plan: DeploymentPlan) -> bool:
@@ -114,6 +117,7 @@ class DeploymentRunner:
 
     def _run_step(self, plan: DeploymentPlan, step: DeploymentStep) -> bool:
         self.check_lock()
+        self.target.record()  # If the sync could not reach Nailgun, the tasks would not count as later than it.
         request = self.transactions.start(step, noop=plan.is_noop, may_sync_all=not plan.has_pending_elsewhere)
         return self._finish(request, is_resumed=False)
 

@@ -27,6 +27,8 @@ def render_deployment_plan(plan: DeploymentPlan) -> Iterator[str]:
         if retried_ids := sorted(node_ids - {node_id for node_id, _ in changed_keys}, key=natural_sort_key):
             yield f"  stopped by an earlier failure: {format_node_ids(retried_ids)}"
         yield from (f"  {number}. {line}" for number, line in enumerate(_describe_steps(plan), start=1))
+    elif plan.has_pending:
+        yield f"Plan for environment {plan.environment}: only a sync, because no task has to run"
     elif plan.left_out:
         yield f"Nothing can be deployed in environment {plan.environment}."
     else:
@@ -58,8 +60,6 @@ def _describe_steps(plan: DeploymentPlan) -> Iterator[str]:
 
 def _render_omissions(plan: DeploymentPlan) -> Iterator[str]:
     yield from (f"No reader found: {line}" for line in _group(_list_keys(plan, has_tasks=False)))
-    if not plan.steps and any(key.is_pending and not key.tasks for keys in plan.keys.values() for key in keys):
-        yield "To write such keys to the files anyway, run `configdb-sync sync`."
     yield from (f"Left out: {line}" for line in _group(plan.left_out.items()))
     if postponed_ids := list(dict.fromkeys(node_task.node for node_task in plan.postponed)):
         yield f"Not selected: {format_count(len(plan.postponed), 'task')} on {format_node_ids(postponed_ids)}"
@@ -156,5 +156,7 @@ def _summarize(report: DeploymentReport) -> str:
         return "This was a noop run, so the keys are not deployed."
     if report.undeployed or report.plan.left_out:
         return "Not everything was deployed."
+    if not report.transactions:
+        return "No task had to run." if report.exit_code is ExitCode.OK else "The sync had problems."
     outcome = "The selection is deployed" if report.plan.postponed else "Deployed"
     return f"{outcome}." if report.exit_code is ExitCode.OK else f"{outcome}, but the sync had problems elsewhere."

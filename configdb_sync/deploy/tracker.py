@@ -169,6 +169,8 @@ class DeploymentTracker:
                 for result in tracked.results
             )
         )
+        # The service of a disabled task may be switched on while no key needs the task.
+        tasks |= {task for tracked in nodes.values() for task, is_enabled in tracked.enabled.items() if not is_enabled}
         history = [
             _fetch_runs(nailgun, entry, [MASTER_UID, *node_ids], tasks)
             for entry in deployments

@@ -166,6 +166,12 @@ def compute_removed_states(rendering: Rendering, deployments: Iterable[KeyDeploy
     return {key: state for key, state in states.items() if key not in active_keys}
 
 
+def has_pending_keys(rendering: Rendering) -> bool:
+    """Return whether a sync would write an override to a node's files, or remove one from them."""
+    keys = {*list_overridden_keys(rendering), *(entry.key for entry in rendering.data.ledger.synced)}
+    return not all(_is_synced(rendering, key) for key in keys)
+
+
 def list_overridden_keys(rendering: Rendering) -> set[KeyPath]:
     """Return the keys of the rules and raw overrides that are in force on a node."""
     raw_keys = [override.key for override in rendering.data.raw if override.hidden_by is None]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import pytest
+from werkzeug.wrappers import Response
 
 from configdb_sync.api import (
     BusyError,
@@ -372,3 +373,43 @@ def test_noop_syncs_and_shows_changes_but_deploys_nothing(fuel: FuelCloud) -> No
     fuel.engine.failing.add(("2", "logging"))
     report = fuel.env.deploy(noop=True)
     assert (report.transactions[0].status, report.exit_code) == ("ready", ExitCode.PARTIAL)
+
+
+def test_override_that_no_reader_saw_is_removed_from_the_files(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.cloud.sync()
+    fuel.env.overrides.unset("workers", node=2)
+    assert fuel.env.plan_deployment(node=3).has_pending_elsewhere
+    assert fuel.cloud.cli("deploy", "--yes").out.endswith("No task had to run.\n")
+    assert (fuel.cloud.read(2)["workers"], fuel.engine.starts) == (2, [])
+
+
+def test_override_that_a_reader_wipes_is_restored_and_not_called_deployed(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.engine.actions["ceilometer-compute"] = lambda _: fuel.cloud.rewrite(2)
+    report = fuel.env.deploy()
+    assert (report.exit_code, list(report.undeployed), fuel.cloud.read(2)["workers"]) == (ExitCode.PARTIAL, ["2"], 9)
+
+
+@pytest.mark.long
+def test_service_that_is_switched_on_while_its_key_is_not_overridden_is_a_reader_again(fuel: FuelCloud) -> None:
+    fuel.engine.disabled.add("ceilometer-compute")
+    fuel.env.overrides.set_many({"workers": 9, "external_ntp": "b"}, node=2)
+    fuel.deploy()
+    fuel.env.overrides.unset("workers", node=2)
+    fuel.deploy()
+    fuel.engine.disabled.clear()
+    fuel.engine.deploy_changes(force=True)
+    fuel.cloud.cli("status")
+    fuel.env.overrides.set("workers", 7, node=2)
+    assert fuel.list_remaining() == WORKERS_TASKS
+
+
+@pytest.mark.long
+def test_tasks_count_although_nailgun_was_down_during_the_sync(fuel: FuelCloud) -> None:
+    def confirm(_: DeploymentPlan) -> bool:
+        fuel.nailgun.handlers["/transactions"] = lambda _: Response("down", 503)
+        return True
+
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.deploy(confirm=confirm, listener=AfterSync(1, fuel.nailgun.handlers.clear))
