@@ -44,7 +44,7 @@ from configdb_sync.overrides.results import (
     ValueChange,
 )
 from configdb_sync.overrides.rules import Change, DamagedRulesError, Rule, Scope
-from configdb_sync.overrides.states import Deployment, NodeState, State
+from configdb_sync.overrides.states import DeploymentState, NodeState, State
 from configdb_sync.overrides.validation import (
     InvalidRuleError,
     RuleConflictError,
@@ -81,11 +81,11 @@ __all__ = [
     "ConfigDBError",
     "ConfigDBSyncError",
     "DamagedRulesError",
-    "Deployment",
     "DeploymentFailedError",
     "DeploymentListener",
     "DeploymentPlan",
     "DeploymentReport",
+    "DeploymentState",
     "DeploymentStep",
     "Environment",
     "ExitCode",

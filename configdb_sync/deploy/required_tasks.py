@@ -12,7 +12,7 @@ from configdb_sync.readers.model import ReaderMap
 
 @dataclass(frozen=True)
 class RequiredTasks:
-    """The tasks that a key needs on one node. False if no reader was found.
+    """The tasks that a key needs on one node.
 
     Attributes:
         needs_globals: ``globals`` reads the key. It must run first, and ``readers`` count only after it.
@@ -21,9 +21,6 @@ class RequiredTasks:
 
     needs_globals: bool
     readers: frozenset[str]
-
-    def __bool__(self) -> bool:
-        return bool(self.tasks)
 
     @property
     def tasks(self) -> frozenset[str]:

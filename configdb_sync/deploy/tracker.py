@@ -21,7 +21,7 @@ from configdb_sync.nailgun.roster import UNDEPLOYED_STATUSES
 from configdb_sync.nailgun.transactions import TaskRun, TaskStatus, Transaction
 from configdb_sync.overrides.progress import DeploymentSummary
 from configdb_sync.overrides.rendering import Rendering
-from configdb_sync.overrides.states import Deployment, KeyDeployment
+from configdb_sync.overrides.states import DeploymentState, KeyDeployment
 from configdb_sync.readers.model import ReaderMap
 from configdb_sync.store.database import Database
 from configdb_sync.store.tracked_nodes import DeploymentCounts, TrackedNodeStore, TrackedRow
@@ -195,7 +195,7 @@ def cache_required_tasks(reader_map: ReaderMap) -> FindTasks:
 
 def _count_keys(keys: Sequence[KeyDeployment]) -> DeploymentCounts:
     progress = DeploymentSummary({"": keys}).count(())
-    waiting = [key for key in keys if key.state is Deployment.WAITING]
+    waiting = [key for key in keys if key.state is DeploymentState.WAITING]
     return DeploymentCounts(
         synced=progress.synced,
         deployed=progress.deployed or 0,

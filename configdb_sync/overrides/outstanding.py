@@ -10,7 +10,7 @@ from configdb_sync.overrides.node_data import NodeData, RawOverride
 from configdb_sync.overrides.rendering import NEW_KEY_SOURCE, Rendering, find_target_sources, get_blocks
 from configdb_sync.overrides.rules import Rule, RuleSet
 from configdb_sync.overrides.states import (
-    Deployment,
+    DeploymentState,
     KeyDeployment,
     NodeState,
     State,
@@ -32,7 +32,7 @@ class OutstandingKey(NamedTuple):
     key: KeyPath
     data_sources: Sequence[str]
     state: State
-    deployment: Deployment | None = None
+    deployment: DeploymentState | None = None
     is_removed: bool = False
 
 
@@ -53,7 +53,7 @@ def iter_outstanding_keys(
 
     # Until Nailgun has been asked, a removal may still need a deployment.
     unknown_keys = {entry.key for entry in deployments if not entry.is_known} - list_overridden_keys(rendering)
-    removals = dict.fromkeys(unknown_keys, NodeState(State.SYNCED, deployment=Deployment.UNKNOWN))
+    removals = dict.fromkeys(unknown_keys, NodeState(State.SYNCED, deployment=DeploymentState.UNKNOWN))
     for key, state in (removals | compute_removed_states(rendering, deployments)).items():
         sources = _find_former_sources(data, rule_set, key)
         yield OutstandingKey(data.node.id, key, sources, state.state, state.deployment, is_removed=True)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 import msgspec
 
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.overrides.states import Deployment, KeyDeployment, NodeState, State
+from configdb_sync.overrides.states import DeploymentState, KeyDeployment, NodeState, State
 
 _STATE_ORDER = (State.DEPLOYED, State.SYNCED, State.PENDING, State.SHADOWED, State.BLOCKED, State.MISSING)
 
@@ -22,12 +22,12 @@ def format_progress(states: Collection[NodeState]) -> str:
         return "no node"
     parts[0] += f" of {len(states)}"
     reasons = {node_state.deployment for node_state in states if node_state.deployment}
-    if Deployment.UNKNOWN in reasons:
-        parts.append(Deployment.UNKNOWN)
-    elif reasons == {Deployment.NO_READER}:
-        parts.insert(1 + bool(counts[State.DEPLOYED]), Deployment.NO_READER)
+    if DeploymentState.UNKNOWN in reasons:
+        parts.append(DeploymentState.UNKNOWN)
+    elif reasons == {DeploymentState.NO_READER}:
+        parts.insert(1 + bool(counts[State.DEPLOYED]), DeploymentState.NO_READER)
     elif reasons and not counts[State.DEPLOYED]:
-        parts.insert(1, Deployment.WAITING)
+        parts.insert(1, DeploymentState.WAITING)
     if doubtful_count := sum(node_state.may_be_shadowed for node_state in states):
         parts.append(f"may be shadowed on {doubtful_count}")
     return ", ".join(parts)
@@ -63,7 +63,7 @@ class DeploymentSummary:
         """Return the keys that are known to wait for a reader, each with its entries by node ID."""
         groups: dict[KeyPath, dict[str, KeyDeployment]] = defaultdict(dict)
         for node_id, entry in self.iter_keys():
-            if entry.state is Deployment.WAITING:
+            if entry.state is DeploymentState.WAITING:
                 groups[entry.key][node_id] = entry
         return dict(sorted(groups.items()))
 
@@ -81,6 +81,6 @@ class DeploymentSummary:
         is_known = self.unknown_reason is None and all(entry.is_known for entry in entries)
         return KeyProgress(
             pending=None if pending is None else len(pending),
-            synced=counts.total() - counts[Deployment.DEPLOYED],
-            deployed=counts[Deployment.DEPLOYED] if is_known else None,
+            synced=counts.total() - counts[DeploymentState.DEPLOYED],
+            deployed=counts[DeploymentState.DEPLOYED] if is_known else None,
         )

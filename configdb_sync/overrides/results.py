@@ -19,7 +19,7 @@ from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.overrides.node_data import RawAddress, RawOverride
 from configdb_sync.overrides.progress import format_progress
 from configdb_sync.overrides.rules import Change, Rule, Scope
-from configdb_sync.overrides.states import Deployment, NodeState, State
+from configdb_sync.overrides.states import DeploymentState, NodeState, State
 from configdb_sync.overrides.warnings import OverrideWarning
 
 
@@ -29,7 +29,7 @@ class NodeStateRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     state: State
     cause: str | None
     nodes: list[str]
-    deployment: Deployment | None = None
+    deployment: DeploymentState | None = None
     may_be_shadowed: bool = False
 
 

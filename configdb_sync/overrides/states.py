@@ -35,7 +35,7 @@ class State(StrEnum):
     MISSING = "missing"
 
 
-class Deployment(StrEnum):
+class DeploymentState(StrEnum):
     """Whether the tasks that read a key have run since it was synced."""
 
     DEPLOYED = "deployed"
@@ -46,7 +46,7 @@ class Deployment(StrEnum):
     @property
     def is_outstanding(self) -> bool:
         """Whether a task may still have to run."""
-        return self in {Deployment.WAITING, Deployment.UNKNOWN}
+        return self in {DeploymentState.WAITING, DeploymentState.UNKNOWN}
 
 
 class KeyDeployment(msgspec.Struct, frozen=True):
@@ -68,14 +68,14 @@ class KeyDeployment(msgspec.Struct, frozen=True):
     remaining: tuple[str, ...] = ()
 
     @property
-    def state(self) -> Deployment:
+    def state(self) -> DeploymentState:
         """Whether the key is deployed, or why not."""
         if not self.is_known:
-            return Deployment.UNKNOWN
+            return DeploymentState.UNKNOWN
         if self.remaining:
-            return Deployment.WAITING
+            return DeploymentState.WAITING
         # `globals` configures nothing, so a key that only it reads has reached no service.
-        return Deployment.DEPLOYED if set(self.readers) - {GLOBALS_TASK} else Deployment.NO_READER
+        return DeploymentState.DEPLOYED if set(self.readers) - {GLOBALS_TASK} else DeploymentState.NO_READER
 
 
 @dataclass(frozen=True)
@@ -92,7 +92,7 @@ class NodeState:
     state: State
     cause: str | None = None
     winner: Rule | None = None
-    deployment: Deployment | None = None
+    deployment: DeploymentState | None = None
     may_be_shadowed: bool = False
 
     def __str__(self) -> str:
@@ -110,8 +110,8 @@ class NodeState:
 
 
 _PENDING = NodeState(State.PENDING)
-_SYNCED_STATES = {deployment: NodeState(State.SYNCED, deployment=deployment) for deployment in Deployment} | {
-    Deployment.DEPLOYED: NodeState(State.DEPLOYED)
+_SYNCED_STATES = {deployment: NodeState(State.SYNCED, deployment=deployment) for deployment in DeploymentState} | {
+    DeploymentState.DEPLOYED: NodeState(State.DEPLOYED)
 }
 
 
@@ -147,7 +147,7 @@ def _compute_progress(rendering: Rendering, key: KeyPath, deployments: Iterable[
     candidates = (entry for entry in deployments if is_prefix(entry.key, key))
     entry = max(candidates, key=lambda entry: len(entry.key), default=None)
     if entry is None or entry.digest != digest_key(rendering.effective, entry.key).digest:
-        return _SYNCED_STATES[Deployment.UNKNOWN]
+        return _SYNCED_STATES[DeploymentState.UNKNOWN]
     return _SYNCED_STATES[entry.state]
 
 

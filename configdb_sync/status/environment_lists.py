@@ -21,7 +21,7 @@ from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.outstanding import OutstandingKey
 from configdb_sync.overrides.results import OverrideStatus
-from configdb_sync.overrides.states import OWN_LEVEL, Deployment, State
+from configdb_sync.overrides.states import OWN_LEVEL, DeploymentState, State
 from configdb_sync.status.parameters import OverridesQuery
 from configdb_sync.status.queries import SourceOwner
 from configdb_sync.status.representations import FindingItem, NodeItem, NodeMark, OverrideItem, RemovedOverrideItem
@@ -82,7 +82,9 @@ def build_removed_items(removed_keys: Iterable[OutstandingKey]) -> list[RemovedO
         if entry.state is State.PENDING:
             item.pending_nodes.append(entry.node)
         else:
-            (item.undeployed_nodes if entry.deployment is Deployment.WAITING else item.unknown_nodes).append(entry.node)
+            (item.undeployed_nodes if entry.deployment is DeploymentState.WAITING else item.unknown_nodes).append(
+                entry.node
+            )
     return [items[key] for key in sorted(items)]
 
 

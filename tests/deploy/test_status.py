@@ -12,7 +12,7 @@ from werkzeug.wrappers import Response
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.deploy.tracker import DeploymentTracker
-from configdb_sync.overrides.states import Deployment, KeyDeployment
+from configdb_sync.overrides.states import DeploymentState, KeyDeployment
 from configdb_sync.store.gauges import render_gauges
 from configdb_sync.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.sync.deployment import DeploymentResult, format_stage_log
@@ -121,7 +121,7 @@ def test_reader_of_a_wiped_override_loses_its_credit(fuel: FuelCloud) -> None:
 
 def test_key_that_only_globals_reads_is_never_deployed() -> None:
     deployment = KeyDeployment(("mirror_type",), "digest", is_known=True, readers=("globals",))
-    assert deployment.state is Deployment.NO_READER
+    assert deployment.state is DeploymentState.NO_READER
 
 
 def test_reader_that_a_full_deployment_skipped_is_not_waited_for(fuel: FuelCloud) -> None:

@@ -16,7 +16,7 @@ from configdb_sync.deploy.required_tasks import RequiredTasks
 from configdb_sync.deploy.tracking import STAGE_TASKS, SyncPosition, TrackedNode, TransactionRuns
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.nailgun.transactions import TaskRun, Transaction
-from configdb_sync.overrides.states import Deployment
+from configdb_sync.overrides.states import DeploymentState
 from configdb_sync.sync.observations import KeyObservation, NodeObservation, ValueDigests
 from configdb_sync.sync.run_options import Stage
 
@@ -98,7 +98,7 @@ class World:
 
     @property
     def is_deployed(self) -> bool:
-        return self.tracked is None or self.tracked.results[0].state is Deployment.DEPLOYED
+        return self.tracked is None or self.tracked.results[0].state is DeploymentState.DEPLOYED
 
     def _run_task(self, task: str, *, has_failed: bool) -> None:
         if task == "upload_configuration":
