@@ -72,7 +72,8 @@ def _measure_overridden_environment(server: Server, node_count: int) -> Iterator
 
     time_page("/overrides")
     baseline_seconds = time_page("/overrides")
-    for name, path, maximum in (("matrix", "", 0.25), ("node", "/nodes/2", 0.75), ("search", "/search?text=debug", 2)):
+    # With 100 nodes, the ratios were 0.04, 0.43 and 1.65. Only the search grows with the nodes as the baseline does.
+    for name, path, maximum in (("matrix", "", 0.25), ("node", "/nodes/2", 0.75), ("search", "/search?text=debug", 3)):
         seconds = statistics.median(time_page(path) for _ in range(3))
         yield Measurement(
             f"{name} / overrides page, {node_count} overridden nodes",
