@@ -28,6 +28,12 @@ def load_deployments(session: Session, environment_id: int) -> Deployments:
         return DeploymentTracker(database, environment_id).list_keys()
 
 
+def load_shown_deployments(session: Session, environment_id: int) -> Deployments:
+    """Return those of the tracked keys that lists and the status page show. Raises ``StateError``."""
+    with closing(session.open_database()) as database:
+        return DeploymentTracker(database, environment_id).list_shown_keys()
+
+
 def refresh_deployments(session: Session, environment_id: int) -> DeploymentSummary:
     """Find out from Nailgun's history which keys are deployed, and store the result. Raises ``StateError``.
 
@@ -40,7 +46,7 @@ def refresh_deployments(session: Session, environment_id: int) -> DeploymentSumm
             summary = DeploymentSummary(_refresh(session, tracker))
         except ConfigDBSyncError as error:
             tracker.mark_unknown()
-            return DeploymentSummary(tracker.list_keys(), error.message)
+            return DeploymentSummary(tracker.list_shown_keys(), error.message)
         resolve_findings(session, tracker, summary.keys)
         return summary
 

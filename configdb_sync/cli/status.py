@@ -58,7 +58,7 @@ _ENVIRONMENTS = Table(
     headings={
         "environment": "env",
         "last_run.started_at": "last run",
-        "last_run.outcome": "outcome",
+        "last_run.outcome": "exit",  # Short, so that the usual row fits into 80 columns.
         "last_run.node_count": "nodes",
         "last_run.failed_node_count": "failed",
         "finding_count": "findings",
@@ -116,7 +116,7 @@ def status(
 
 def _explain_undeployed_keys(export: StatusExport) -> None:
     for environment_id, summary in export.deployments.items():
-        if summary.unknown_reason:
+        if summary.unknown_reason and summary.keys:
             note = f"it is unknown which overrides are deployed: {summary.unknown_reason}."
         elif names := summary.list_waiting_names():
             note = f"not deployed: {format_names(names)}. Run `configdb-sync deploy --env {environment_id}`."

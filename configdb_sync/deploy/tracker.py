@@ -65,6 +65,17 @@ class DeploymentTracker:
         """Return all tracked keys as of the last refresh."""
         return {node_id: tracked.results for node_id, tracked in self.load().items()}
 
+    def list_shown_keys(self) -> Deployments:
+        """Like ``list_keys``, but omit the removed overrides of nodes that have never been refreshed.
+
+        Only a refresh ends a removal, so without Nailgun they would be shown for good.
+        """
+        return {
+            node_id: keys
+            for node_id, tracked in self.load().items()
+            if (keys := [key for key in tracked.results if not key.is_removed or tracked.replayed_id is not None])
+        }
+
     def record(
         self, observations: Collection[NodeObservation], stage: Stage | None, transactions: Sequence[Transaction] | None
     ) -> None:

@@ -113,11 +113,13 @@ class NodeResults(msgspec.Struct, frozen=True):
     Attributes:
         results: The outcome of the last replay. Keys that a sync has changed since then are unknown.
         rewritten: The keys whose override Fuel has wiped from a file since the last sync.
+        replayed_id: The last transaction that need not be replayed again, because it had ended. None at first.
     """
 
     node: Node
     results: tuple[KeyDeployment, ...] = ()
     rewritten: tuple[KeyPath, ...] = ()
+    replayed_id: int | None = None
 
     @property
     def expected_digests(self) -> dict[KeyPath, str]:
@@ -130,13 +132,11 @@ class TrackedNode(NodeResults, frozen=True):
 
     Attributes:
         states: The keys as of the transaction ``replayed_id``.
-        replayed_id: The last transaction that need not be replayed again, because it had ended. None at first.
         syncs: The syncs that ``states`` does not include yet, oldest first.
         enabled: By task, whether its condition in Fuel holds on this node, as far as the history has shown.
     """
 
     states: tuple[KeyState, ...] = ()
-    replayed_id: int | None = None
     syncs: tuple[QueuedSync, ...] = ()
     enabled: dict[str, bool] = {}
 

@@ -179,17 +179,12 @@ class OverrideManager:
         ]
         pending: set[tuple[str, KeyPath]] = set()
         for data in self.read_nodes(node for node in nodes if node.id not in self.inventory.missing_ids):
-            rendering = render(data, rule_set.rules, self.now)
-            states = [
-                *((rule.key, compute_state(rendering, rule)) for rule in rendering.rules),
-                *((raw.key, compute_state(rendering, raw)) for raw in data.raw),
-                *compute_removed_states(rendering, ()).items(),
-            ]
-            pending.update((data.node.id, key) for key, node_state in states if node_state.state is State.PENDING)
+            entries = iter_outstanding_keys(render(data, rule_set.rules, self.now), rule_set, ())
+            pending.update((entry.node, entry.key) for entry in entries if entry.state is State.PENDING)
         return pending
 
     def list_outstanding(self) -> list[OutstandingKey]:
-        """Return the keys that still need a sync or a deployment, on all nodes that are not missing."""
+        """Return the keys that still need a sync or a deployment, and those of the rules for missing nodes."""
         rule_set, nodes = self.storage.read_rules(), self.inventory.nodes
         # Reading a node's values is slow, and needless if it neither has nor had an override.
         outer_levels = {node.levels[:depth] for node in nodes for depth in range(len(node.levels))}
@@ -207,6 +202,12 @@ class OverrideManager:
             for key in iter_outstanding_keys(
                 render(data, rule_set.rules, self.now), rule_set, self._deployments.get(data.node.id, ())
             )
+        ] + [
+            OutstandingKey(node.id, rule.key, (), State.MISSING)
+            for node in nodes
+            if node.id in self.inventory.missing_ids
+            for rule in rule_set.rules
+            if rule.scope.matches(node)
         ]
 
     def change(self, request: ChangeRequest, *, dry_run: bool = False) -> ChangeResult:

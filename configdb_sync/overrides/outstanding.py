@@ -6,22 +6,22 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.overrides.node_data import NodeData, RawOverride
+from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.rendering import NEW_KEY_SOURCE, Rendering, find_target_sources, get_blocks
-from configdb_sync.overrides.rules import Rule, RuleSet
+from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.overrides.states import (
     DeploymentState,
     KeyDeployment,
     NodeState,
     State,
+    compute_key_state,
     compute_removed_states,
-    compute_state,
     list_overridden_keys,
 )
 
 
 class OutstandingKey(NamedTuple):
-    """A key that is pending on a node, or that is synced but not known to be deployed.
+    """A key that is pending on a node, synced but not known to be deployed, or meant for a missing node.
 
     Attributes:
         deployment: For a synced key, why it does not count as deployed.
@@ -41,15 +41,15 @@ def iter_outstanding_keys(
 ) -> Iterator[OutstandingKey]:
     """Yield a node's outstanding keys. ``deployments`` are its tracked keys."""
     data = rendering.data
-    overrides: list[Rule | RawOverride] = [*rendering.rules, *data.raw]
-    for override in overrides:
-        state = compute_state(rendering, override, (), deployments)
+    # A shadowed override changes its file too, and some lookups may see it.
+    targets: list[tuple[KeyPath, Sequence[str]]] = [
+        *((rule.key, find_target_sources(data, rule)) for rule in rendering.rules if rule not in rendering.blocked),
+        *((raw.key, [raw.address.data_source]) for raw in data.raw if raw.hidden_by is None),
+    ]
+    for key, sources in targets:
+        state = compute_key_state(rendering, key, deployments)
         if state.state is State.PENDING or (state.deployment and state.deployment.is_outstanding):
-            if isinstance(override, Rule):
-                sources = find_target_sources(data, override)
-            else:
-                sources = [override.address.data_source]
-            yield OutstandingKey(data.node.id, override.key, sources, state.state, state.deployment)
+            yield OutstandingKey(data.node.id, key, sources, state.state, state.deployment)
 
     # Until Nailgun has been asked, a removal may still need a deployment.
     unknown_keys = {entry.key for entry in deployments if not entry.is_known} - list_overridden_keys(rendering)

@@ -134,13 +134,13 @@ def compute_state(
         blocked_or_shadowed = _get_raw_shadowed_state(rendering, override)
     if blocked_or_shadowed:
         return blocked_or_shadowed
-    state = _compute_progress(rendering, override.key, deployments)
+    state = compute_key_state(rendering, override.key, deployments)
     gaps = rendering.data.find_unread_gaps(rendering.effective, override.key[0])
     return replace(state, may_be_shadowed=True) if gaps else state
 
 
-def _compute_progress(rendering: Rendering, key: KeyPath, deployments: Iterable[KeyDeployment]) -> NodeState:
-    """Return whether an override that has an effect is pending, synced or deployed."""
+def compute_key_state(rendering: Rendering, key: KeyPath, deployments: Iterable[KeyDeployment]) -> NodeState:
+    """Return whether a key's effective values are pending, synced or deployed, even if something shadows them."""
     if not _is_synced(rendering, key):
         return _PENDING
     # As in _is_synced, the key may be tracked as part of a larger one. The closest one decides.

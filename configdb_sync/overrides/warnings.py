@@ -20,6 +20,8 @@ from configdb_sync.overrides.rendering import Rendering, get_block_value
 from configdb_sync.overrides.rules import Rule, Scope
 from configdb_sync.overrides.states import State, compute_state
 
+_GLOBALS_HINT = "on a master, `configdb-sync deploy` runs it"
+
 
 class WarningKind(StrEnum):
     """The subject of a warning."""
@@ -130,7 +132,7 @@ def find_globals_input_warnings(
                 )
                 yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message, data_source=min(changed_sources))
             else:
-                yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), f"{message}; `configdb-sync deploy` runs it")
+                yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), f"{message}; {_GLOBALS_HINT}")
 
 
 def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
@@ -145,7 +147,7 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
     for copy in find_stale_copies(ledger.copied, rendering.effective):
         message = (
             f"Fuel's globals task must run: {format_key(copy.key)} in {GLOBALS} still comes from an earlier override"
-            f" of {format_key(copy.input_key)}; `configdb-sync deploy` runs it"
+            f" of {format_key(copy.input_key)}; {_GLOBALS_HINT}"
         )
         yield OverrideWarning(WarningKind.GLOBALS_STALE, copy.key, message)
 

@@ -128,7 +128,10 @@ def compute_file_states(
     that it could not check.
     """
     override_states: dict[tuple[str, str], FileProgress] = {}
+    unchecked_ids = set(unreadable_ids)
     for key in outstanding or ():
+        if key.state is State.MISSING:
+            unchecked_ids.add(key.node)
         for file in ((key.node, source) for source in key.data_sources):
             if key.state is State.PENDING:
                 override_states[file] = FileProgress.PENDING
@@ -142,7 +145,7 @@ def compute_file_states(
         if status in _STATES_BY_STATUS:
             return _STATES_BY_STATUS[status]
         default_state = (
-            FileProgress.UNKNOWN if outstanding is None or node_id in unreadable_ids else FileProgress.CURRENT
+            FileProgress.UNKNOWN if outstanding is None or node_id in unchecked_ids else FileProgress.CURRENT
         )
         # An override may be pending for a file that does not exist yet.
         return known_states.get((node_id, source), None if status is None else default_state)

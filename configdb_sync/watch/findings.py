@@ -152,7 +152,8 @@ def _summarize_drift(change: DocumentChange) -> tuple[str, int]:
     changed_paths = {leaf.path for leaf in change.value_changes}
     written_paths = {leaf.path for leaf in change.file_changes}
     key_count = max(1, len(changed_paths | written_paths))
-    if change.is_first_upload:
+    # A file that an override creates has no values of its own to upload.
+    if change.is_first_upload and (changed_paths or not written_paths):
         return "not uploaded to ConfigDB yet", key_count
     texts = []
     if changed_paths:

@@ -95,15 +95,30 @@ def test_override_is_pending_then_synced_and_so_is_its_removal(cloud: WatchedClo
     (removed,) = cloud.reader.get_node(None, 1, "3").removed
     assert (removed.key, removed.pending_nodes) == (["max_overflow"], ["3"])
     assert cloud.reader.get_node(None, 1, "2").removed == []
-    cloud.run("sync")
-    assert cloud.list_unfinished_files() == {"3/globals": "synced"}
-    (removed,) = cloud.reader.list_overrides("admin", 1, OverridesQuery()).removed
-    assert (removed.pending_nodes, removed.unknown_nodes) == ([], ["3"])
-    assert "deployment unknown" in cloud.render_file()
-
+    assert cloud.reader.list_overrides("admin", 1, OverridesQuery()).removed == [removed]
     cloud.cli("tenant", "create", "other")
     cloud.run("tenant", "move", "admin", "other", "--data-source", "astute")
     assert cloud.reader.list_overrides("other", 1, OverridesQuery()).removed == []
+
+    cloud.run("sync")
+    assert cloud.list_unfinished_files() == {}, "without Nailgun, nothing else would end the removal"
+    assert "unknown" not in str(cloud.cli("status"))
+
+
+def test_shadowed_override_is_pending_in_its_file(cloud: WatchedCloud) -> None:
+    cloud.run("override", "set", "debug=true", "--node", 2, "--data-source", "astute")
+    assert cloud.list_unfinished_files() == {"2/astute": "pending"}
+    assert cloud.cli("status", "--format", "json").out.count('"pending": 1') == 1
+    assert "shadowed by globals" in cloud.cli("override", "list").out
+    assert len(cloud.cli("status").out.strip().split("\n")) == 2, "the row must fit into 80 columns"
+
+
+def test_files_of_a_missing_node_are_not_current(cloud: WatchedCloud) -> None:
+    shutil.rmtree(cloud.nodes / "node-3")
+    cloud.run("sync")
+    cloud.run("override", "set", "max_overflow=40", "--role", "compute")
+    assert cloud.reader.count_file_states(None, 1)["pending"] == 1
+    assert cloud.list_unfinished_files().get("3/globals") == "unknown"
 
 
 def test_file_is_current_once_the_readers_have_run(cloud: WatchedCloud) -> None:
@@ -132,6 +147,7 @@ def test_expired_override_and_one_for_a_new_file_are_pending(cloud: WatchedCloud
     cloud.run("sync")
     cloud.run("override", "set", "motto=hi", "--new-key", "--node", 1)
     assert cloud.list_unfinished_files() == {"1/override/node": "pending", "3/globals": "synced"}
+    assert "to be written to the node: motto" in cloud.cli("watch", "--no-notify").out
     cloud.clock.advance(timedelta(hours=2).total_seconds())
     assert cloud.list_unfinished_files() == {"1/override/node": "pending", "3/globals": "pending"}
 
@@ -145,6 +161,7 @@ def test_watch_reveals_drifted_and_unreadable_files(cloud: WatchedCloud) -> None
     states = cloud.list_unfinished_files()
     assert [states[f"{node}/globals"] for node in "123"] == ["unknown", "pending", "drifted"]
     assert "3/astute" not in states
+    assert cloud.render_file().count('"tag drifted">drifted<') == 1, "a pending override is no drift"
 
 
 def test_files_are_unknown_until_the_overrides_have_been_read(
