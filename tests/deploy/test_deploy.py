@@ -306,7 +306,7 @@ def test_failure_names_node_and_task_and_can_be_retried(fuel: FuelCloud) -> None
 @pytest.mark.long
 def test_node_that_another_nodes_failure_stopped_is_made_ready_again(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, role="compute")
-    fuel.engine.failing.add(("3", "top-role-compute"))
+    fuel.engine.failing.add(("3", "ceilometer-compute"))
     fuel.env.deploy()
     fuel.nailgun.get_node("2")["status"] = "stopped"  # As Astute does when it ends a transaction early.
     fuel.engine.failing.clear()
