@@ -180,8 +180,9 @@ def test_deployed_is_always_true_and_deploy_always_gets_there(start: list[Step],
 
 
 def test_tasks_that_ran_since_a_backup_saw_an_unknown_value() -> None:
-    backup = play(SYNCED).tracked
-    assert not play([*SYNCED, ("set", 2), *DEPLOY, *SYNCED, ("restore", backup), ("sync", True)]).is_deployed
+    backup = play(DEPLOYED).tracked
+    lost_steps: list[Step] = [("set", 2), ("sync", True), ("run", {"direct": "ready"}), *SYNCED]
+    assert not play([*DEPLOYED, *lost_steps, ("restore", backup), ("sync", True)]).is_deployed
 
 
 def test_queue_stays_short_without_nailgun_or_manifests() -> None:
