@@ -47,7 +47,8 @@ def plan_deployment(session: Session, request: DeploymentRequest) -> DeploymentP
         plan = target.plan(check=True)
         if target.transactions is None:
             return replace(plan, is_deployed_known=False)
-        return replace(plan, warnings=(*target.transactions.list_warnings(), *plan.warnings))
+        warnings = target.transactions.list_warnings(plan.node_ids)
+        return replace(plan, warnings=(*warnings, *plan.warnings))
 
 
 def deploy(

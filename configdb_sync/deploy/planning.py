@@ -139,6 +139,11 @@ class DeploymentPlan:
     is_deployed_known: bool = True
 
     @property
+    def node_ids(self) -> frozenset[str]:
+        """The nodes that run tasks."""
+        return frozenset(node_id for step in self.steps for node_id in step.tasks_by_node)
+
+    @property
     def node_tasks(self) -> frozenset[NodeTask]:
         """Every task that would run."""
         return frozenset(node_task for step in self.steps for node_task in step.node_tasks)

@@ -82,12 +82,15 @@ class DeploymentRunner:
         finished_step = interrupted.step if interrupted and has_resumed_noop else None
         plan = _remove_step(plan, finished_step)
         self._report = replace(self._report, plan=plan)
-        if not (plan.steps or plan.has_pending) or not self._ask(plan):
+        if not (plan.steps or plan.has_pending):
+            return
+        self.transactions.check_idle(plan.node_ids)
+        if not self._ask(plan):
             return
         sync_report = self._record_sync(self.sync(self.target.node_ids))
         # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.
         plan = _remove_step(self.target.plan(), finished_step)
-        _check_synced(sync_report, {node_task.node for node_task in plan.node_tasks})
+        _check_synced(sync_report, plan.node_ids)
         if _exceeds(plan, self._report.plan) and not self._ask(plan):
             return
         self._report = replace(self._report, plan=plan)

@@ -5,7 +5,7 @@ A request is recorded before it is sent. However the process ends, the next call
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
 
 from configdb_sync.common import failpoints
@@ -42,15 +42,15 @@ class FuelTransactions:
     journal: DeploymentJournal
     clock: Clock
 
-    def check_idle(self) -> None:
-        """Raise ``BusyError`` or ``UndeployedChangesError`` unless tasks may be forced now."""
+    def check_idle(self, node_ids: Collection[str] = ()) -> None:
+        """Raise ``BusyError`` or ``UndeployedChangesError`` unless tasks may be forced on these nodes now."""
         environment = f"environment {self.environment_id}"
         if running := self.nailgun.list_running_transactions(self.environment_id):
             raise BusyError(
                 f"transaction {running[0].id} ({running[0].name}) is running in {environment}",
                 hint="wait until it has ended; `fuel task` shows its progress",
             )
-        if changes := self.nailgun.list_undeployed_changes(self.environment_id):
+        if changes := self.nailgun.list_undeployed_changes(self.environment_id, node_ids):
             names = [
                 change.name if change.node is None else f"{change.name} of node {change.node}" for change in changes
             ]
@@ -58,15 +58,15 @@ class FuelTransactions:
                 f"{environment} has changes that were saved in Fuel but not deployed: {format_names(names)};"
                 " after a forced task, Fuel would skip them",
                 # Discarding saves the old values as one more change, and disables the UI's button.
-                hint=f"press Deploy Changes first; if you discarded them, run `fuel2 env deploy {self.environment_id}`",
+                hint=f"press Deploy Changes first; if Fuel shows none, run `fuel2 env deploy {self.environment_id}`",
             )
 
-    def list_warnings(self) -> list[str]:
+    def list_warnings(self, node_ids: Collection[str]) -> list[str]:
         """Return what would delay or prevent a deployment now."""
         if self.journal.load().open_transaction is not None:
             return ["an earlier deployment was interrupted; its transaction will be followed first"]
         try:
-            self.check_idle()
+            self.check_idle(node_ids)
         except (BusyError, UndeployedChangesError) as error:
             return [f"nothing can be deployed now: {error}"]
         return []
@@ -108,7 +108,7 @@ class FuelTransactions:
         if step.runs_globals and may_sync_all and self._has_sync_task():
             tasks.append(SYNC_TASK)
         conditions = self.find_conditions()
-        self.check_idle()
+        self.check_idle(step.tasks_by_node)
         for node_id in step.tasks_by_node:
             if obstacle := conditions.get(node_id, NodeCondition("the node has left the environment")).obstacle:
                 raise DeploymentFailedError(obstacle, node=node_id, hint="run `configdb-sync deploy` again")

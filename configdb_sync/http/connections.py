@@ -76,7 +76,7 @@ class HttpTransport:
         url = self._base_url + request.path
         outgoing_request = requests.Request(
             request.method,
-            urls.add_cache_buster(url) if request.method == "GET" and not request.has_strict_query else url,
+            urls.add_cache_buster(url) if request.method == "GET" else url,
             headers={**_DEFAULT_HEADERS, **request.headers},
             data=request.body,
         )

@@ -48,7 +48,6 @@ class ApiCall:
         is_applied: Checks whether the change took effect after an attempt with an unknown outcome. If it raises
             ``ConfigDBError``, the attempt's error is raised instead.
         confidential: Errors must not show values from the body, even if the server echoes them.
-        has_strict_query: See ``HttpRequest``.
     """
 
     method: str
@@ -61,7 +60,6 @@ class ApiCall:
     accept: frozenset[int] = frozenset()
     is_applied: Callable[[], bool] | None = None
     confidential: bool = False
-    has_strict_query: bool = False
 
 
 @dataclass(frozen=True)
@@ -263,7 +261,7 @@ class ApiSession:
             headers |= self._write_headers
         path = call.path
         for _ in range(_MAX_REDIRECTS + 1):
-            response = self._send(HttpRequest(call.method, path, headers, call.body, call.has_strict_query))
+            response = self._send(HttpRequest(call.method, path, headers, call.body))
             if response.status != 308:
                 return response
             redirect_path = self._resolve_redirect(path, response.headers.get("location", ""))

@@ -12,16 +12,12 @@ from urllib.parse import unquote_to_bytes
 
 @dataclass(frozen=True)
 class HttpRequest:
-    """A request. ``path`` is relative to the base URL, is percent-encoded and includes the query.
-
-    ``has_strict_query`` means that the server rejects unknown parameters, so that none can be added to bypass caches.
-    """
+    """A request. ``path`` is relative to the base URL, is percent-encoded and includes the query."""
 
     method: str
     path: str
     headers: Mapping[str, str] = field(default_factory=dict, repr=False)
     body: bytes | None = field(default=None, repr=False)
-    has_strict_query: bool = False
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ import dataclasses
 import json
 import logging
 import threading
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import TypeVar
 from urllib.parse import urlencode, urlsplit
 
@@ -45,7 +45,7 @@ from configdb_sync.nailgun.model import (
     PluginSettings,
     UndeployedChange,
 )
-from configdb_sync.nailgun.transactions import TaskDefinition, TaskRun, Transaction
+from configdb_sync.nailgun.transactions import TaskDefinition, TaskRun, TaskStatus, Transaction
 
 T = TypeVar("T")
 
@@ -56,6 +56,9 @@ NAILGUN = urls.Peer(
     ca_option="--nailgun-ca FILE",
 )
 
+NODES_PER_REQUEST = 20
+"""For ``get_deployment_data``. The overhead per request dominates, but among 200 nodes, 20 nodes take 10 MB."""
+
 _LOG = logging.getLogger(__name__)
 _VERSION_PATH = "/api/version"
 _LOGIN_HINT = (
@@ -64,6 +67,8 @@ _LOGIN_HINT = (
 )
 _ADDRESS_HINT = "check that Nailgun is running and that --nailgun is correct"
 _CLIENT_ERROR_STATUSES = frozenset(range(400, 500)) - {401}
+_UPLOAD_TASKS = ("upload_configuration", "upload_node_configuration")
+"""The task that writes a node's deployment data to it, in Fuel 9 and in later releases."""
 _HISTORY_BATCH_SIZE = 50
 """Nodes per request. Each has some 200 rows that repeat the task's definition, and a response is limited to 64 MiB."""
 _MAX_TASK_FILTER_LENGTH = 3000
@@ -234,17 +239,20 @@ class NailgunClient:
         """Return the tasks of an environment's default graph, including those of enabled plugins."""
         return self._get_cluster_resource(env, "deployment_tasks", transactions.parse_deployment_tasks)
 
-    def list_undeployed_changes(self, env: int) -> tuple[UndeployedChange, ...]:
-        """Return what was saved in Fuel but not deployed. After ``run_tasks``, Fuel would take it for deployed."""
+    def list_undeployed_changes(self, env: int, node_ids: Collection[str] = ()) -> tuple[UndeployedChange, ...]:
+        """Return what was saved in Fuel but not deployed. After ``run_tasks``, Fuel would take it for deployed.
+
+        Fuel keeps no record of some changes. They are found only in the data of ``node_ids``, which is slow.
+        """
+        nodes = self.list_nodes(env)
+        data_changes = list(self._find_data_changes(env, {node.uid for node in nodes}.intersection(node_ids)))
         changes = list(self.get_cluster(env).changes)
-        for node in self.list_nodes(env):
+        for node in nodes:
             flags = {"addition": node.pending_addition, "deletion": node.pending_deletion, "roles": node.pending_roles}
             changes += [UndeployedChange(name, node.uid) for name, is_pending in flags.items() if is_pending]
         if self._has_undeployed_networks(env):
             changes.append(UndeployedChange("networks"))
-        if self._has_unapplied_config(env):
-            changes.append(UndeployedChange("openstack-config"))
-        return tuple(dict.fromkeys(changes))
+        return tuple(dict.fromkeys(changes or data_changes))
 
     def _has_undeployed_networks(self, env: int) -> bool:
         """Compare the network settings with those of the last deployment. Saving them adds nothing to ``changes``."""
@@ -253,19 +261,34 @@ class NailgunClient:
             env, "network_configuration/neutron", model.parse_network_settings
         )
 
-    def _has_unapplied_config(self, env: int) -> bool:
-        """Return whether ``fuel openstack-config`` uploaded something after the last deployment started."""
-        path = f"/api/openstack-config/?cluster_id={env}"
-        upload_times = self._get(path, model.parse_config_upload_times, has_strict_query=True)
-        if not upload_times:
-            return False
-        for transaction in reversed(self._list_transactions("transactions", env)):
-            if transaction.is_real_deployment:
-                # Fuel 9.0 has times only in the history. The master takes part in every transaction.
-                runs = self.get_task_runs(transaction, [model.MASTER_UID])
-                if start_times := [run.started_at for run in runs if run.started_at is not None]:
-                    return max(upload_times) > min(start_times)
-        return True
+    def _find_data_changes(self, env: int, node_ids: set[str]) -> Iterator[UndeployedChange]:
+        """Compare the data that Nailgun would send to nodes now with the data that it last sent them."""
+        for transaction, uploaded_ids in self._find_last_uploads(env, node_ids):
+            try:
+                deployed = self._get(f"/api/transactions/{transaction.id}/deployment_info", model.parse_deployment_info)
+            except NailgunResponseError as error:
+                # Fuel 9.0 repeats the common data for each node, which can exceed the limit for a response.
+                _LOG.warning("cannot check for undeployed node settings and openstack-config: %s", error.message)
+                continue
+            deployed_by_node = deployed.merge_per_node() if deployed else {}
+            known_ids = sorted(uploaded_ids.intersection(deployed_by_node), key=int)
+            for start in range(0, len(known_ids), NODES_PER_REQUEST):
+                batch = known_ids[start : start + NODES_PER_REQUEST]
+                for node_id, values in self.get_deployment_data(env, batch).items():
+                    if keys := model.list_edited_keys(deployed_by_node[node_id], values):
+                        yield UndeployedChange(f"deployment data ({', '.join(keys)})", node_id)
+
+    def _find_last_uploads(self, env: int, node_ids: set[str]) -> Iterator[tuple[Transaction, set[str]]]:
+        """Yield the transactions that last wrote Fuel's data to these nodes, each with the IDs of its nodes."""
+        history = list(self._list_transactions("transactions", env)) if node_ids else []
+        while node_ids and history:
+            if (transaction := history.pop()).is_real_deployment:
+                path = f"/api/transactions/{transaction.id}/deployment_history?tasks_names={','.join(_UPLOAD_TASKS)}"
+                runs = self._get(path, transactions.parse_task_runs) or ()
+                ready_ids = {run.node for run in runs if run.task in _UPLOAD_TASKS and run.status == TaskStatus.READY}
+                if uploaded_ids := node_ids & ready_ids:
+                    yield transaction, uploaded_ids
+                    node_ids = node_ids - uploaded_ids
 
     def list_transactions(self, env: int) -> tuple[Transaction, ...]:
         """Return an environment's transactions of all kinds, oldest first. Resetting it deletes its deployments."""
@@ -439,10 +462,10 @@ class NailgunClient:
             raise NailgunResponseError(f"GET {self._url}{urls.redact_url(path)} returned 404", hint=_ADDRESS_HINT)
         return parsed_body
 
-    def _get(self, path: str, parse: Callable[[Json], T], *, has_strict_query: bool = False) -> T | None:
+    def _get(self, path: str, parse: Callable[[Json], T]) -> T | None:
         """GET ``path`` and return the parsed body, or None if the status is 404."""
         session = self._get_session()
-        call = ApiCall("GET", path, idempotent=True, accept=frozenset({404}), has_strict_query=has_strict_query)
+        call = ApiCall("GET", path, idempotent=True, accept=frozenset({404}))
         response = self._send(session, call)
         return None if response.status == 404 else self._parse_response(session, call, response, parse)
 

@@ -10,7 +10,6 @@ import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from typing import Annotated, TypeVar
 
 import msgspec
@@ -26,6 +25,14 @@ COMMON_UID = "common"
 
 _SECRET_TYPES = ("password", "file")
 """The types of the Fuel UI's secret fields. Files are keys and licenses. ``hidden`` fields are mostly constants."""
+
+_EDITABLE_KEYS = (
+    *("nova", "cpu_pinning", "hugepages", "dpdk"),  # node attributes
+    *("configuration", "configuration_options"),  # openstack-config
+    "network_scheme",  # interfaces and network templates
+    *("network_metadata", "nodes"),  # names, tags, addresses and plugins' attributes of all nodes
+)
+"""The keys of deployment data that can be edited without a trace in ``changes``. Others, such as statuses, vary."""
 
 _T = TypeVar("_T")
 Id = Annotated[int, msgspec.Meta(gt=0, lt=10**18)]
@@ -55,7 +62,7 @@ class UndeployedChange:
     """Something that was saved in Fuel but not deployed.
 
     ``name`` says what: Nailgun's own ``attributes``, ``networks``, ``disks`` or ``interfaces``, or ``addition``,
-    ``deletion``, ``roles`` or ``openstack-config``. ``node`` is None if it concerns the whole environment.
+    ``deletion``, ``roles`` or ``deployment data (KEYS)``. ``node`` is None if it concerns the whole environment.
     """
 
     name: str
@@ -163,8 +170,9 @@ class _NetworksBody(msgspec.Struct):
     networking_parameters: dict[str, Json]
 
 
-class _OpenStackConfigBody(msgspec.Struct):
-    created_at: Annotated[datetime, msgspec.Meta(tz=False)]
+class _DeploymentInfoBody(msgspec.Struct):
+    common: dict[str, Json]
+    nodes: dict[str, dict[str, Json]]
 
 
 class _ClusterBody(msgspec.Struct):
@@ -266,13 +274,17 @@ def parse_network_settings(body: Json) -> str:
     return json.dumps([networks, settings.networking_parameters], sort_keys=True)
 
 
-def parse_config_upload_times(body: Json) -> list[datetime]:
-    """Return when the entries of ``GET /api/openstack-config`` were uploaded, at the earliest.
+def parse_deployment_info(body: Json) -> DeploymentData:
+    """Parse the deployment data that a transaction used. Before Fuel 9.2, it has no common part."""
+    is_split = isinstance(body, dict) and COMMON_UID in body
+    split_body = body if is_split else {"common": {}, "nodes": body or {}}
+    data = convert_body(split_body, _DeploymentInfoBody, "the transaction's deployment data")
+    return DeploymentData(data.common, data.nodes)
 
-    These times are in the master's time zone, which Nailgun does not name. It is usually UTC, or else ours.
-    """
-    upload_times = [config.created_at for config in convert_body(body, list[_OpenStackConfigBody], "the config list")]
-    return [min(time.replace(tzinfo=UTC), time.astimezone(UTC)) for time in upload_times]
+
+def list_edited_keys(deployed: Mapping[str, Json], current: Mapping[str, Json]) -> list[str]:
+    """Return the keys of a node's deployment data that were edited since it was deployed."""
+    return [key for key in _EDITABLE_KEYS if deployed.get(key) != current.get(key)]
 
 
 def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:

@@ -13,14 +13,11 @@ from functools import cached_property
 
 from configdb_sync.common.jsonvalues import Json, dumps, hash_value
 from configdb_sync.errors import NodeError, NodeFileError
-from configdb_sync.nailgun.client import NailgunClient
+from configdb_sync.nailgun.client import NODES_PER_REQUEST, NailgunClient
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import NAILGUN_LOCATION, NodeFile, NodeSnapshot
 
 ASTUTE_FILE = "astute.yaml"
-
-_NODES_PER_REQUEST = 20
-"""The batch size. Nailgun's overhead per request dominates, but in a 200-node environment 20 nodes take 10 MB."""
 
 NodeData = Mapping[str, Json]
 
@@ -57,9 +54,9 @@ class NailgunNodes:
         values_by_hash: dict[str, Json] = {}
         data_by_node: dict[str, NodeData] = {}
         node_ids = self.list_ids()
-        for start in range(0, len(node_ids), _NODES_PER_REQUEST):
+        for start in range(0, len(node_ids), NODES_PER_REQUEST):
             batch = self._client.get_deployment_data(
-                self._roster.environment, node_ids[start : start + _NODES_PER_REQUEST]
+                self._roster.environment, node_ids[start : start + NODES_PER_REQUEST]
             )
             for node_id, values in batch.items():
                 data_by_node[node_id] = {

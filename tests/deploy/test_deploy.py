@@ -178,6 +178,19 @@ def test_deployment_needs_nailgun_manifests_and_the_nodes(fuel: FuelCloud, missi
     assert fuel.cloud.read(2)["debug"] is False
 
 
+def test_cpu_pinning_saved_in_fuel_is_not_swallowed(fuel: FuelCloud) -> None:
+    fuel.nailgun.deployment.append({"uid": "2", "nova": {}})
+    fuel.engine.deploy_changes()
+    fuel.env.overrides.set("workers", 9, node=2)
+    nova = fuel.nailgun.get_deployment_data("2")["nova"]
+    report = fuel.env.deploy(listener=AfterSync(1, lambda: nova.update(cpu_pinning=[0])))
+    assert [type(error) for error in report.errors] == [UndeployedChangesError]
+    with pytest.raises(UndeployedChangesError, match="node 2"):
+        fuel.env.deploy()
+    assert "not deployed" in fuel.env.plan_deployment().warnings[0]
+    assert fuel.engine.starts == []
+
+
 def test_nothing_is_changed_while_fuel_has_work_of_its_own(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.save_setting("top-role-compute")

@@ -221,8 +221,6 @@ def test_history_of_a_thousand_nodes_is_fetched_in_small_requests(create_client:
 @ALL_RELEASES
 def test_changes_saved_in_fuel_are_listed_until_they_are_deployed(server: Nailgun, client: NailgunClient) -> None:
     server.networks["networks"] = [{"id": 1, "cidr": "10.0.0.0/24"}, {"id": 2}]
-    server.openstack_configs.append({"created_at": "2017-01-01T00:00:00"})
-    assert client.list_undeployed_changes(ENV) == (UndeployedChange("openstack-config"),)
     server.engine.deploy_changes()
     server.networks["networks"].reverse()
     assert client.list_undeployed_changes(ENV) == ()
@@ -231,15 +229,41 @@ def test_changes_saved_in_fuel_are_listed_until_they_are_deployed(server: Nailgu
     server.get_node("2").update(pending_addition=True, pending_roles=["cinder"])
     server.get_node("3")["pending_deletion"] = True
     server.networks["networking_parameters"]["dns_nameservers"] = ["10.0.0.1"]
-    server.openstack_configs.append({"created_at": "2017-04-01T00:00:00.5"})
     assert [(change.name, change.node) for change in client.list_undeployed_changes(ENV)] == [
         ("attributes", None),
         ("addition", "2"),
         ("roles", "2"),
         ("deletion", "3"),
         ("networks", None),
-        ("openstack-config", None),
     ]
+
+
+@ALL_RELEASES
+def test_edited_node_data_is_listed_until_that_node_has_received_it(server: Nailgun, client: NailgunClient) -> None:
+    server.deployment += [{"uid": uid, "nova": {}, "configuration": {"nova_config": {}}} for uid in "123"]
+    server.engine.deploy_changes()
+    server.get_deployment_data("1")["status"] = "error"
+    server.get_deployment_data("2")["nova"]["cpu_pinning"] = [0, 1]
+    server.get_deployment_data("3")["configuration"] = {}
+    pinning = UndeployedChange("deployment data (nova)", "2")
+    config = UndeployedChange("deployment data (configuration)", "3")
+    assert client.list_undeployed_changes(ENV, ["1", "99"]) == ()
+    assert client.list_undeployed_changes(ENV, ["1", "2", "3"]) == (pinning, config)
+
+    follow(client, client.run_tasks(ENV, ["2"], [TASK]))
+    follow(client, client.run_tasks(ENV, ["3"], ["upload_configuration"]))
+    assert client.list_undeployed_changes(ENV, ["1", "2", "3"]) == (pinning,)
+    server.engine.deploy_changes()
+    assert client.list_undeployed_changes(ENV, ["1", "2", "3"]) == ()
+
+
+def test_unusable_data_of_a_transaction_is_a_warning(
+    server: Nailgun, client: NailgunClient, caplog: pytest.LogCaptureFixture
+) -> None:
+    server.engine.deploy_changes()
+    server.deployment_info = {transaction_id: {"common": 1} for transaction_id in server.deployment_info}
+    assert client.list_undeployed_changes(ENV, ["2"]) == ()
+    assert "cannot check" in caplog.text
 
 
 @pytest.mark.parametrize(("release", "version"), [("9.0.1", "mitaka-9.0"), ("newton", "newton-10.0")])

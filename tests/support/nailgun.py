@@ -30,7 +30,7 @@ from werkzeug.wrappers import Request, Response
 from configdb_sync.http.urls import strip_cache_buster
 from tests.support.fixtures import require_data
 from tests.support.keystone import PASSWORD, PROJECT, USER, StubKeystone
-from tests.support.transactions import Reply, TransactionEngine
+from tests.support.transactions import Reply, StoredTransaction, TransactionEngine
 
 Handler = Callable[[Request], Response]
 
@@ -58,13 +58,13 @@ _ROUTES = {
     r"/nodes/(?P<id>\d+)/bonds/attributes/defaults/?": ("GET",),
     r"/notifications/?": ("GET", "POST", "PUT"),
     r"/notifications/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
-    r"/openstack-config/?": ("GET", "POST"),
     r"/releases/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
     r"/tasks/?": ("GET",),
     r"/tasks/(?P<id>\d+)/?": ("GET", "DELETE"),
     r"/transactions/?": ("GET",),
     r"/transactions/(?P<id>\d+)/?": ("GET", "DELETE"),
     r"/transactions/(?P<id>\d+)/deployment_history/?": ("GET",),
+    r"/transactions/(?P<id>\d+)/deployment_info/?": ("GET",),
 }
 """The Nailgun routes that concern us, and their methods, from Nailgun's ``api/v1/urls.py`` and handlers."""
 _PUBLIC_ROUTES = {r"/nodes/?": "POST", r"/nodes/agent/?": "PUT", r"/clusters/(?P<env>\d+)/plugin_links/?": "POST"}
@@ -109,12 +109,22 @@ class Nailgun:
     networks: dict[str, Any] = field(default_factory=lambda: {"networks": [], "networking_parameters": {}})
     deployed_networks: dict[str, Any] | None = None
     """A copy of ``networks`` from the start of the last deployment."""
-    openstack_configs: list[dict[str, Any]] = field(default_factory=list)
+    deployment_info: dict[int, dict[str, Any]] = field(default_factory=dict)
+    """Copies of ``deployment`` by transaction ID. Each has only the nodes that took part."""
     engine: TransactionEngine = field(init=False)
 
     def __post_init__(self) -> None:
         self.engine = TransactionEngine(self.version["release"], self.cluster, lambda: self.nodes)
-        self.engine.on_deployment = lambda: setattr(self, "deployed_networks", copy.deepcopy(self.networks))
+        self.engine.on_deployment = self._record_deployment
+
+    def _record_deployment(self, transaction: StoredTransaction) -> None:
+        self.deployed_networks = copy.deepcopy(self.networks)
+        node_ids = {"master", *(str(node["id"]) for node in transaction.nodes)}
+        entries = [entry for entry in self.deployment if entry["uid"] in node_ids]
+        common = {} if self.is_9_0 else _find_common_data(entries)
+        nodes = {entry["uid"]: {key: entry[key] for key in entry.keys() - common.keys()} for entry in entries}
+        body = nodes if self.is_9_0 else {"common": common, "nodes": nodes}
+        self.deployment_info[transaction.fields["id"]] = copy.deepcopy(body)
 
     @property
     def release_version(self) -> str:
@@ -254,11 +264,7 @@ class Nailgun:
                 if self.deployed_networks
                 else _build_error(404, "Cluster does not have deployed configuration!")
             ),
-            "openstack-config": lambda request, _: (
-                _build_response(self.openstack_configs)
-                if list(request.args) == ["cluster_id"]
-                else _build_error(400, "Additional properties are not allowed")
-            ),
+            "deployment_info": lambda *_: _build_response(self.deployment_info.get(object_id or 0, {})),
             "releases": lambda *_: (
                 _build_response({"id": object_id, "version": self.release_version})
                 if object_id == self.cluster.get("release_id")

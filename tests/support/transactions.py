@@ -108,7 +108,7 @@ class TransactionEngine:
     lost_responses: int = 0
     action_errors: list[Exception] = field(default_factory=list)
     transactions: dict[int, StoredTransaction] = field(default_factory=dict)
-    on_deployment: Callable[[], object] = lambda: None
+    on_deployment: Callable[[StoredTransaction], object] = lambda _: None
     _is_held: bool = False
     _last_id: int = 0
     # Nailgun's clock is unrelated to ours.
@@ -399,7 +399,7 @@ class TransactionEngine:
             ]
             if not _is_dry_run(transaction):
                 _set_statuses(transaction.nodes, "deploying")
-                self.on_deployment()
+                self.on_deployment(transaction)
         if transaction.is_noop or not _is_dry_run(transaction):
             for index, row in enumerate(transaction.rows):
                 # Few roles tolerate a failed node, so Astute finishes only what has started.
