@@ -20,7 +20,7 @@ from configdb_sync.overrides.rendering import Rendering, get_block_value
 from configdb_sync.overrides.rules import Rule, Scope
 from configdb_sync.overrides.states import State, compute_state
 
-_GLOBALS_HINT = "on a master, `configdb-sync deploy` runs it"
+_GLOBALS_HINT = "on a master, the deploy command runs it"
 
 
 class WarningKind(StrEnum):
