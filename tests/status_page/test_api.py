@@ -80,7 +80,15 @@ def test_overrides_have_value_reason_expiry_and_state(site: StatusSite) -> None:
         "key": ["debug"],
         "value": True,
         "reason": SCRIPT,
-        "states": [{"state": "synced", "cause": None, "nodes": ["2"]}],
+        "states": [
+            {
+                "state": "synced",
+                "cause": None,
+                "nodes": ["2"],
+                "deployment": "deployment unknown",
+                "may_be_shadowed": False,
+            }
+        ],
     }
     assert debug_override["author"] == getpass.getuser()
     assert debug_override["created_at"] < debug_override["expires_at"]
