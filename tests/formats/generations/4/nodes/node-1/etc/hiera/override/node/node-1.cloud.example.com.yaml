@@ -1,0 +1,2 @@
+---
+in_a_new_file: 1

@@ -1,0 +1,374 @@
+BEGIN TRANSACTION;
+CREATE TABLE configdb_sync_schema (
+	version_num VARCHAR(32) NOT NULL, 
+	CONSTRAINT configdb_sync_schema_pkc PRIMARY KEY (version_num)
+);
+INSERT INTO "configdb_sync_schema" VALUES('v0007');
+CREATE TABLE deployments (
+	environment INTEGER NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_deployments PRIMARY KEY (environment)
+);
+CREATE TABLE document_blobs (
+	address TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_document_blobs PRIMARY KEY (address)
+);
+INSERT INTO "document_blobs" VALUES('6d9ac0520aa1cccc3104d4c9b77a61f59dabddcd2779bbf65612893fabaf76eb',deflate('{"backup":{"enabled":true,"hour":4,"keep_days":14,"target":"rsync://backup.example.com/small-cloud"}}'));
+CREATE TABLE document_versions (
+	server TEXT NOT NULL, 
+	environment BIGINT NOT NULL, 
+	level TEXT NOT NULL, 
+	data_source TEXT NOT NULL, 
+	kind TEXT NOT NULL, 
+	number INTEGER NOT NULL, 
+	time DOUBLE NOT NULL, 
+	digest TEXT NOT NULL, 
+	content TEXT NOT NULL, 
+	author TEXT, 
+	run TEXT, 
+	comment TEXT, 
+	CONSTRAINT pk_document_versions PRIMARY KEY (server, environment, level, data_source, kind, number), 
+	CONSTRAINT fk_document_versions_content FOREIGN KEY(content) REFERENCES document_blobs (address)
+);
+INSERT INTO "document_versions" VALUES('embedded:',1,'/nodes/1/','plugins/backup','overrides',1,1767225600.0,'5fc7ff08fcea05e6462ffa2bc2657141a22733830108607ecd533aa1964cc169','6d9ac0520aa1cccc3104d4c9b77a61f59dabddcd2779bbf65612893fabaf76eb','olga','req-af5c2727-db09-446a-a49a-72070e1bbb1f',NULL);
+CREATE TABLE finding_changes (
+	finding VARCHAR(32) NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_finding_changes PRIMARY KEY (finding)
+);
+INSERT INTO "finding_changes" VALUES('ccf4cf4332bd35b9d1ec3b71275f6acb',deflate('{"changes":["to be written: ~ libvirt_type: \"qemu\" -> \"kvm\""]}'));
+CREATE TABLE findings (
+	id VARCHAR(32) NOT NULL, 
+	environment INTEGER NOT NULL, 
+	kind TEXT NOT NULL, 
+	node TEXT NOT NULL, 
+	data_source TEXT NOT NULL, 
+	level TEXT NOT NULL, 
+	"key" TEXT NOT NULL, 
+	text TEXT NOT NULL, 
+	count INTEGER NOT NULL, 
+	first_seen DOUBLE NOT NULL, 
+	last_seen DOUBLE NOT NULL, 
+	resolved_at DOUBLE, 
+	notification INTEGER, 
+	CONSTRAINT pk_findings PRIMARY KEY (id)
+);
+INSERT INTO "findings" VALUES('ccf4cf4332bd35b9d1ec3b71275f6acb',1,'drift','2','astute','','','to be written to the node: libvirt_type',1,1767312000.0,1767312000.0,1767312000.0,NULL);
+INSERT INTO "findings" VALUES('45f647af644667b333625b40e25f3efd',1,'override-expired','','','role compute','libvirt_type','node 2: the temporary rule on libvirt_type for role compute expired at 2026-01-01 01:00 UTC',1,1767312000.0,1767312000.0,1767312000.0,NULL);
+CREATE TABLE "fingerprints" (
+	source TEXT NOT NULL, 
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_quiet PRIMARY KEY (source, environment, node)
+);
+INSERT INTO "fingerprints" VALUES('directory:@NODES@',1,'1',deflate('{"state":"c0fe18642f1849192a01870a0c35f389a2ddd0576991086393ced21de6eff665","node":{"id":"1","levels":[["nodes","1"]],"fqdn":"node-1.cloud.example.com","name":"The controller node","roles":["primary-controller","primary-database","primary-keystone","primary-neutron","primary-rabbitmq"]},"rules_digest":"f96e809e577335ac484cd5cebe720f152d25f802d36d0589b11384e2922fe147","unchanged_sources":["plugins/backup","override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute"],"undeclared_files":[],"notes":[],"required_sources":["plugins/backup","override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute"],"warnings":[],"keys_digest":"3bfd2c2ac52ef7235671cd627e16c9c131bb0a7980324a393c0f058dbde37e28"}'));
+INSERT INTO "fingerprints" VALUES('directory:@NODES@',1,'2',deflate('{"state":"1f98c4b73f8cbf4cfb00afb83d67ece80657da19dc6e20c8ace2f764a14449ab","node":{"id":"2","levels":[["nodes","2"]],"fqdn":"node-2.cloud.example.com","name":"The compute node","roles":["compute"]},"rules_digest":"256a061879ac97198d2b4c1df6c4b62fc02d68d2a8c540f0fe600dc4eec37196","unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute","plugins/backup"],"undeclared_files":[],"notes":[],"required_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute"],"warnings":[],"keys_digest":"f598ca54877c455c1dd80dc7f141f369c76b0ccf93e334ad0b783b7b1a7758a7"}'));
+CREATE TABLE leases (
+	name TEXT NOT NULL, 
+	holder TEXT NOT NULL, 
+	host TEXT NOT NULL, 
+	until DOUBLE NOT NULL, 
+	CONSTRAINT pk_leases PRIMARY KEY (name)
+);
+CREATE TABLE nodes (
+	source TEXT NOT NULL, 
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	fqdn TEXT NOT NULL, 
+	run TEXT NOT NULL, 
+	CONSTRAINT pk_nodes PRIMARY KEY (source, environment, node)
+);
+INSERT INTO "nodes" VALUES('directory:@NODES@',1,'1','node-1.cloud.example.com','req-b81b02bd-1148-4a2a-bdf3-57b9336320e1');
+INSERT INTO "nodes" VALUES('directory:@NODES@',1,'2','node-2.cloud.example.com','req-b81b02bd-1148-4a2a-bdf3-57b9336320e1');
+CREATE TABLE open_problems (
+	environment INTEGER NOT NULL, 
+	source TEXT NOT NULL, 
+	node TEXT NOT NULL, 
+	number INTEGER NOT NULL, 
+	message TEXT NOT NULL, 
+	run TEXT NOT NULL, 
+	data_source TEXT, 
+	CONSTRAINT pk_open_problems PRIMARY KEY (environment, source, node, number)
+);
+CREATE TABLE override_notes (
+	server TEXT NOT NULL, 
+	environment BIGINT NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_override_notes PRIMARY KEY (server, environment)
+);
+CREATE TABLE records (
+	source TEXT NOT NULL, 
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	data_source TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	run TEXT NOT NULL, 
+	number BIGINT DEFAULT '0' NOT NULL, 
+	CONSTRAINT pk_records PRIMARY KEY (source, environment, node, data_source)
+);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'2','override/configuration/cluster',deflate('{"values":"071eb07a1c14c1dbc2c3f6eefd9f3780fdbe26f4087f36fc7f65e26f6ac607b0","files":["fce7dfc5c0674adf9e43f9db52c6899d61aa4334a0a29e7d0b0ead19f271ee97"],"hidden":{},"kept":{},"marks":{},"created":false,"unsettled":[],"checksum":"9ea0120ae2191bf3"}'),'req-b81b02bd-1148-4a2a-bdf3-57b9336320e1',4);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'1','plugins/backup',deflate('{"values":"382b3e8039614129d184aaa8042fecaa95b20d8c61419656af6993d886024a13","files":["a2324d3bd2a0e87950e35ae25f971d470e1bec7c8df47b5ee6e7bfef6fef107a"],"hidden":{"backup":{"values":[{"enabled":true,"hour":2,"keep_days":14,"target":"rsync://backup.example.com/small-cloud"}],"ours":[[{"enabled":true,"hour":4,"keep_days":14,"target":"rsync://backup.example.com/small-cloud"}]]}},"kept":{"backup":["backup:\n  enabled: true\n  hour: 2\n  keep_days: 14\n  target: ''rsync://backup.example.com/small-cloud''","f90b2c28ba541bdc40f18d6defc9d2aadbad1566b1a8c7aa9080a11ab803d335"]},"marks":{},"created":false,"unsettled":[],"checksum":"268b00a4940d12ad"}'),'req-ef13de8a-5f7d-4a35-a718-ec94945020ca',6);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'1','override/node',deflate('{"values":"e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855","files":["d0f0aebd107f9e18f165bdfc735e82a1157499a8e80f5fb39892fb77bc19a10d"],"hidden":{"in_a_new_file":{"values":[],"ours":[[1]]}},"kept":{},"marks":{},"created":true,"unsettled":[],"checksum":"232f3f1b5e0128ff"}'),'req-ef13de8a-5f7d-4a35-a718-ec94945020ca',6);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'1','globals',deflate('{"values":"dd37de4a754bc5581ddaf0ea3dd315641ed64b1899d90f12402d8c430580a665","files":["c5723c179dbf2caff145c6c3f55bc44f84a327470498ba064c2fcafa296ff7f4"],"hidden":{"mysql":{"values":[{"root_password":"not-real-mysql-root"}],"ours":[[{"root_password":"not-a-real-override"}]]}},"kept":{"mysql":["  mysql: \n    root_password: not-real-mysql-root","b75f834cbbed61adfd3a7199fb5870c339c5ebf46d73036488c9eafab2cb2685"]},"marks":{},"created":false,"unsettled":[],"checksum":"e8c281288c5afe93"}'),'req-ef13de8a-5f7d-4a35-a718-ec94945020ca',6);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'1','astute',deflate('{"values":"9937451513afcaddd7052062a62d5f02d74cc323f9587e913c4b5e3a77f5c670","files":["6c8312fcea45326ae860522da05ba2b2c04f998ebed62749359c26872f3dcb8e"],"hidden":{"mysql":{"values":[{"root_password":"not-real-mysql-root"}],"ours":[[{"root_password":"not-a-real-override"}]]},"public_ssl":{"values":[{"horizon":false,"hostname":"cloud.example.com","services":false}],"ours":[[{"horizon":true,"hostname":"cloud.example.com","services":false}]]}},"kept":{"mysql":["mysql:\n  root_password: not-real-mysql-root","99014a57647c75020a5a97d3ae13e2cd434f965b73d274f9de124066af894f7b"],"public_ssl":["public_ssl:\n  horizon: false\n  hostname: cloud.example.com\n  services: false","7a395f8d10366343dde370c8865d9271b863e5d1f6f7e2d477e9aa30ab56203a"]},"marks":{},"created":false,"unsettled":[],"checksum":"18625bfd254d2a32"}'),'req-ef13de8a-5f7d-4a35-a718-ec94945020ca',6);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'2','globals',deflate('{"values":"71087711588345a91e547ad73846290b06c109e635814e86a812ccde3c07ab48","files":["870bc99502b3ff7615cadeca0324ce8a7906e46ad73820fdd35426173097d633"],"hidden":{"debug":{"values":[false],"ours":[[true]]}},"kept":{"debug":["  debug: false","106b519c03a4f7c9ecbc1eb460c50b46f25102b961a99a76fafc817817cfc0f8"]},"marks":{},"created":false,"unsettled":[],"checksum":"5bd8c9f53f87ad68"}'),'req-ef13de8a-5f7d-4a35-a718-ec94945020ca',8);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'2','astute',deflate('{"values":"9400a79159f8a66242ad4b221d9096bc77a68f0e59be3310bb9a23746a0a3c56","files":["0b78d59e1d7c9ec5a45bca32471d3af5ceace7c1ce535587f63240230ed50c2e"],"hidden":{"debug":{"values":[false],"ours":[[true]]},"public_ssl":{"values":[{"horizon":false,"hostname":"cloud.example.com","services":false}],"ours":[[{"horizon":true,"hostname":"cloud.example.com","services":false}]]}},"kept":{"debug":["debug: false","a86a7b056c254a96fa63ecd1f4373f93c39beb2d33701e6d2db5b0bf727478df"],"public_ssl":["public_ssl:\n  horizon: false\n  hostname: cloud.example.com\n  services: false","7a395f8d10366343dde370c8865d9271b863e5d1f6f7e2d477e9aa30ab56203a"]},"marks":{},"created":false,"unsettled":[],"checksum":"7c31406c6493250a"}'),'req-837f0fa0-93ed-4615-91e9-d3d2fc2d481d',10);
+CREATE TABLE run_nodes (
+	run TEXT NOT NULL, 
+	node TEXT NOT NULL, 
+	outcome TEXT NOT NULL, 
+	uploads INTEGER NOT NULL, 
+	writes INTEGER NOT NULL, 
+	problems INTEGER NOT NULL, 
+	CONSTRAINT pk_run_nodes PRIMARY KEY (run, node)
+);
+INSERT INTO "run_nodes" VALUES('req-b81b02bd-1148-4a2a-bdf3-57b9336320e1','1','done',3,0,0);
+INSERT INTO "run_nodes" VALUES('req-b81b02bd-1148-4a2a-bdf3-57b9336320e1','2','done',3,0,0);
+INSERT INTO "run_nodes" VALUES('req-ab95b35a-73e4-4cd0-9c8a-7519ecf00b81','1','failed',0,0,1);
+INSERT INTO "run_nodes" VALUES('req-ab95b35a-73e4-4cd0-9c8a-7519ecf00b81','2','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-ef13de8a-5f7d-4a35-a718-ec94945020ca','1','done',0,4,0);
+INSERT INTO "run_nodes" VALUES('req-ef13de8a-5f7d-4a35-a718-ec94945020ca','2','done',0,2,0);
+INSERT INTO "run_nodes" VALUES('req-837f0fa0-93ed-4615-91e9-d3d2fc2d481d','1','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-837f0fa0-93ed-4615-91e9-d3d2fc2d481d','2','done',0,1,0);
+INSERT INTO "run_nodes" VALUES('req-160c9246-0779-49f9-abff-7d552e2d0234','1','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-160c9246-0779-49f9-abff-7d552e2d0234','2','done',0,0,0);
+CREATE TABLE run_reports (
+	run TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_run_reports PRIMARY KEY (run)
+);
+INSERT INTO "run_reports" VALUES('req-b81b02bd-1148-4a2a-bdf3-57b9336320e1',deflate('{"json":{"run":"req-b81b02bd-1148-4a2a-bdf3-57b9336320e1","environment":1,"started_at":"2026-01-01T00:00:00+00:00","stage":null,"duration_seconds":0.0,"uploads":6,"writes":0,"digest":"bfe32c157fc65ac6","unsafe_digest":null,"environment_change":{"creates_environment":true,"component":"admin/1","data_sources":["astute","deleted_nodes","globals","nodes","old_admin_user","override/common","override/configuration","override/configuration/cluster","override/configuration/default_route","override/configuration/node","override/configuration/remove_ovs_usage","override/configuration/role","override/hostname","override/node","override/plugins","plugins/backup"]},"nodes":[{"node":"1","fqdn":"node-1.cloud.example.com","documents":[{"data_source":"plugins/backup","file":"plugins/backup.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["backup"],"before":null,"after":"{4 keys}"}],"file_action":"none","file_changes":[],"updates_overrides":false},{"data_source":"globals","file":"globals.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["access"],"before":null,"after":"{4 keys}"},{"key":["amqp_hosts"],"before":null,"after":"\"192.168.0.11:5673\""},{"key":["amqp_port"],"before":null,"after":"\"5673\""},{"key":["apache_ports"],"before":null,"after":"[\"192.168.0.11:80\", \"192.168.0.11:5000\", \"192.168.0.11:35357\"]"},{"key":["base_mac"],"before":null,"after":"\"fa:16:3e:00:00:00\""},{"key":["cinder"],"before":null,"after":"{3 keys}"},{"key":["cinder_rate_limits"],"before":null,"after":"{3 keys}"},{"key":["database_vip"],"before":null,"after":"\"192.168.0.2\""},{"key":["debug"],"before":null,"after":"false"},{"key":["default_log_levels"],"before":null,"after":"{2 keys}"},{"key":["deployment_mode"],"before":null,"after":"\"ha_compact\""},{"key":["dns_nameservers"],"before":null,"after":"[]"},{"key":["idle_timeout"],"before":null,"after":"\"3600\""},{"key":["keystone"],"before":null,"after":"{3 keys}"},{"key":["kombu_compression"],"before":null,"after":"\"\""},{"key":["manage_volumes"],"before":null,"after":"\"iscsi\""},{"key":["management_vip"],"before":null,"after":"\"192.168.0.2\""},{"key":["master_ip"],"before":null,"after":"\"10.20.0.2\""},{"key":["max_overflow"],"before":null,"after":"20"},{"key":["max_pool_size"],"before":null,"after":"20"},{"key":["max_retries"],"before":null,"after":"\"-1\""},{"key":["multi_host"],"before":null,"after":"true"},{"key":["mysql"],"before":null,"after":"{1 key}"},{"key":["node"],"before":null,"after":"{9 keys}"},{"key":["node_name"],"before":null,"after":"\"node-1\""},{"key":["nova"],"before":null,"after":"{7 keys}"},{"key":["nova::logging::default_log_levels"],"before":null,"after":"{2 keys}"},{"key":["nova_db_password"],"before":null,"after":"\"<masked 27c30dac>\""},{"key":["openstack_version"],"before":null,"after":"\"mitaka-9.0\""},{"key":["primary_controller"],"before":null,"after":"true"},{"key":["public_vip"],"before":null,"after":"\"172.16.0.2\""},{"key":["rabbit"],"before":null,"after":"{2 keys}"},{"key":["roles"],"before":null,"after":"[\"primary-controller\", \"primary-database\", \"primary-keystone\", \"primary-neutron\", \"primary-rabbitmq\u2026"},{"key":["sql_connection"],"before":null,"after":"\"<masked 8dad431d>\""},{"key":["storage"],"before":null,"after":"{4 keys}"},{"key":["syslog"],"before":null,"after":"{4 keys}"},{"key":["use_neutron"],"before":null,"after":"true"},{"key":["use_syslog"],"before":null,"after":"true"},{"key":["verbose"],"before":null,"after":"true"}],"file_action":"none","file_changes":[],"updates_overrides":false},{"data_source":"astute","file":"astute.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["access"],"before":null,"after":"{4 keys}"},{"key":["auto_assign_floating_ip"],"before":null,"after":"false"},{"key":["cinder"],"before":null,"after":"{2 keys}"},{"key":["cluster"],"before":null,"after":"{5 keys}"},{"key":["configuration"],"before":null,"after":"{}"},{"key":["debug"],"before":null,"after":"false"},{"key":["deployment_id"],"before":null,"after":"1"},{"key":["deployment_mode"],"before":null,"after":"\"ha_compact\""},{"key":["external_ntp"],"before":null,"after":"{1 key}"},{"key":["fqdn"],"before":null,"after":"\"node-1.cloud.example.com\""},{"key":["fuel_version"],"before":null,"after":"\"9.0\""},{"key":["keystone"],"before":null,"after":"{2 keys}"},{"key":["libvirt_type"],"before":null,"after":"\"kvm\""},{"key":["master_ip"],"before":null,"after":"\"10.20.0.2\""},{"key":["mysql"],"before":null,"after":"{1 key}"},{"key":["network_metadata"],"before":null,"after":"{2 keys}"},{"key":["nodes"],"before":null,"after":"[{\"fqdn\": \"node-1.cloud.example.com\", \"internal_address\": \"192.168.0.11\", \"internal_netmask\": \"255.\u2026"},{"key":["nova"],"before":null,"after":"{3 keys}"},{"key":["online"],"before":null,"after":"true"},{"key":["openstack_version"],"before":null,"after":"\"mitaka-9.0\""},{"key":["plugins"],"before":null,"after":"[{\"name\": \"backup\", \"repositories\": [], \"scripts\": [{\"local_path\": \"/etc/fuel/plugins/backup-1.0/\",\u2026"},{"key":["public_ssl"],"before":null,"after":"{3 keys}"},{"key":["puppet_debug"],"before":null,"after":"true"},{"key":["quantum"],"before":null,"after":"true"},{"key":["rabbit"],"before":null,"after":"{1 key}"},{"key":["roles"],"before":null,"after":"[\"primary-controller\", \"primary-database\", \"primary-keystone\", \"primary-neutron\", \"primary-rabbitmq\u2026"},{"key":["status"],"before":null,"after":"\"ready\""},{"key":["storage"],"before":null,"after":"{4 keys}"},{"key":["syslog"],"before":null,"after":"{4 keys}"},{"key":["uid"],"before":null,"after":"\"1\""},{"key":["use_cow_images"],"before":null,"after":"true"},{"key":["user_node_name"],"before":null,"after":"\"The controller node\""},{"key":["vms_conf"],"before":null,"after":"[]"},{"key":["workloads_collector"],"before":null,"after":"{4 keys}"}],"file_action":"none","file_changes":[],"updates_overrides":false}],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":["plugins/backup","globals","astute"],"written_sources":[]},{"node":"2","fqdn":"node-2.cloud.example.com","documents":[{"data_source":"override/configuration/cluster","file":"override/configuration/cluster.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["configuration"],"before":null,"after":"{1 key}"}],"file_action":"none","file_changes":[],"updates_overrides":false},{"data_source":"globals","file":"globals.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["access"],"before":null,"after":"{4 keys}"},{"key":["amqp_hosts"],"before":null,"after":"\"192.168.0.11:5673\""},{"key":["amqp_port"],"before":null,"after":"\"5673\""},{"key":["apache_ports"],"before":null,"after":"[\"192.168.0.12:80\", \"192.168.0.12:5000\", \"192.168.0.12:35357\"]"},{"key":["base_mac"],"before":null,"after":"\"fa:16:3e:00:00:00\""},{"key":["cinder"],"before":null,"after":"{3 keys}"},{"key":["cinder_rate_limits"],"before":null,"after":"{3 keys}"},{"key":["database_vip"],"before":null,"after":"\"192.168.0.2\""},{"key":["debug"],"before":null,"after":"false"},{"key":["default_log_levels"],"before":null,"after":"{2 keys}"},{"key":["deployment_mode"],"before":null,"after":"\"ha_compact\""},{"key":["dns_nameservers"],"before":null,"after":"[]"},{"key":["idle_timeout"],"before":null,"after":"\"3600\""},{"key":["keystone"],"before":null,"after":"{3 keys}"},{"key":["kombu_compression"],"before":null,"after":"\"\""},{"key":["manage_volumes"],"before":null,"after":"\"iscsi\""},{"key":["management_vip"],"before":null,"after":"\"192.168.0.2\""},{"key":["master_ip"],"before":null,"after":"\"10.20.0.2\""},{"key":["max_overflow"],"before":null,"after":"20"},{"key":["max_pool_size"],"before":null,"after":"20"},{"key":["max_retries"],"before":null,"after":"\"-1\""},{"key":["multi_host"],"before":null,"after":"true"},{"key":["mysql"],"before":null,"after":"{1 key}"},{"key":["node"],"before":null,"after":"{9 keys}"},{"key":["node_name"],"before":null,"after":"\"node-2\""},{"key":["nova"],"before":null,"after":"{7 keys}"},{"key":["nova::logging::default_log_levels"],"before":null,"after":"{2 keys}"},{"key":["nova_db_password"],"before":null,"after":"\"<masked 27c30dac>\""},{"key":["openstack_version"],"before":null,"after":"\"mitaka-9.0\""},{"key":["primary_controller"],"before":null,"after":"false"},{"key":["public_vip"],"before":null,"after":"\"172.16.0.2\""},{"key":["rabbit"],"before":null,"after":"{2 keys}"},{"key":["roles"],"before":null,"after":"[\"compute\"]"},{"key":["sql_connection"],"before":null,"after":"\"<masked 8dad431d>\""},{"key":["storage"],"before":null,"after":"{4 keys}"},{"key":["syslog"],"before":null,"after":"{4 keys}"},{"key":["use_neutron"],"before":null,"after":"true"},{"key":["use_syslog"],"before":null,"after":"true"},{"key":["verbose"],"before":null,"after":"true"}],"file_action":"none","file_changes":[],"updates_overrides":false},{"data_source":"astute","file":"astute.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["access"],"before":null,"after":"{4 keys}"},{"key":["auto_assign_floating_ip"],"before":null,"after":"false"},{"key":["cinder"],"before":null,"after":"{2 keys}"},{"key":["cluster"],"before":null,"after":"{5 keys}"},{"key":["configuration"],"before":null,"after":"{}"},{"key":["debug"],"before":null,"after":"false"},{"key":["deployment_id"],"before":null,"after":"1"},{"key":["deployment_mode"],"before":null,"after":"\"ha_compact\""},{"key":["external_ntp"],"before":null,"after":"{1 key}"},{"key":["fqdn"],"before":null,"after":"\"node-2.cloud.example.com\""},{"key":["fuel_version"],"before":null,"after":"\"9.0\""},{"key":["keystone"],"before":null,"after":"{2 keys}"},{"key":["libvirt_type"],"before":null,"after":"\"kvm\""},{"key":["master_ip"],"before":null,"after":"\"10.20.0.2\""},{"key":["mysql"],"before":null,"after":"{1 key}"},{"key":["network_metadata"],"before":null,"after":"{2 keys}"},{"key":["nodes"],"before":null,"after":"[{\"fqdn\": \"node-1.cloud.example.com\", \"internal_address\": \"192.168.0.11\", \"internal_netmask\": \"255.\u2026"},{"key":["nova"],"before":null,"after":"{3 keys}"},{"key":["online"],"before":null,"after":"true"},{"key":["openstack_version"],"before":null,"after":"\"mitaka-9.0\""},{"key":["plugins"],"before":null,"after":"[{\"name\": \"backup\", \"repositories\": [], \"scripts\": [{\"local_path\": \"/etc/fuel/plugins/backup-1.0/\",\u2026"},{"key":["public_ssl"],"before":null,"after":"{3 keys}"},{"key":["puppet_debug"],"before":null,"after":"true"},{"key":["quantum"],"before":null,"after":"true"},{"key":["rabbit"],"before":null,"after":"{1 key}"},{"key":["roles"],"before":null,"after":"[\"compute\"]"},{"key":["status"],"before":null,"after":"\"ready\""},{"key":["storage"],"before":null,"after":"{4 keys}"},{"key":["syslog"],"before":null,"after":"{4 keys}"},{"key":["uid"],"before":null,"after":"\"2\""},{"key":["use_cow_images"],"before":null,"after":"true"},{"key":["user_node_name"],"before":null,"after":"\"The compute node\""},{"key":["vms_conf"],"before":null,"after":"[]"},{"key":["workloads_collector"],"before":null,"after":"{4 keys}"}],"file_action":"none","file_changes":[],"updates_overrides":false}],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","plugins/backup"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":["override/configuration/cluster","globals","astute"],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"warnings":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 1: 2 nodes, 6 documents uploaded, 0 files written in 0.0 s","ConfigDB: created environment, component admin/1, data sources astute, deleted_nodes, globals, nodes, old_admin_user, override/common, override/configuration, override/configuration/cluster, override/configuration/default_route, override/configuration/node, override/configuration/remove_ovs_usage, override/configuration/role, override/hostname, override/node, override/plugins, plugins/backup","","node 1 (node-1.cloud.example.com)","  plugins/backup: uploaded 1 key (first upload)","  globals: uploaded 39 keys (first upload)","  astute: uploaded 34 keys (first upload)","","node 2 (node-2.cloud.example.com)","  override/configuration/cluster: uploaded 1 key (first upload)","  globals: uploaded 39 keys (first upload)","  astute: uploaded 34 keys (first upload)","","Run req-b81b02bd-1148-4a2a-bdf3-57b9336320e1: all in sync."],"markdown":["## Run `req-b81b02bd-1148-4a2a-bdf3-57b9336320e1` on environment 1","","2 nodes, 6 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:00:00+00:00. Outcome `OK`: `all in sync.`","","Creates the environment in ConfigDB: data sources `astute`, `deleted_nodes`, `globals`, `nodes`, `old_admin_user`, `override/common`, `override/configuration`, `override/configuration/cluster`, `override/configuration/default_route`, `override/configuration/node`, `override/configuration/remove_ovs_usage`, `override/configuration/role`, `override/hostname`, `override/node`, `override/plugins`, `plugins/backup` in component `admin/1`","","### Node `1` (`node-1.cloud.example.com`)","","- `plugins/backup`: upload 1 key (first upload)","- `globals`: upload 39 keys (first upload)","- `astute`: upload 34 keys (first upload)","","### Node `2` (`node-2.cloud.example.com`)","","- `override/configuration/cluster`: upload 1 key (first upload)","- `globals`: upload 39 keys (first upload)","- `astute`: upload 34 keys (first upload)"]}'));
+INSERT INTO "run_reports" VALUES('req-ab95b35a-73e4-4cd0-9c8a-7519ecf00b81',deflate('{"json":{"run":"req-ab95b35a-73e4-4cd0-9c8a-7519ecf00b81","environment":1,"started_at":"2026-01-01T00:00:00+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":0,"digest":"2d00bc771818c30e","unsafe_digest":"9cb8fad886e6","environment_change":{"creates_environment":false,"component":"admin/1","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.cloud.example.com","documents":[],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute"],"undeclared_files":[],"notes":[],"problems":[{"kind":"Unsafe","message":"withheld a change that would remove 1 of 1 keys (backup)","hint":"run `configdb-sync plan` to review the change and get the command that approves it","node":"1","data_source":"plugins/backup","file":"plugins/backup.yaml","phase":null,"request_id":null}],"unsafe_changes":[{"data_source":"plugins/backup","file":"plugins/backup.yaml","removed_keys":["backup"],"total_keys":1}],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":[]},{"node":"2","fqdn":"node-2.cloud.example.com","documents":[],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","plugins/backup","override/configuration/cluster","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"warnings":[],"exit_code":5,"missing_nodes":[]},"text":["Synced environment 1: 2 nodes, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 2","","Problems (1):","  node 1, file plugins/backup.yaml: withheld a change that would remove 1 of 1 keys (backup) (run `configdb-sync plan` to review the change and get the command that approves it)","Withheld as unsafe. To allow exactly these changes, run `configdb-sync approve 9cb8fad886e6` and then sync.","","Run req-ab95b35a-73e4-4cd0-9c8a-7519ecf00b81: 1 node with problems (1); the others are in sync. It is safe to sync again."],"markdown":["## Run `req-ab95b35a-73e4-4cd0-9c8a-7519ecf00b81` on environment 1","","2 nodes, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:00:00+00:00. Outcome `UNSAFE`: `1 node with problems (1); the others are in sync. It is safe to sync again.`","","### Problems (1)","","- ``node 1, file plugins/backup.yaml: withheld a change that would remove 1 of 1 keys (backup) (run `configdb-sync plan` to review the change and get the command that approves it)``","","Withheld as unsafe. To allow exactly these changes, run `configdb-sync approve 9cb8fad886e6`."]}'));
+INSERT INTO "run_reports" VALUES('req-ef13de8a-5f7d-4a35-a718-ec94945020ca',deflate('{"json":{"run":"req-ef13de8a-5f7d-4a35-a718-ec94945020ca","environment":1,"started_at":"2026-01-01T00:00:00+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":6,"digest":"eaecf51d2248b832","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/1","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.cloud.example.com","documents":[{"data_source":"plugins/backup","file":"plugins/backup.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["backup","hour"],"before":"2","after":"4"}],"updates_overrides":false},{"data_source":"override/node","file":"override/node/node-1.cloud.example.com.yaml","is_first_upload":true,"uploads_values":false,"value_changes":[],"file_action":"create","file_changes":[{"key":["in_a_new_file"],"before":null,"after":"1","override":{"scope":{"kind":"node","name":"1"},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":null,"expires_at":null}}],"updates_overrides":false},{"data_source":"globals","file":"globals.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["mysql","root_password"],"before":"\"<masked ac9adfad>\"","after":"\"<masked ffe0258f>\"","override":{"scope":{"kind":"node","name":"1"},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":null,"expires_at":null}}],"updates_overrides":false},{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["mysql","root_password"],"before":"\"<masked ac9adfad>\"","after":"\"<masked ffe0258f>\"","override":{"scope":{"kind":"node","name":"1"},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":null,"expires_at":null}},{"key":["public_ssl","horizon"],"before":"false","after":"true","override":{"scope":{"kind":"all","name":""},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":null,"expires_at":"2099-01-02T00:00:00Z"}}],"updates_overrides":false}],"unchanged_sources":["override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[{"kind":"globals-input","key":["public_ssl"],"message":"Fuel''s globals task must run: it computes nova from public_ssl; on a master, the deploy command runs it"}],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":["plugins/backup","override/node","globals","astute"]},{"node":"2","fqdn":"node-2.cloud.example.com","documents":[{"data_source":"globals","file":"globals.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["debug"],"before":"false","after":"true","override":{"scope":{"kind":"node","name":"2"},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":"ticket 4711","expires_at":null}}],"updates_overrides":false},{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["debug"],"before":"false","after":"true","override":{"scope":{"kind":"node","name":"2"},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":"ticket 4711","expires_at":null}},{"key":["libvirt_type"],"before":"\"kvm\"","after":"\"qemu\"","override":{"scope":{"kind":"role","name":"compute"},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":null,"expires_at":"2026-01-01T01:00:00Z"}},{"key":["public_ssl","horizon"],"before":"false","after":"true","override":{"scope":{"kind":"all","name":""},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":null,"expires_at":"2099-01-02T00:00:00Z"}}],"updates_overrides":false}],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","plugins/backup"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[{"kind":"globals-input","key":["debug"],"message":"Fuel''s globals task must run: it computes default_log_levels, *::default_log_levels from debug; on a master, the deploy command runs it"},{"kind":"globals-input","key":["public_ssl"],"message":"Fuel''s globals task must run: it computes nova from public_ssl; on a master, the deploy command runs it"}],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":["globals","astute"]}],"fatal_error":null,"unattempted_nodes":[],"warnings":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 1: 2 nodes, 0 documents uploaded, 6 files written in 0.0 s","","node 1 (node-1.cloud.example.com)","  plugins/backup.yaml: wrote","    ~ backup.hour: 2 -> 4","  override/node/node-1.cloud.example.com.yaml: created","    + in_a_new_file: 1 (override for node 1 by olga)","  globals.yaml: wrote","    ~ mysql.root_password: \"<masked ac9adfad>\" -> \"<masked ffe0258f>\" (override for node 1 by olga)","  astute.yaml: wrote","    ~ mysql.root_password: \"<masked ac9adfad>\" -> \"<masked ffe0258f>\" (override for node 1 by olga)","    ~ public_ssl.horizon: false -> true (override for all nodes by olga, until 2099-01-02 00:00 UTC)","","node 2 (node-2.cloud.example.com)","  globals.yaml: wrote","    ~ debug: false -> true (override for node 2 by olga: ticket 4711)","  astute.yaml: wrote","    ~ debug: false -> true (override for node 2 by olga: ticket 4711)","    ~ libvirt_type: \"kvm\" -> \"qemu\" (override for role compute by olga, until 2026-01-01 01:00 UTC)","    ~ public_ssl.horizon: false -> true (override for all nodes by olga, until 2099-01-02 00:00 UTC)","","Warnings:","  Fuel''s globals task must run: it computes nova from public_ssl; on a master, the deploy command runs it (nodes 1, 2)","  Fuel''s globals task must run: it computes default_log_levels, *::default_log_levels from debug; on a master, the deploy command runs it (node 2)","","Run req-ef13de8a-5f7d-4a35-a718-ec94945020ca: all in sync."],"markdown":["## Run `req-ef13de8a-5f7d-4a35-a718-ec94945020ca` on environment 1","","2 nodes, 0 documents uploaded, 6 files written in 0.0 s; started at 2026-01-01 00:00:00+00:00. Outcome `OK`: `all in sync.`","","### Node `1` (`node-1.cloud.example.com`)","","- `plugins/backup.yaml`: write","  - `~ backup.hour: 2 -> 4`","- `override/node/node-1.cloud.example.com.yaml`: create","  - `+ in_a_new_file: 1 (override for node 1 by olga)`","- `globals.yaml`: write","  - `~ mysql.root_password: \"<masked ac9adfad>\" -> \"<masked ffe0258f>\" (override for node 1 by olga)`","- `astute.yaml`: write","  - `~ mysql.root_password: \"<masked ac9adfad>\" -> \"<masked ffe0258f>\" (override for node 1 by olga)`","  - `~ public_ssl.horizon: false -> true (override for all nodes by olga, until 2099-01-02 00:00 UTC)`","","### Node `2` (`node-2.cloud.example.com`)","","- `globals.yaml`: write","  - `~ debug: false -> true (override for node 2 by olga: ticket 4711)`","- `astute.yaml`: write","  - `~ debug: false -> true (override for node 2 by olga: ticket 4711)`","  - `~ libvirt_type: \"kvm\" -> \"qemu\" (override for role compute by olga, until 2026-01-01 01:00 UTC)`","  - `~ public_ssl.horizon: false -> true (override for all nodes by olga, until 2099-01-02 00:00 UTC)`","","### Warnings (2)","","- `Fuel''s globals task must run: it computes nova from public_ssl; on a master, the deploy command runs it (nodes 1, 2)`","- `Fuel''s globals task must run: it computes default_log_levels, *::default_log_levels from debug; on a master, the deploy command runs it (node 2)`"]}'));
+INSERT INTO "run_reports" VALUES('req-837f0fa0-93ed-4615-91e9-d3d2fc2d481d',deflate('{"json":{"run":"req-837f0fa0-93ed-4615-91e9-d3d2fc2d481d","environment":1,"started_at":"2026-01-02T00:00:00+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":1,"digest":"40256ff97e0b5858","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/1","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.cloud.example.com","documents":[],"unchanged_sources":["plugins/backup","override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":[]},{"node":"2","fqdn":"node-2.cloud.example.com","documents":[{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["libvirt_type"],"before":"\"qemu\"","after":"\"kvm\""}],"updates_overrides":true}],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","plugins/backup"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[{"kind":"expired","key":["libvirt_type"],"message":"the temporary rule on libvirt_type for role compute expired at 2026-01-01 01:00 UTC"}],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":["astute"]}],"fatal_error":null,"unattempted_nodes":[],"warnings":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 1: 2 nodes, 0 documents uploaded, 1 file written in 0.0 s","","node 2 (node-2.cloud.example.com)","  astute.yaml: wrote","    ~ libvirt_type: \"qemu\" -> \"kvm\"","","Nothing to do on 1 node: 1","","Warnings:","  the temporary rule on libvirt_type for role compute expired at 2026-01-01 01:00 UTC (node 2)","","Run req-837f0fa0-93ed-4615-91e9-d3d2fc2d481d: all in sync."],"markdown":["## Run `req-837f0fa0-93ed-4615-91e9-d3d2fc2d481d` on environment 1","","2 nodes, 0 documents uploaded, 1 file written in 0.0 s; started at 2026-01-02 00:00:00+00:00. Outcome `OK`: `all in sync.`","","### Node `2` (`node-2.cloud.example.com`)","","- `astute.yaml`: write","  - `~ libvirt_type: \"qemu\" -> \"kvm\"`","","### Warnings (1)","","- `the temporary rule on libvirt_type for role compute expired at 2026-01-01 01:00 UTC (node 2)`"]}'));
+INSERT INTO "run_reports" VALUES('req-160c9246-0779-49f9-abff-7d552e2d0234',deflate('{"json":{"run":"req-160c9246-0779-49f9-abff-7d552e2d0234","environment":1,"started_at":"2026-01-02T00:00:00+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":0,"digest":"61cc09e58e38fd3a","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/1","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.cloud.example.com","documents":[],"unchanged_sources":["plugins/backup","override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":[]},{"node":"2","fqdn":"node-2.cloud.example.com","documents":[],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute","plugins/backup"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"warnings":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 1: 2 nodes, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 2 nodes: 1, 2","","Run req-160c9246-0779-49f9-abff-7d552e2d0234: all in sync."],"markdown":["## Run `req-160c9246-0779-49f9-abff-7d552e2d0234` on environment 1","","2 nodes, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-02 00:00:00+00:00. Outcome `OK`: `all in sync.`"]}'));
+CREATE TABLE runs (
+	id TEXT NOT NULL, 
+	environment INTEGER NOT NULL, 
+	source TEXT NOT NULL, 
+	author TEXT NOT NULL, 
+	host TEXT NOT NULL, 
+	pid INTEGER NOT NULL, 
+	kind TEXT NOT NULL, 
+	started DOUBLE NOT NULL, 
+	stage TEXT, 
+	finished DOUBLE, 
+	outcome TEXT, 
+	exit INTEGER, 
+	nodes INTEGER, 
+	uploads INTEGER, 
+	writes INTEGER, 
+	problems INTEGER, 
+	digest TEXT, 
+	bytes BIGINT, 
+	number BIGINT DEFAULT '0' NOT NULL, 
+	CONSTRAINT pk_runs PRIMARY KEY (id)
+);
+INSERT INTO "runs" VALUES('req-b81b02bd-1148-4a2a-bdf3-57b9336320e1',1,'directory:@NODES@','olga','fuel.example.com',16492,'sync',1767225600.0,NULL,1767225600.0,'OK',0,2,6,0,0,'bfe32c157fc65ac6',15552,1);
+INSERT INTO "runs" VALUES('req-ab95b35a-73e4-4cd0-9c8a-7519ecf00b81',1,'directory:@NODES@','olga','fuel.example.com',16492,'sync',1767225600.0,NULL,1767225600.0,'UNSAFE',5,2,0,0,1,'2d00bc771818c30e',0,2);
+INSERT INTO "runs" VALUES('req-ef13de8a-5f7d-4a35-a718-ec94945020ca',1,'directory:@NODES@','olga','fuel.example.com',16492,'sync',1767225600.0,NULL,1767225600.0,'OK',0,2,0,6,0,'eaecf51d2248b832',16018,3);
+INSERT INTO "runs" VALUES('req-837f0fa0-93ed-4615-91e9-d3d2fc2d481d',1,'directory:@NODES@','olga','fuel.example.com',16492,'sync',1767312000.0,NULL,1767312000.0,'OK',0,2,0,1,0,'40256ff97e0b5858',5544,4);
+INSERT INTO "runs" VALUES('req-160c9246-0779-49f9-abff-7d552e2d0234',1,'directory:@NODES@','olga','fuel.example.com',16492,'sync',1767312000.0,NULL,1767312000.0,'OK',0,2,0,0,0,'61cc09e58e38fd3a',0,5);
+CREATE TABLE tenant_audit (
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	time BIGINT NOT NULL, 
+	tenant TEXT NOT NULL, 
+	path TEXT NOT NULL, 
+	action VARCHAR(32) NOT NULL, 
+	actor TEXT NOT NULL, 
+	origin TEXT NOT NULL, 
+	request TEXT NOT NULL, 
+	details TEXT DEFAULT '{}' NOT NULL
+);
+INSERT INTO "tenant_audit" VALUES(1,1767225600000000,'admin','','create','olga','run','req-cd42ee00-7a9a-4211-97f3-04162d4a5a96','{"metadata": {}}');
+INSERT INTO "tenant_audit" VALUES(2,1767225600000000,'admin','environments/1','home','olga','run','req-cd42ee00-7a9a-4211-97f3-04162d4a5a96','{}');
+INSERT INTO "tenant_audit" VALUES(3,1767225600000000,'admin','environments/1','own','olga','run','req-cd42ee00-7a9a-4211-97f3-04162d4a5a96','{"data_sources": ["astute", "deleted_nodes", "globals", "nodes", "old_admin_user", "override/common", "override/configuration", "override/configuration/cluster", "override/configuration/default_route", "override/configuration/node", "override/configuration/remove_ovs_usage", "override/configuration/role", "override/hostname", "override/node", "override/plugins", "plugins/backup"]}');
+INSERT INTO "tenant_audit" VALUES(4,1767312000000000,'acme','','create','olga','command line','req-d495c31b-b7ad-439e-bc9c-98299baea481','{"metadata": {"contact": "ops@example.com"}}');
+INSERT INTO "tenant_audit" VALUES(5,1767312000000000,'deleted','','create','olga','command line','req-39af5e82-685b-4453-8d21-9c4170179a38','{"metadata": {"contact": "ops@example.com"}}');
+INSERT INTO "tenant_audit" VALUES(6,1767312000000000,'purged','','create','olga','command line','req-b3818944-4688-4d21-9e96-f12af40175ef','{"metadata": {"contact": "ops@example.com"}}');
+INSERT INTO "tenant_audit" VALUES(7,1767312000000000,'admin','environments/1/resources/plugins/backup','move','olga','command line','req-cafd08c4-6ad7-4b53-95e9-cf7341e61ed5','{"data_sources": 1, "from": "admin", "to": "deleted"}');
+INSERT INTO "tenant_audit" VALUES(8,1767312000000000,'deleted','environments/1/resources/plugins/backup','arrive','olga','command line','req-cafd08c4-6ad7-4b53-95e9-cf7341e61ed5','{"data_sources": 1, "from": "admin", "to": "deleted"}');
+INSERT INTO "tenant_audit" VALUES(9,1767312000000000,'deleted','','move','olga','command line','req-71dcc639-abbb-46b6-8609-67d6261372f8','{"data_sources": 1, "from": "deleted", "to": "acme"}');
+INSERT INTO "tenant_audit" VALUES(10,1767312000000000,'acme','','arrive','olga','command line','req-71dcc639-abbb-46b6-8609-67d6261372f8','{"data_sources": 1, "from": "deleted", "to": "acme"}');
+INSERT INTO "tenant_audit" VALUES(11,1767312000000000,'deleted','','delete','olga','command line','req-f9695eb9-15a3-4507-ab81-99b28bfb73f8','{"data_sources": 0}');
+INSERT INTO "tenant_audit" VALUES(12,1767312000000000,'admin','environments/1/resources/override/common','move','olga','command line','req-bbb18213-2967-442a-9335-e6d8e919f0eb','{"data_sources": 1, "from": "admin", "to": "purged"}');
+INSERT INTO "tenant_audit" VALUES(13,1767312000000000,'purged','environments/1/resources/override/common','arrive','olga','command line','req-bbb18213-2967-442a-9335-e6d8e919f0eb','{"data_sources": 1, "from": "admin", "to": "purged"}');
+INSERT INTO "tenant_audit" VALUES(14,1767312000000000,'purged','','delete','olga','command line','req-ed841cd7-4229-49ec-ad3b-8cd002a76487','{"data_sources": 1}');
+INSERT INTO "tenant_audit" VALUES(15,1767398400000000,'purged','','purge','olga','command line','req-700ddc6f-3d9d-4233-8c07-8fd8f0b7a7d9','{"data_sources": 1}');
+CREATE TABLE tenant_ended_sessions (
+	digest VARCHAR(64) NOT NULL, 
+	until BIGINT NOT NULL, 
+	CONSTRAINT pk_tenant_ended_sessions PRIMARY KEY (digest)
+);
+CREATE TABLE tenant_former_holders (
+	tenant INTEGER NOT NULL, 
+	holding INTEGER NOT NULL, 
+	cutoff_version BIGINT NOT NULL, 
+	moved_at BIGINT NOT NULL, 
+	CONSTRAINT pk_tenant_former_holders PRIMARY KEY (tenant, holding), 
+	CONSTRAINT fk_tenant_former_holders_tenant_tenants FOREIGN KEY(tenant) REFERENCES tenants (number) ON DELETE CASCADE, 
+	CONSTRAINT fk_tenant_former_holders_holding_tenant_holdings FOREIGN KEY(holding) REFERENCES tenant_holdings (number) ON DELETE CASCADE
+);
+INSERT INTO "tenant_former_holders" VALUES(3,2,3,1767312000000000);
+CREATE TABLE tenant_former_homes (
+	tenant INTEGER NOT NULL, 
+	resource INTEGER NOT NULL, 
+	CONSTRAINT pk_tenant_former_homes PRIMARY KEY (tenant, resource)
+);
+INSERT INTO "tenant_former_homes" VALUES(1,1);
+CREATE TABLE tenant_holdings (
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	tenant INTEGER NOT NULL, 
+	environment BIGINT NOT NULL, 
+	home BOOLEAN DEFAULT 0 NOT NULL, 
+	size INTEGER DEFAULT '0' NOT NULL, 
+	active INTEGER DEFAULT '0' NOT NULL, 
+	build INTEGER DEFAULT '0' NOT NULL, 
+	error INTEGER DEFAULT '0' NOT NULL, 
+	status VARCHAR(6), 
+	status_details VARCHAR(4096), 
+	version BIGINT DEFAULT '1' NOT NULL, 
+	tag BIGINT DEFAULT '1' NOT NULL, 
+	created BIGINT NOT NULL, 
+	updated BIGINT NOT NULL, 
+	CONSTRAINT uq_tenant_holdings_tenant_environment UNIQUE (tenant, environment), 
+	CONSTRAINT fk_tenant_holdings_tenant_tenants FOREIGN KEY(tenant) REFERENCES tenants (number) ON DELETE CASCADE
+);
+INSERT INTO "tenant_holdings" VALUES(1,1,1,1,14,4,0,0,'active','data sources: 4 in sync, 10 unused',15,15,1767225600000000,1767312000000000);
+INSERT INTO "tenant_holdings" VALUES(2,2,1,0,1,1,0,0,'active','data sources: 1 in sync',3,3,1767312000000000,1767312000000000);
+CREATE TABLE tenant_outbox (
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	kind VARCHAR(16) NOT NULL, 
+	environment BIGINT NOT NULL, 
+	body TEXT NOT NULL, 
+	created_at BIGINT NOT NULL, 
+	tries INTEGER DEFAULT '0' NOT NULL, 
+	failure TEXT
+);
+INSERT INTO "tenant_outbox" VALUES(5,'purge',1,'{"tenant": "purged", "definitions": [[4, "override/common"]]}',1767398400000000,1,'DELETE embedded:/resource_definitions/4 returned 501 (check the server''s log and try again)');
+CREATE TABLE tenant_resources (
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	holding INTEGER NOT NULL, 
+	environment BIGINT NOT NULL, 
+	name TEXT NOT NULL, 
+	definition BIGINT, 
+	entered BIGINT NOT NULL, 
+	run TEXT, 
+	status VARCHAR(6), 
+	status_details VARCHAR(4096), 
+	version BIGINT DEFAULT '1' NOT NULL, 
+	tag BIGINT DEFAULT '1' NOT NULL, 
+	created BIGINT NOT NULL, 
+	updated BIGINT NOT NULL, 
+	CONSTRAINT uq_tenant_resources_environment_name UNIQUE (environment, name), 
+	CONSTRAINT fk_tenant_resources_holding_tenant_holdings FOREIGN KEY(holding) REFERENCES tenant_holdings (number) ON DELETE CASCADE
+);
+INSERT INTO "tenant_resources" VALUES(1,2,1,'plugins/backup',1,2,NULL,'active',NULL,12,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(2,1,1,'override/node',2,3,NULL,'active',NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(3,1,1,'override/plugins',3,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(5,1,1,'override/configuration',5,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(6,1,1,'override/configuration/node',6,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(7,1,1,'override/configuration/role',7,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(8,1,1,'override/configuration/cluster',8,3,NULL,'active',NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(9,1,1,'override/configuration/default_route',9,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(10,1,1,'override/configuration/remove_ovs_usage',10,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(11,1,1,'override/hostname',11,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(12,1,1,'deleted_nodes',12,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(13,1,1,'nodes',13,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(14,1,1,'old_admin_user',14,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(15,1,1,'globals',15,3,NULL,'active',NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(16,1,1,'astute',16,3,NULL,'active',NULL,11,11,1767225600000000,1767312000000000);
+CREATE TABLE tenant_status_turns (
+	path_digest VARCHAR(64) NOT NULL, 
+	polled_at BIGINT NOT NULL, 
+	fresh BOOLEAN DEFAULT 1 NOT NULL, 
+	CONSTRAINT pk_tenant_status_turns PRIMARY KEY (path_digest)
+);
+CREATE TABLE tenants (
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	id TEXT NOT NULL, 
+	metadata TEXT DEFAULT '{}' NOT NULL, 
+	updatable BOOLEAN DEFAULT 1 NOT NULL, 
+	size INTEGER DEFAULT '0' NOT NULL, 
+	active INTEGER DEFAULT '0' NOT NULL, 
+	build INTEGER DEFAULT '0' NOT NULL, 
+	error INTEGER DEFAULT '0' NOT NULL, 
+	status VARCHAR(6), 
+	status_details VARCHAR(4096), 
+	version BIGINT DEFAULT '1' NOT NULL, 
+	tag BIGINT DEFAULT '1' NOT NULL, 
+	created BIGINT NOT NULL, 
+	updated BIGINT NOT NULL, 
+	deleted BIGINT, 
+	purge_after BIGINT, 
+	CONSTRAINT ck_tenants_id_length CHECK (length(id) BETWEEN 1 AND 255), 
+	CONSTRAINT uq_tenants_id UNIQUE (id)
+);
+INSERT INTO "tenants" VALUES(1,'admin','{}',1,14,4,0,0,'active','data sources: 4 in sync, 10 unused',15,15,1767225600000000,1767312000000000,NULL,NULL);
+INSERT INTO "tenants" VALUES(2,'acme','{"contact": "ops@example.com"}',1,1,1,0,0,'active','data sources: 1 in sync',2,2,1767312000000000,1767312000000000,NULL,NULL);
+INSERT INTO "tenants" VALUES(3,'deleted','{"contact": "ops@example.com"}',1,0,0,0,0,NULL,NULL,3,3,1767312000000000,1767312000000000,1767312000000000,4920912000000000);
+CREATE TABLE tracked_nodes (
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	stamp INTEGER NOT NULL, 
+	synced INTEGER NOT NULL, 
+	deployed INTEGER NOT NULL, 
+	waiting INTEGER NOT NULL, 
+	removed INTEGER NOT NULL, 
+	unknown INTEGER NOT NULL, 
+	CONSTRAINT pk_tracked_nodes PRIMARY KEY (environment, node)
+);
+INSERT INTO "tracked_nodes" VALUES(1,'1',deflate('{"node":{"id":"1","levels":[["nodes","1"]],"fqdn":"node-1.cloud.example.com","name":"The controller node","roles":["primary-controller","primary-database","primary-keystone","primary-neutron","primary-rabbitmq"]},"results":[{"key":["backup"],"digest":"28abf3af3d7021264f83a087","is_removed":false,"is_known":false,"readers":[],"remaining":[]},{"key":["in_a_new_file"],"digest":"870f0cbbb169f876a26a0e30","is_removed":false,"is_known":false,"readers":[],"remaining":[]},{"key":["mysql","root_password"],"digest":"16ca157e9d93fdf37b5e6c53","is_removed":false,"is_known":false,"readers":[],"remaining":[]},{"key":["public_ssl","horizon"],"digest":"caa5af37e8d2309556cf1875","is_removed":false,"is_known":false,"readers":[],"remaining":[]}],"rewritten":[],"replayed_id":null,"states":[],"syncs":[{"position":null,"keys":[{"key":["backup"],"before":["?","?"],"after":["28abf3af3d7021264f83a087","28abf3af3d7021264f83a087"],"was_overridden":false,"overridden_sources":["plugins/backup"],"is_removed":false},{"key":["in_a_new_file"],"before":["?","?"],"after":["870f0cbbb169f876a26a0e30","870f0cbbb169f876a26a0e30"],"was_overridden":false,"overridden_sources":["override/node"],"is_removed":false},{"key":["mysql","root_password"],"before":["?","?"],"after":["16ca157e9d93fdf37b5e6c53","d4421c07871baa9ef4e51375"],"was_overridden":false,"overridden_sources":["astute","globals"],"is_removed":false},{"key":["public_ssl","horizon"],"before":["?","?"],"after":["caa5af37e8d2309556cf1875","caa5af37e8d2309556cf1875"],"was_overridden":false,"overridden_sources":["astute"],"is_removed":false}],"is_new":false,"is_last_in_backup":false}],"enabled":{}}'),1801344739,4,0,0,0,4);
+INSERT INTO "tracked_nodes" VALUES(1,'2',deflate('{"node":{"id":"2","levels":[["nodes","2"]],"fqdn":"node-2.cloud.example.com","name":"The compute node","roles":["compute"]},"results":[{"key":["debug"],"digest":"9efa965f5ec3b03a451a2e08","is_removed":false,"is_known":false,"readers":[],"remaining":[]},{"key":["libvirt_type"],"digest":"e00bf77506f9407cea03bf10","is_removed":true,"is_known":false,"readers":[],"remaining":[]},{"key":["public_ssl","horizon"],"digest":"caa5af37e8d2309556cf1875","is_removed":false,"is_known":false,"readers":[],"remaining":[]}],"rewritten":[],"replayed_id":null,"states":[],"syncs":[{"position":null,"keys":[{"key":["debug"],"before":["?","?"],"after":["9efa965f5ec3b03a451a2e08","caa5af37e8d2309556cf1875"],"was_overridden":true,"overridden_sources":["astute","globals"],"is_removed":false},{"key":["libvirt_type"],"before":["?","?"],"after":["e00bf77506f9407cea03bf10","e00bf77506f9407cea03bf10"],"was_overridden":true,"overridden_sources":[],"is_removed":true},{"key":["public_ssl","horizon"],"before":["?","?"],"after":["caa5af37e8d2309556cf1875","caa5af37e8d2309556cf1875"],"was_overridden":true,"overridden_sources":["astute"],"is_removed":false}],"is_new":false,"is_last_in_backup":false}],"enabled":{}}'),21749431,2,0,0,0,3);
+CREATE TABLE watch_rounds (
+	environment INTEGER NOT NULL, 
+	started DOUBLE NOT NULL, 
+	finished DOUBLE NOT NULL, 
+	outcome TEXT NOT NULL, 
+	text TEXT NOT NULL, 
+	last_completed DOUBLE, 
+	nodes INTEGER, 
+	overrides INTEGER, 
+	expiring INTEGER, pending INTEGER, 
+	CONSTRAINT pk_watch_rounds PRIMARY KEY (environment)
+);
+INSERT INTO "watch_rounds" VALUES(1,1767312000.0,1767312000.0,'DRIFT','',1767312000.0,2,5,0,1);
+CREATE TABLE withheld (
+	id INTEGER NOT NULL, 
+	digest TEXT NOT NULL, 
+	environment INTEGER, 
+	run TEXT, 
+	recorded_at DOUBLE NOT NULL, 
+	changes BLOB, 
+	author TEXT, 
+	approved_at DOUBLE, 
+	consumed_by TEXT, 
+	runs INTEGER DEFAULT '0' NOT NULL, 
+	CONSTRAINT pk_withheld PRIMARY KEY (id)
+);
+INSERT INTO "withheld" VALUES(1,'9cb8fad886e6',1,'req-ab95b35a-73e4-4cd0-9c8a-7519ecf00b81',1767225600.0,deflate('[]'),'olga',1767225600.0,'req-ef13de8a-5f7d-4a35-a718-ec94945020ca',3);
+CREATE INDEX records_by_number ON records (number);
+CREATE INDEX records_by_node ON records (node);
+CREATE INDEX runs_by_environment ON runs (environment, number);
+CREATE INDEX runs_by_number ON runs (number);
+CREATE INDEX document_versions_by_content ON document_versions (content);
+CREATE INDEX ix_tenants_purge_after ON tenants (purge_after);
+CREATE INDEX ix_tenant_holdings_environment ON tenant_holdings (environment);
+CREATE UNIQUE INDEX uq_tenant_holdings_home ON tenant_holdings (environment) WHERE home;
+CREATE INDEX ix_tenant_resources_holding_name ON tenant_resources (holding, name);
+CREATE INDEX ix_tenant_former_homes_resource ON tenant_former_homes (resource);
+CREATE INDEX ix_tenant_former_holders_holding ON tenant_former_holders (holding);
+CREATE INDEX ix_tenant_audit_tenant_number ON tenant_audit (tenant, number);
+CREATE INDEX ix_tenant_ended_sessions_until ON tenant_ended_sessions (until);
+CREATE INDEX findings_by_environment ON findings (environment, resolved_at);
+CREATE INDEX ix_tenant_status_turns_polled_at ON tenant_status_turns (polled_at);
+DELETE FROM "sqlite_sequence";
+INSERT INTO "sqlite_sequence" VALUES('tenants',4);
+INSERT INTO "sqlite_sequence" VALUES('tenant_audit',15);
+INSERT INTO "sqlite_sequence" VALUES('tenant_holdings',3);
+INSERT INTO "sqlite_sequence" VALUES('tenant_outbox',5);
+INSERT INTO "sqlite_sequence" VALUES('tenant_resources',16);
+COMMIT;
