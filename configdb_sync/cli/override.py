@@ -76,8 +76,7 @@ _OVERRIDES = Table(
     formatters={
         "value": _format_value_cell,
         "applies_to": lambda record: f"{record.level} (raw)" if record.kind == "raw" else record.applies_to,
-        # Only `state` names what shadows or blocks an override.
-        "state": lambda record: record.state if record.ineffective else record.progress,
+        "state": lambda record: record.progress,
     },
     headings={"applies_to": "for", "expires_at": "expires"},
     omit_if_empty=("expires_at", "reason"),

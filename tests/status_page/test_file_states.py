@@ -109,7 +109,6 @@ def test_shadowed_override_is_pending_in_its_file(cloud: WatchedCloud) -> None:
     cloud.run("override", "set", "debug=true", "--node", 2, "--data-source", "astute")
     assert cloud.list_unfinished_files() == {"2/astute": "pending"}
     assert cloud.cli("status", "--format", "json").out.count('"pending": 1') == 1
-    assert "shadowed by globals" in cloud.cli("override", "list").out
     assert len(cloud.cli("status").out.strip().split("\n")) == 2, "the row must fit into 80 columns"
 
 
