@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import functools
 import sys
-from collections.abc import Callable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -25,7 +26,7 @@ from configdb_sync.cli.options import (
     target_option,
     with_environment,
 )
-from configdb_sync.cli.output import show_escaped_lines, show_masking_note, show_message
+from configdb_sync.cli.output import show_escaped_lines, show_masking_note, show_message, show_notes
 from configdb_sync.cli.override_file import apply_overrides, export_overrides
 from configdb_sync.cli.override_options import (
     CHANGE_SETTINGS,
@@ -45,9 +46,10 @@ from configdb_sync.cli.override_output import (
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
+from configdb_sync.common.names import format_names
 from configdb_sync.common.value_format import format_value
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import KeyPath
+from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_assignment
 from configdb_sync.overrides.results import ChangeResult, OverrideRecord
 
@@ -68,15 +70,36 @@ def _format_value_cell(record: OverrideRecord) -> str:
     return "(removed)" if record.remove else format_value(record.value)
 
 
+def _format_state_cell(record: OverrideRecord) -> str:
+    """Return an override's state, or the number of nodes in each state if they differ."""
+    counts = Counter(group.state.value for group in record.states for _ in group.nodes)
+    if len(counts) > 1:
+        return ", ".join(f"{count} {state}" for state, count in counts.most_common())
+    return next(iter(counts), record.state)
+
+
+def _format_state_notes(records: Sequence[OverrideRecord]) -> Iterator[str]:
+    """Yield what the table has no room for: why keys are not deployed, and which may be shadowed."""
+    keys_by_note: dict[str, set[str]] = defaultdict(set)
+    for record in records:
+        for group in record.states:
+            if group.deployment:
+                keys_by_note[group.deployment].add(format_key(record.key))
+            if group.may_be_shadowed:
+                keys_by_note["may be shadowed"].add(format_key(record.key))
+    for note, keys in keys_by_note.items():
+        yield f"{note.capitalize()}: {format_names(sorted(keys))}."
+
+
 _OVERRIDES = Table(
     "overrides",
     OverrideRecord,
     ("key", "value", "applies_to", "state", "expires_at", "reason"),
-    truncate=("value", "reason"),
+    truncate=("value", "state", "reason"),
     formatters={
         "value": _format_value_cell,
         "applies_to": lambda record: f"{record.level} (raw)" if record.kind == "raw" else record.applies_to,
-        "state": lambda record: record.progress,
+        "state": _format_state_cell,
     },
     headings={"applies_to": "for", "expires_at": "expires"},
     omit_if_empty=("expires_at", "reason"),
@@ -198,7 +221,10 @@ def list_overrides(env: Environment, *, details: bool, show_secrets: bool, outpu
         show_escaped_lines(line for status in statuses for line in format_override_status(status))
     else:
         message = "No override matches." if any(filters.values()) else f"Environment {env.id} has no overrides."
-        output.show(OverrideList(env.id, [status.to_record() for status in statuses]), empty_message=message)
+        records = [status.to_record() for status in statuses]
+        output.show(OverrideList(env.id, records), empty_message=message)
+        if output.is_text:
+            show_notes(_format_state_notes(records))
     show_masking_note([status.value for status in statuses])
     for warning in env.overrides.check_upgrade():
         show_escaped_lines([f"Warning: {warning.message}"], err=True)

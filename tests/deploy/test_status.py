@@ -73,7 +73,9 @@ def test_override_and_its_expiry_pass_through_all_states(fuel: FuelCloud) -> Non
     assert "change of debug until you run `configdb-sync deploy --env 5`" in str(fuel.cloud.sync())
     assert count_keys(fuel) == {"pending": 0, "synced": 2, "deployed": 0}
     fuel.deploy(node="2")
-    assert "deployed on 1 of 2, synced on 1" in fuel.cloud.cli("override", "list").out
+    listing = fuel.cloud.cli("override", "list")
+    assert "1 deployed, 1 synced" in listing.out
+    assert listing.err == "Not deployed: debug.\n"
     fuel.deploy()
     assert count_keys(fuel) == {"pending": 0, "synced": 0, "deployed": 2}
 
