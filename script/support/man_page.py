@@ -19,7 +19,7 @@ PROGRAM_NAME = "configdb-sync"
 MAN_PAGE_PATH = Path("man/man1/configdb-sync.1")
 COMPLETION_PATH = Path("bash-completion/completions/configdb-sync")
 """Both paths are relative to /usr/share."""
-_SETTING_HEADINGS = ("Run", "ConfigDB", "State and database", "Nailgun", "MCollective", GENERAL_HEADING)
+_SETTING_HEADINGS = ("Run", "ConfigDB", "State and database", "Nailgun", "Puppet", "MCollective", GENERAL_HEADING)
 _FILES = {
     "/etc/configdb-sync/settings.yaml": "The default settings file, mode 0600.",
     "/var/lib/configdb-sync": "The state directory of root, mode 0700: databases, tokens, keys and locks.",
