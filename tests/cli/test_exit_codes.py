@@ -25,6 +25,7 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "sync": ("--from", TREES),
     "node forget": ("--from", TREES),
     "admin hiera-backend remove": ("--role", "compute", "--from", TREES),
+    "deploy": ("--dry-run", "--manifests", str(Path(__file__).resolve().parents[2] / "examples/modules")),
     "lookup": ("use_syslog", "--node", "1"),
     "find": ("use_syslog",),
     "config get": DOCUMENT,
