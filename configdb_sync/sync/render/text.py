@@ -81,10 +81,10 @@ def _render_undeployed_keys(report: Report) -> Iterator[str]:
         if (node_id, entry.key) in changed_keys and entry.state.is_outstanding
     }
     if keys:
-        place = " on the master" if report.deployment and report.deployment.unknown_reason else ""
+        location = " on the master" if report.deployment and report.deployment.unknown_reason else ""
         yield (
             f"Services do not get the change of {sanitize_line(format_names(map(format_key, sorted(keys))))} until you"
-            f" run `configdb-sync deploy --env {report.environment}`{place}."
+            f" run `configdb-sync deploy --env {report.environment}`{location}."
         )
 
 
