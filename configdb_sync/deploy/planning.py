@@ -107,7 +107,7 @@ class DeploymentStep:
 
     @property
     def runs_globals(self) -> bool:
-        """Whether it runs ``globals``, so that a sync must follow."""
+        """Whether it runs ``globals``, which rewrites its file without the overrides."""
         return GLOBALS_TASK in self.tasks
 
 
@@ -117,7 +117,7 @@ class DeploymentPlan:
 
     Attributes:
         keys: The changed keys of the selected nodes, by node ID.
-        steps: The transactions, in order. A sync precedes the first, and follows the one that runs ``globals``.
+        steps: The transactions, in order. A sync precedes the first and, except in a noop run, follows each.
         left_out: The selected nodes that need tasks but cannot run them, each with the reason.
         postponed: The tasks that are needed, but are not part of the selection.
         unscanned: The places in the manifests where readers may have been missed.

@@ -17,8 +17,9 @@ from configdb_sync.overrides.derived_values import GLOBALS_TASK
 from configdb_sync.sync.render.wording import format_node_ids
 from configdb_sync.sync.report import Report
 
+RETRY_HINT = "run `configdb-sync deploy` again"
+
 _PUPPET_LOG = "/var/log/puppet.log"
-_RETRY_HINT = "then run `configdb-sync deploy` again"
 
 
 class DeploymentFailedError(ConfigDBSyncError):
@@ -77,14 +78,14 @@ class TransactionResult:
             location = "the master" if node_ids == [MASTER_UID] else format_node_ids(node_ids)
             yield DeploymentFailedError(
                 f"the task {task} failed on {location} in transaction {self.id}",
-                hint=f"see {_PUPPET_LOG} there, {_RETRY_HINT}",
+                hint=f"see {_PUPPET_LOG} there, then {RETRY_HINT}",
             )
         if failed_tasks:
             return
         if self.status == "error":
             yield DeploymentFailedError(
                 f"transaction {self.id} failed: {self.message or 'Nailgun gives no reason'}",
-                hint=f"see the logs of Nailgun and Astute on the master, {_RETRY_HINT}",
+                hint=f"see the logs of Nailgun and Astute on the master, then {RETRY_HINT}",
             )
             return
         unfinished_tasks = self.group_nodes(TaskStatus.PENDING, TaskStatus.RUNNING, TaskStatus.MISSING)
@@ -94,7 +95,7 @@ class TransactionResult:
         for task, node_ids in unfinished_tasks.items():
             yield DeploymentFailedError(
                 f"transaction {self.id} ended without running the task {task} on {format_node_ids(node_ids)}",
-                hint=f"check with `fuel node` that the node is online, {_RETRY_HINT}",
+                hint=f"check with `fuel node` that the node is online, then {RETRY_HINT}",
             )
 
 

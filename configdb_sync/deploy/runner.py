@@ -1,4 +1,7 @@
-"""The flow of a deployment: resume, plan, confirm, sync, run ``globals``, sync, run the readers (U34).
+"""The flow of a deployment: resume, plan, confirm, sync, run ``globals``, run the readers (U34).
+
+Every transaction that really runs tasks ends with a sync of its nodes. ``globals`` always rewrites its file without the
+overrides, and a plugin's task may rewrite any file.
 
 Only the open transaction is recorded. What remains to be done after an interruption follows from a new plan.
 """
@@ -13,13 +16,11 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import natural_sort_key
 from configdb_sync.deploy.journal import OpenTransaction
 from configdb_sync.deploy.planning import DeploymentPlan, DeploymentStep
-from configdb_sync.deploy.report import DeploymentFailedError, DeploymentReport, TransactionResult
+from configdb_sync.deploy.report import RETRY_HINT, DeploymentFailedError, DeploymentReport, TransactionResult
 from configdb_sync.deploy.transactions import FuelTransactions
 from configdb_sync.errors import ConfigDBSyncError, PlanChangedError
 from configdb_sync.sync.render.wording import format_node_ids
 from configdb_sync.sync.report import Report
-
-_RETRY_HINT = "run `configdb-sync deploy` again"
 
 
 class DeploymentListener:
@@ -90,14 +91,15 @@ class DeploymentRunner:
         sync_report = self._record_sync(self.sync(self.target.node_ids))
         # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.
         plan = _remove_step(self.target.plan(), finished_step)
-        _check_synced(sync_report, plan.node_ids)
+        if unsynced_nodes := _name_unsynced_nodes(sync_report, plan.node_ids):
+            raise DeploymentFailedError(
+                f"{unsynced_nodes} could not be synced, so no task was started",
+                hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
+            )
         if _exceeds(plan, self._report.plan) and not self._ask(plan):
             return
         self._report = replace(self._report, plan=plan)
         if self._run_steps(plan) and not plan.is_noop:
-            if plan.steps:
-                # A plugin's task may have rewritten a Hiera file, so that later readers missed an override.
-                self._record_sync(self.sync(self.target.node_ids))
             self._record_remaining_tasks()
 
     def _ask(self, plan: DeploymentPlan) -> bool:
@@ -114,7 +116,7 @@ class DeploymentRunner:
             if _exceeds(plan, confirmed_rest):
                 raise PlanChangedError(
                     "overrides or nodes have changed since the plan was confirmed, so no reader was run",
-                    hint=_RETRY_HINT,
+                    hint=RETRY_HINT,
                 )
         return all(self._run_step(plan, step) for step in plan.steps)
 
@@ -125,7 +127,7 @@ class DeploymentRunner:
         return self._finish(request, is_resumed=False)
 
     def _finish(self, request: OpenTransaction, *, is_resumed: bool) -> bool:
-        """Follow a transaction, repair what ``globals`` has wiped, and return whether the deployment may continue."""
+        """Follow a transaction, sync its nodes, and return whether the deployment may continue."""
 
         def report_progress(result: TransactionResult) -> None:
             self._has_started = True
@@ -144,21 +146,26 @@ class DeploymentRunner:
                     )
                 )
         elif not is_resumed:
-            self._add_errors(DeploymentFailedError(f"transaction {request.id} was deleted", hint=_RETRY_HINT))
+            self._add_errors(DeploymentFailedError(f"transaction {request.id} was deleted", hint=RETRY_HINT))
         # If one of these steps raises, the transaction stays open, and the next call repeats them.
         if result is not None and not result.is_noop:
             self.target.record(result)
-        wiped_ids = self._find_wiped_nodes(request.step) if result is not None or request.id is not None else []
-        sync_report = self._record_sync(self.sync(wiped_ids)) if wiped_ids else None
+        node_ids = self._find_affected_nodes(request, result)
+        sync_report = self._record_sync(self.sync(node_ids)) if node_ids else None
         self.transactions.close(request, result)
-        if sync_report is not None:
-            _check_synced(sync_report, wiped_ids)
+        if sync_report and (unsynced_nodes := _name_unsynced_nodes(sync_report, node_ids)):
+            raise DeploymentFailedError(
+                f"{unsynced_nodes} could not be synced after the tasks, which may have removed overrides from files",
+                hint=f"fix the cause, run `configdb-sync sync`, and then {RETRY_HINT}",
+            )
         return not self._report.errors
 
-    def _find_wiped_nodes(self, step: DeploymentStep) -> list[str]:
-        """Return the nodes on which a step may have run ``globals``, except those that have been removed since."""
-        existing_ids = self.transactions.find_conditions() if step.runs_globals else {}
-        return [node_id for node_id in step.tasks_by_node if node_id in existing_ids]
+    def _find_affected_nodes(self, request: OpenTransaction, result: TransactionResult | None) -> list[str]:
+        """Return the nodes on which tasks may really have run, except those that have been removed since."""
+        # A transaction that had an ID, but is gone, may have run before it was deleted.
+        may_have_run = not result.is_noop if result else request.id is not None and not request.is_noop
+        existing_ids = self.transactions.find_conditions() if may_have_run else {}
+        return [node_id for node_id in request.step.tasks_by_node if node_id in existing_ids]
 
     def _record_sync(self, report: Report) -> Report:
         self._has_started = True
@@ -189,11 +196,8 @@ def _exceeds(plan: DeploymentPlan, confirmed: DeploymentPlan) -> bool:
     return not (plan.node_tasks <= confirmed.node_tasks and set(plan.warnings) <= set(confirmed.warnings))
 
 
-def _check_synced(report: Report, node_ids: Collection[str]) -> None:
-    """Raise ``DeploymentFailedError`` unless a sync brought all files of these nodes up to date."""
+def _name_unsynced_nodes(report: Report, node_ids: Collection[str]) -> str | None:
+    """Return text such as ``nodes 2, 3`` for those of the nodes that a sync did not bring up to date, if any."""
     synced_ids = {node.plan.node for node in report.nodes if not node.problems and not node.plan.is_skipped}
-    if unsynced_ids := sorted(set(node_ids) - synced_ids, key=natural_sort_key):
-        raise DeploymentFailedError(
-            f"{format_node_ids(unsynced_ids)} could not be synced, so no reader was run",
-            hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
-        )
+    unsynced_ids = sorted(set(node_ids) - synced_ids, key=natural_sort_key)
+    return format_node_ids(unsynced_ids) if unsynced_ids else None

@@ -54,7 +54,7 @@ def _describe_steps(plan: DeploymentPlan) -> Iterator[str]:
             f"on node{'s' if len(node_ids) > 1 else ''} {', '.join(node_ids)}: {tasks}"
             for tasks, node_ids in node_ids_by_tasks.items()
         )
-        if step.runs_globals:
+        if not plan.is_noop:
             yield "sync"
 
 

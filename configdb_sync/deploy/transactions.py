@@ -14,7 +14,13 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_names
 from configdb_sync.deploy.journal import DeploymentJournal, FailedAttempt, JournalEntry, OpenTransaction
 from configdb_sync.deploy.planning import DeploymentStep, NodeCondition
-from configdb_sync.deploy.report import DeploymentFailedError, TransactionResult, build_task_results, mask_message
+from configdb_sync.deploy.report import (
+    RETRY_HINT,
+    DeploymentFailedError,
+    TransactionResult,
+    build_task_results,
+    mask_message,
+)
 from configdb_sync.deploy.tracking import STAGE_TASKS
 from configdb_sync.errors import AccessError, BusyError, RunOutcomeUnknownError, RunRefusedError, UnsafeError
 from configdb_sync.nailgun.client import NailgunClient
@@ -111,7 +117,7 @@ class FuelTransactions:
         self.check_idle(step.tasks_by_node)
         for node_id in step.tasks_by_node:
             if obstacle := conditions.get(node_id, NodeCondition("the node has left the environment")).obstacle:
-                raise DeploymentFailedError(obstacle, node=node_id, hint="run `configdb-sync deploy` again")
+                raise DeploymentFailedError(obstacle, node=node_id, hint=RETRY_HINT)
         previous_ids = [transaction.id for transaction in self.nailgun.list_transactions(self.environment_id)]
         request = OpenTransaction(step, noop, max(previous_ids, default=0))
         self._save(request)
@@ -122,7 +128,7 @@ class FuelTransactions:
             self._save(None)
             raise
         except RunOutcomeUnknownError as error:
-            raise replace(error, hint="run `configdb-sync deploy` again, which follows them if they did") from None
+            raise replace(error, hint=f"{RETRY_HINT}; it follows the transaction if there is one") from None
         failpoints.hit("transaction-requested")
         started = replace(request, id=transaction.id)
         self._save(started)

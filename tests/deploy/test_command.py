@@ -22,6 +22,7 @@ def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pyte
         "  2. on node 2: globals\n"
         "  3. sync\n"
         "  4. on node 2: logging, top-role-compute\n"
+        "  5. sync\n"
         "No reader found: external_ntp (node 2)\n"
         "Not selected: 3 tasks on node 3\n"
         "These tasks may restart services.\n"

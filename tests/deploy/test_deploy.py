@@ -404,6 +404,21 @@ def test_override_that_a_reader_wipes_is_restored_and_not_called_deployed(fuel: 
     assert (report.exit_code, list(report.undeployed), fuel.cloud.read(2)["workers"]) == (ExitCode.PARTIAL, ["2"], 9)
 
 
+def test_override_that_a_reader_wipes_is_restored_although_a_later_one_fails(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.engine.actions["ceilometer-compute"] = lambda _: fuel.cloud.rewrite(2)
+    fuel.engine.failing.add(("2", "top-role-compute"))
+    assert (fuel.env.deploy().exit_code, fuel.cloud.read(2)["workers"]) == (ExitCode.PARTIAL, 9)
+
+
+def test_node_that_cannot_be_synced_after_its_readers_is_not_called_deployed(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("external_ntp", "b", node=1)
+    fuel.engine.actions["ntp-server"] = lambda _: fuel.cloud.path(1, "astute").write_text("debug: [")
+    result = fuel.cloud.cli("deploy", "--yes")
+    assert (result.code, "Deployed" in result.out) == (ExitCode.PARTIAL, False)
+    assert "node 1 could not be synced" in result.out
+
+
 @pytest.mark.long
 def test_service_that_is_switched_on_while_its_key_is_not_overridden_is_a_reader_again(fuel: FuelCloud) -> None:
     fuel.engine.disabled.add("ceilometer-compute")

@@ -90,3 +90,23 @@ def test_node_that_was_removed_after_an_interruption_does_not_block_deployments(
     fuel.cloud.remove_node(3)
     fuel.deploy()
     assert fuel.services["2", "logging"] == {"debug": True}
+
+
+@pytest.mark.filterwarnings("ignore:.*multi-threaded.*fork:DeprecationWarning")
+@pytest.mark.parametrize(
+    "failpoint",
+    [
+        "transaction-started",
+        *(pytest.param(name, marks=pytest.mark.long) for name in ("transaction-ended", "run-started:2")),
+    ],
+)
+def test_override_that_a_reader_wipes_is_not_called_deployed_after_an_interruption(
+    fuel: FuelCloud, failpoint: str
+) -> None:
+    fuel.env.overrides.set("external_ntp", "b", node=1)
+    fuel.engine.actions["ntp-server"] = lambda _: fuel.cloud.rewrite(1, external_ntp="a")
+    assert processes.wait_for_child(processes.fork(fuel.env.deploy, failpoint))
+    report = fuel.env.deploy(confirm=lambda _: False)
+    assert [transaction.is_resumed for transaction in report.transactions] == [True]
+    assert (report.exit_code, fuel.cloud.read(1)["external_ntp"]) == (ExitCode.PARTIAL, "b")
+    assert fuel.list_remaining() == [("1", "ntp-server")]
