@@ -177,8 +177,8 @@ class Environment:
         - ``listener``: is notified of each sync, and of the transactions' progress.
 
         Raises what ``plan_deployment`` raises, ``SettingsError`` without Nailgun, ``BusyError`` if a transaction or
-        another deployment is running, and ``UndeployedChangesError``. Once anything has been done, failures are
-        reported instead of raised: check ``DeploymentReport.exit_code``.
+        another deployment is running, ``UndeployedChangesError``, and ``UnsafeError`` if it cannot check for such
+        changes. Once anything has been done, failures are reported instead: check ``DeploymentReport.exit_code``.
         """
         request = deployment.DeploymentRequest(self.id, parse_selection(node, role), parse_names(task, "task"), noop)
         source, listener = self._get_source_or_last_used(), listener or DeploymentListener()

@@ -76,17 +76,14 @@ class DeploymentRunner:
         interrupted = self.transactions.journal.load().open_transaction
         if interrupted is not None and not self._finish(interrupted, is_resumed=True):
             return
-        self.transactions.check_idle()
         plan = self.target.plan(check=not self._report.transactions)
         # A noop run leaves no trace in the next plan.
         has_resumed_noop = plan.is_noop and any(result.is_noop for result in self._report.transactions)
         finished_step = interrupted.step if interrupted and has_resumed_noop else None
         plan = _remove_step(plan, finished_step)
         self._report = replace(self._report, plan=plan)
-        if not (plan.steps or plan.has_pending):
-            return
         self.transactions.check_idle(plan.node_ids)
-        if not self._ask(plan):
+        if not (plan.steps or plan.has_pending) or not self._ask(plan):
             return
         sync_report = self._record_sync(self.sync(self.target.node_ids))
         # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.

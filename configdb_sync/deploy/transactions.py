@@ -48,8 +48,8 @@ class FuelTransactions:
     journal: DeploymentJournal
     clock: Clock
 
-    def check_idle(self, node_ids: Collection[str] = ()) -> None:
-        """Raise ``BusyError`` or ``UndeployedChangesError`` unless tasks may be forced on these nodes now."""
+    def check_idle(self, node_ids: Collection[str]) -> None:
+        """Raise ``BusyError`` or ``UnsafeError`` unless tasks may be forced on these nodes now."""
         environment = f"environment {self.environment_id}"
         if running := self.nailgun.list_running_transactions(self.environment_id):
             raise BusyError(
@@ -73,7 +73,7 @@ class FuelTransactions:
             return ["an earlier deployment was interrupted; its transaction will be followed first"]
         try:
             self.check_idle(node_ids)
-        except (BusyError, UndeployedChangesError) as error:
+        except (BusyError, UnsafeError) as error:
             return [f"nothing can be deployed now: {error}"]
         return []
 

@@ -30,6 +30,7 @@ from configdb_sync.errors import (
     StaleResponseError,
     TLSError,
     UnavailableError,
+    UnsafeError,
 )
 from configdb_sync.http import json_bodies, urls
 from configdb_sync.http.session import ApiCall, ApiSession, RetryPolicy, Timing, get_auth_scheme
@@ -242,17 +243,18 @@ class NailgunClient:
     def list_undeployed_changes(self, env: int, node_ids: Collection[str] = ()) -> tuple[UndeployedChange, ...]:
         """Return what was saved in Fuel but not deployed. After ``run_tasks``, Fuel would take it for deployed.
 
-        Fuel keeps no record of some changes. They are found only in the data of ``node_ids``, which is slow.
+        Fuel keeps no record of some changes. They are found only in the data of ``node_ids``, which is slow, and so
+        is done only if there are no others. Raises ``UnsafeError`` if the deployed data cannot be read.
         """
         nodes = self.list_nodes(env)
-        data_changes = list(self._find_data_changes(env, {node.uid for node in nodes}.intersection(node_ids)))
         changes = list(self.get_cluster(env).changes)
         for node in nodes:
             flags = {"addition": node.pending_addition, "deletion": node.pending_deletion, "roles": node.pending_roles}
             changes += [UndeployedChange(name, node.uid) for name, is_pending in flags.items() if is_pending]
         if self._has_undeployed_networks(env):
             changes.append(UndeployedChange("networks"))
-        return tuple(dict.fromkeys(changes or data_changes))
+        existing_ids = {node.uid for node in nodes}.intersection(node_ids)
+        return tuple(dict.fromkeys(changes or self._find_data_changes(env, existing_ids)))
 
     def _has_undeployed_networks(self, env: int) -> bool:
         """Compare the network settings with those of the last deployment. Saving them adds nothing to ``changes``."""
@@ -268,8 +270,11 @@ class NailgunClient:
                 deployed = self._get(f"/api/transactions/{transaction.id}/deployment_info", model.parse_deployment_info)
             except NailgunResponseError as error:
                 # Fuel 9.0 repeats the common data for each node, which can exceed the limit for a response.
-                _LOG.warning("cannot check for undeployed node settings and openstack-config: %s", error.message)
-                continue
+                raise UnsafeError(
+                    f"cannot check for undeployed node settings, which a forced task would make Fuel skip:"
+                    f" {error.message}",
+                    hint=f"run `fuel2 env redeploy {env}` instead; above about 150 nodes, `deploy` needs Fuel 9.2",
+                ) from None
             deployed_by_node = deployed.merge_per_node() if deployed else {}
             known_ids = sorted(uploaded_ids.intersection(deployed_by_node), key=int)
             for start in range(0, len(known_ids), NODES_PER_REQUEST):

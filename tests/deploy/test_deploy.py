@@ -20,6 +20,7 @@ from configdb_sync.api import (
     UndeployedChangesError,
     UnknownTaskError,
 )
+from configdb_sync.http.transport import TransferLimits
 from tests.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, RELEASES, FuelCloud
 from tests.support.command_line import snapshot
 from tests.support.transactions import STAGE_TASKS
@@ -189,6 +190,18 @@ def test_cpu_pinning_saved_in_fuel_is_not_swallowed(fuel: FuelCloud) -> None:
         fuel.env.deploy()
     assert "not deployed" in fuel.env.plan_deployment().warnings[0]
     assert fuel.engine.starts == []
+
+
+@pytest.mark.parametrize("release", ["9.0.1"])
+def test_nothing_is_changed_if_the_deployed_data_is_too_large_to_compare(fuel: FuelCloud) -> None:
+    fuel.engine.deploy_changes()
+    for deployed_data in fuel.nailgun.deployment_info.values():
+        deployed_data["2"] = {"padding": "x" * TransferLimits().max_response_bytes}
+    fuel.env.overrides.set("workers", 9, node=2)
+    result = fuel.cloud.cli("deploy", "--yes")
+    assert (result.code, "`fuel2 env redeploy 5`" in result.err) == (ExitCode.UNSAFE, True)
+    assert "nothing can be deployed now: cannot check" in fuel.env.plan_deployment().warnings[0]
+    assert (fuel.cloud.read(2)["workers"], fuel.engine.starts) == (2, [])
 
 
 def test_nothing_is_changed_while_fuel_has_work_of_its_own(fuel: FuelCloud) -> None:

@@ -15,6 +15,7 @@ from configdb_sync.errors import (
     NailgunResponseError,
     RunOutcomeUnknownError,
     RunRefusedError,
+    UnsafeError,
 )
 from configdb_sync.nailgun import model, transactions
 from configdb_sync.nailgun.client import NailgunClient
@@ -257,13 +258,13 @@ def test_edited_node_data_is_listed_until_that_node_has_received_it(server: Nail
     assert client.list_undeployed_changes(ENV, ["1", "2", "3"]) == ()
 
 
-def test_unusable_data_of_a_transaction_is_a_warning(
-    server: Nailgun, client: NailgunClient, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_unusable_data_of_a_transaction_is_an_error(server: Nailgun, client: NailgunClient) -> None:
     server.engine.deploy_changes()
     server.deployment_info = {transaction_id: {"common": 1} for transaction_id in server.deployment_info}
-    assert client.list_undeployed_changes(ENV, ["2"]) == ()
-    assert "cannot check" in caplog.text
+    with pytest.raises(UnsafeError, match="cannot check"):
+        client.list_undeployed_changes(ENV, ["2"])
+    server.engine.save_setting(TASK)
+    assert client.list_undeployed_changes(ENV, ["2"]) == (UndeployedChange("attributes"),)
 
 
 @pytest.mark.parametrize(("release", "version"), [("9.0.1", "mitaka-9.0"), ("newton", "newton-10.0")])
