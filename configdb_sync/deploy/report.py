@@ -12,7 +12,7 @@ from configdb_sync.deploy.noop import PropertyChange, extract_changes
 from configdb_sync.deploy.planning import DeploymentPlan, DeploymentStep, NodeTask
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.nailgun.model import MASTER_UID
-from configdb_sync.nailgun.transactions import FINAL_STATUSES, TaskRun, TaskStatus, Transaction
+from configdb_sync.nailgun.transactions import FINAL_STATUSES, TaskRun, TaskStatus
 from configdb_sync.overrides.derived_values import GLOBALS_TASK
 from configdb_sync.sync.render.wording import format_node_ids
 from configdb_sync.sync.report import Report
@@ -119,10 +119,10 @@ def _build_task_result(node_task: NodeTask, run: TaskRun | None, masker: Masker)
     return TaskResult(*node_task, status, run.summary.out_of_sync, tuple(extract_changes(messages, masker)))
 
 
-def mask_message(transaction: Transaction, masker: Masker) -> str:
-    """Return a failed transaction's message, which may quote deployment data, word by word without secrets."""
-    words = (str(masker.mask((), word)) for word in transaction.message.split())
-    return str(masker.mask((), " ".join(words))) if transaction.status == "error" else ""
+def mask_message(message: str, masker: Masker) -> str:
+    """Return an error message from Nailgun, which may quote deployment data, with each secret word masked."""
+    words = (str(masker.mask((), word)) for word in message.split())
+    return str(masker.mask((), " ".join(words)))
 
 
 @dataclass(frozen=True)

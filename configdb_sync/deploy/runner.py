@@ -120,7 +120,8 @@ class DeploymentRunner:
     def _run_step(self, plan: DeploymentPlan, step: DeploymentStep) -> bool:
         self.check_lock()
         self.target.record()  # If the sync could not reach Nailgun, the tasks would not count as later than it.
-        request = self.transactions.start(step, noop=plan.is_noop, may_sync_all=not plan.has_pending_elsewhere)
+        may_sync_all = not plan.has_pending_elsewhere
+        request = self.transactions.start(step, self.masker, noop=plan.is_noop, may_sync_all=may_sync_all)
         return self._finish(request, is_resumed=False)
 
     def _finish(self, request: OpenTransaction, *, is_resumed: bool) -> bool:

@@ -104,7 +104,7 @@ class FuelTransactions:
                 node_ids -= {run.node for run in self.nailgun.get_task_runs(transaction, earlier_ids)}
         return {node_id: failures[node_id] for node_id in node_ids}
 
-    def start(self, step: DeploymentStep, *, noop: bool, may_sync_all: bool) -> OpenTransaction:
+    def start(self, step: DeploymentStep, masker: Masker, *, noop: bool, may_sync_all: bool) -> OpenTransaction:
         """Have Nailgun run a step. With ``may_sync_all``, the plugin's own sync follows ``globals`` there.
 
         Raises what ``check_idle`` raises, and ``DeploymentFailedError`` if a node has become unavailable.
@@ -124,9 +124,9 @@ class FuelTransactions:
         failpoints.hit("transaction-recorded")
         try:
             transaction = self.nailgun.run_tasks(self.environment_id, step.tasks_by_node, tasks, noop=noop)
-        except (RunRefusedError, AccessError):
+        except (RunRefusedError, AccessError) as error:
             self._save(None)
-            raise
+            raise replace(error, message=mask_message(error.message, masker)) from None
         except RunOutcomeUnknownError as error:
             raise replace(error, hint=f"{RETRY_HINT}; it follows the transaction if there is one") from None
         failpoints.hit("transaction-requested")
@@ -151,7 +151,7 @@ class FuelTransactions:
                 include_summary=request.is_noop and not transaction.is_running,
             )
             tasks = build_task_results(step, runs, masker)
-            message = mask_message(transaction, masker)
+            message = mask_message(transaction.message, masker) if transaction.status == "error" else ""
             result = TransactionResult(transaction.id, transaction.status, tasks, message, transaction.is_dry_run)
             on_progress(result)
             if not transaction.is_running:

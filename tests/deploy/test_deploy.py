@@ -376,6 +376,16 @@ def test_nailguns_own_error_is_shown_without_secrets(fuel: FuelCloud) -> None:
     assert "Cannot serialize <masked" in error.message
 
 
+def test_reason_for_a_refused_request_is_shown_without_secrets(
+    fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    body = {"message": f"Invalid value {OLD_PASSWORD}", "errors": []}
+    monkeypatch.setattr(fuel.engine, "start_tasks", lambda _: (400, body))
+    (error,) = fuel.env.deploy().errors
+    assert "Invalid value <masked" in error.message
+
+
 @pytest.mark.parametrize("release", ["9.0.1"])
 def test_noop_is_refused_on_9_0_before_anything_changes(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)

@@ -7,7 +7,7 @@ import pytest
 from configdb_sync.common.masking import Masker
 from configdb_sync.deploy.planning import DeploymentStep
 from configdb_sync.deploy.report import TransactionResult, build_task_results, mask_message
-from configdb_sync.nailgun.transactions import TaskRun, TaskSummary, Transaction
+from configdb_sync.nailgun.transactions import TaskRun, TaskSummary
 
 MASKER = Masker(b"key").with_secrets(values=["known-hunter"])
 
@@ -29,5 +29,4 @@ def test_ready_transaction_may_have_failed(runs: list[TaskRun], expected_text: s
 
 
 def test_message_of_a_failed_transaction_is_masked() -> None:
-    transaction = Transaction(1, 1, "deploy", "error", message="Cannot serialize known-hunter")
-    assert mask_message(transaction, MASKER).startswith("Cannot serialize <masked")
+    assert mask_message("Cannot serialize known-hunter", MASKER).startswith("Cannot serialize <masked")
