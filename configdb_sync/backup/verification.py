@@ -55,6 +55,8 @@ class DatabaseKind:
 def _is_state_row_intact(table: sa.Table, row: _Row) -> bool:
     if table is tenant_schema.TENANTS:
         return isinstance(json.loads(row["metadata"]), dict)
+    if table is schema.DEPLOYMENTS:
+        return isinstance(json.loads(row["body"]), dict)
     if table is schema.BLOBS:
         return _has_address(row["body"], row["address"])
     return all(decompress(value) for value in row.values() if isinstance(value, bytes))

@@ -8,6 +8,7 @@ import json
 import shlex
 import shutil
 import socket
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -16,7 +17,10 @@ import pytest
 
 from configdb_sync.api import session
 from configdb_sync.common.exit_codes import ExitCode
+from configdb_sync.deploy.journal import DeploymentJournal, FailedAttempt, JournalEntry, OpenTransaction
+from configdb_sync.deploy.planning import DeploymentStep
 from configdb_sync.http.transport import HttpResponse
+from configdb_sync.store.bootstrap import open_store
 from configdb_sync.tenants.usage import UsageRecord
 from tests.formats.frozen import NODES_PLACEHOLDER, dump_database, hash_files, thaw
 from tests.support.clocks import ManualClock
@@ -66,6 +70,7 @@ def build_generation(target: Path, scratch: Path) -> None:
         run("override export --name tuning --output", target / "overrides.yaml")
         run("admin dump", target / "dump")
         _add_tenants(run)
+        _add_interrupted_deployment(run)
         _freeze_state(run.cli.state, target / "state", nodes)
         shutil.copytree(nodes, target / "nodes")
 
@@ -123,6 +128,14 @@ def _add_tenants(run: Master) -> None:
     run.cli.interceptor = lambda request: HttpResponse(501) if request.method == "DELETE" else None
     run.cli("tenant", "purge", "--clock-is-right")
     run.cli.interceptor = None
+
+
+def _add_interrupted_deployment(run: Master) -> None:
+    """Write the journal directly, because ``deploy`` needs a Nailgun."""
+    tasks = frozenset({"logging"})
+    entry = JournalEntry(OpenTransaction(DeploymentStep({"2": tasks}), False, 7, 8), {"1": FailedAttempt(7, tasks)})
+    with closing(open_store(f"sqlite:///{run.cli.state}/configdb-sync.sqlite")) as database:
+        DeploymentJournal(database, 1).save(entry)
 
 
 def _freeze_state(state: Path, target: Path, nodes: Path) -> None:

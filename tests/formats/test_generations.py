@@ -11,7 +11,9 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.store import schema
 from configdb_sync.store.bootstrap import open_store
+from configdb_sync.store.encryption import EncryptedBytes
 from configdb_sync.store.findings import FindingStore
 from tests.formats.frozen import attach_nodes, hash_files, list_generations, thaw
 from tests.formats.scenario import DAY_SECONDS, SECRET, Master, build_generation
@@ -131,6 +133,16 @@ def test_no_format_changes_without_a_new_version_and_generation(tmp_path: Path) 
     current, frozen = describe_formats(tmp_path / "generation", tmp_path), read_frozen_formats(GENERATIONS[-1])
     assert find_unversioned_changes(frozen, current) == []
     assert current == frozen, "run script/freeze-state to add a generation with the new formats"
+
+    # The scenario backs up and encrypts its state, which proves nothing about an empty table.
+    statements = (tmp_path / "generation/state/configdb-sync.sql").read_text()
+    empty_tables = {
+        name
+        for name, table in schema.metadata.tables.items()
+        if any(isinstance(column.type, EncryptedBytes) for column in table.c)
+        and not re.search(rf'INSERT INTO "?{name}\b', statements)
+    }
+    assert empty_tables == {schema.OVERRIDE_NOTES.name}  # Only an earlier version wrote these.
 
 
 def test_documentation_has_the_version_of_every_format() -> None:
