@@ -44,7 +44,7 @@ class DeploymentTarget(Protocol):
         """Return what is left to deploy. With ``check``, raise ``UnknownTaskError`` for a task that is not needed."""
 
     def record(self, result: TransactionResult | None = None) -> None:
-        """Update the keys' status. ``result`` is a transaction that has just really run tasks."""
+        """Update the keys' status. ``result`` is a transaction that has just really run forced tasks."""
 
 
 @dataclass
@@ -147,7 +147,8 @@ class DeploymentRunner:
             self._add_errors(DeploymentFailedError(f"transaction {request.id} was deleted", hint=RETRY_HINT))
         # If one of these steps raises, the transaction stays open, and the next call repeats them.
         if result is not None and not result.is_noop:
-            self.target.record(result)
+            # One that was found without its ID may be someone else's, and unforced. Its skips then prove nothing.
+            self.target.record(None if request.id is None else result)
         node_ids = self._find_affected_nodes(request, result)
         sync_report = self._record_sync(self.sync(node_ids)) if node_ids else None
         self.transactions.close(request, result)

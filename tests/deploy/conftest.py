@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from werkzeug.wrappers import Request
 
 from configdb_sync.api import DeploymentReport, Environment
 from configdb_sync.sync.run_options import Stage
@@ -59,6 +60,11 @@ class FuelCloud:
         report = self.env.deploy(**options)
         assert report.exit_code == 0, report.problems
         return report
+
+    def run_by_hand(self, node_id: str, task: str) -> None:
+        """Do what ``fuel node --node ID --tasks TASK`` does. Fuel skips the task unless its own data has changed."""
+        self.engine.start_tasks(Request.from_values(method="PUT", query_string={"nodes": node_id}, json=[task]))
+        self.engine.advance()
 
     def pop_executed(self) -> list[tuple[str, str]]:
         """Return the tasks that have run on the nodes since the last call."""

@@ -110,3 +110,14 @@ def test_override_that_a_reader_wipes_is_not_called_deployed_after_an_interrupti
     assert [transaction.is_resumed for transaction in report.transactions] == [True]
     assert (report.exit_code, fuel.cloud.read(1)["external_ntp"]) == (ExitCode.PARTIAL, "b")
     assert fuel.list_remaining() == [("1", "ntp-server")]
+
+
+def test_skip_in_a_transaction_that_may_be_someone_elses_does_not_switch_a_reader_off(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.engine.lost_responses = 1
+    fuel.env.deploy()
+    fuel.engine.transactions.clear()  # The request never arrived.
+    fuel.nailgun.get_node("2")["status"] = "ready"
+    fuel.run_by_hand("2", "top-role-compute")
+    fuel.deploy()
+    assert fuel.services["2", "top-role-compute"]["workers"] == 9
