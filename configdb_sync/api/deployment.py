@@ -121,6 +121,10 @@ class _Target:
         deployments = finder.tracker.refresh(finder.nailgun, finder.find_tasks, skipped_tasks)
         resolve_findings(self.session, finder.tracker, deployments)
 
+    def discard_runs(self, node_ids: Collection[str]) -> None:
+        self.finder.tracker.discard_unconfirmed(node_ids)
+        self.record()
+
 
 @contextmanager
 def _open_target(session: Session, request: DeploymentRequest) -> Iterator[_Target]:

@@ -46,6 +46,9 @@ class DeploymentTarget(Protocol):
     def record(self, result: TransactionResult | None = None) -> None:
         """Update the keys' status. ``result`` is a transaction that has just really run forced tasks."""
 
+    def discard_runs(self, node_ids: Collection[str]) -> None:
+        """Stop counting the readers that have run on these nodes since their last sync."""
+
 
 @dataclass
 class DeploymentRunner:
@@ -88,9 +91,9 @@ class DeploymentRunner:
         sync_report = self._record_sync(self.sync(self.target.node_ids))
         # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.
         plan = _remove_step(self.target.plan(), finished_step)
-        if unsynced_nodes := _name_unsynced_nodes(sync_report, plan.node_ids):
+        if unsynced_ids := _list_unsynced_nodes(sync_report, plan.node_ids):
             raise DeploymentFailedError(
-                f"{unsynced_nodes} could not be synced, so no task was started",
+                f"{format_node_ids(unsynced_ids)} could not be synced, so no task was started",
                 hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
             )
         if _exceeds(plan, self._report.plan) and not self._ask(plan):
@@ -150,13 +153,16 @@ class DeploymentRunner:
             # One that was found without its ID may be someone else's, and unforced. Its skips then prove nothing.
             self.target.record(None if request.id is None else result)
         node_ids = self._find_affected_nodes(request, result)
-        sync_report = self._record_sync(self.sync(node_ids)) if node_ids else None
-        self.transactions.close(request, result)
-        if sync_report and (unsynced_nodes := _name_unsynced_nodes(sync_report, node_ids)):
-            raise DeploymentFailedError(
-                f"{unsynced_nodes} could not be synced after the tasks, which may have removed overrides from files",
-                hint=f"fix the cause, run `configdb-sync sync`, and then {RETRY_HINT}",
+        if node_ids and (unsynced_ids := _list_unsynced_nodes(self._record_sync(self.sync(node_ids)), node_ids)):
+            self.target.discard_runs(unsynced_ids)
+            self._add_errors(
+                DeploymentFailedError(
+                    f"{format_node_ids(unsynced_ids)} could not be synced after the tasks, so it is unknown which"
+                    " values they read",
+                    hint=f"see `configdb-sync plan` for the cause, then {RETRY_HINT}",
+                )
             )
+        self.transactions.close(request, result)
         return not self._report.errors
 
     def _find_affected_nodes(self, request: OpenTransaction, result: TransactionResult | None) -> list[str]:
@@ -195,8 +201,7 @@ def _exceeds(plan: DeploymentPlan, confirmed: DeploymentPlan) -> bool:
     return not (plan.node_tasks <= confirmed.node_tasks and set(plan.warnings) <= set(confirmed.warnings))
 
 
-def _name_unsynced_nodes(report: Report, node_ids: Collection[str]) -> str | None:
-    """Return text such as ``nodes 2, 3`` for those of the nodes that a sync did not bring up to date, if any."""
+def _list_unsynced_nodes(report: Report, node_ids: Collection[str]) -> list[str]:
+    """Return those of the nodes whose files a sync did not all bring up to date."""
     synced_ids = {node.plan.node for node in report.nodes if not node.problems and not node.plan.is_skipped}
-    unsynced_ids = sorted(set(node_ids) - synced_ids, key=natural_sort_key)
-    return format_node_ids(unsynced_ids) if unsynced_ids else None
+    return sorted(set(node_ids) - synced_ids, key=natural_sort_key)

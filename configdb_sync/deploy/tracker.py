@@ -45,8 +45,7 @@ class DeploymentTracker:
     """Tracks which of an environment's overridden keys are deployed.
 
     Methods raise ``StateError``, and those with a ``nailgun`` argument also the errors of its client. None of them
-    needs
-    the environment's lock.
+    needs the environment's lock.
     """
 
     database: Database
@@ -154,6 +153,10 @@ class DeploymentTracker:
         """Note that the rows come from a backup, so that they lack the syncs since."""
         self._update_all(tracking.mark_restored)
 
+    def discard_unconfirmed(self, node_ids: Collection[str]) -> None:
+        """Note that it is unknown what the readers saw that have run on these nodes since their last sync."""
+        self._update_all(lambda node: tracking.discard_unconfirmed(node) if node.node.id in node_ids else node)
+
     def _update_all(self, update: Callable[[TrackedNode], TrackedNode]) -> None:
         self.store.update(
             lambda bodies: {
@@ -225,8 +228,7 @@ def _find_disabled_tasks(
     """Find out whether Fuel skipped a remaining task because its condition is false, and set ``enabled`` in ``nodes``.
 
     The proof comes from older transactions. Each task is looked up once per node, and stays enabled without proof.
-    Returns
-    the IDs of the nodes that have a newly disabled task.
+    Returns the IDs of the nodes that have a newly disabled task.
     """
     unexplained = {
         (node_id, task)

@@ -251,6 +251,15 @@ def forget_runs(tracked: TrackedNode) -> TrackedNode:
     return replace(tracked, states=states, syncs=tuple(replace(sync, is_new=True) for sync in tracked.syncs))
 
 
+def discard_unconfirmed(tracked: TrackedNode) -> TrackedNode:
+    """Return the node as if it were unknown what the readers saw that have run since the last sync."""
+    states = tuple(
+        replace(state, seen=state.seen | dict.fromkeys(state.unconfirmed - {GLOBALS_TASK}, UNKNOWN))
+        for state in tracked.states
+    )
+    return replace(tracked, states=states)
+
+
 def mark_restored(tracked: TrackedNode) -> TrackedNode:
     """Return the node as restored from a backup: it is unknown what tasks see until the next sync."""
     return replace(

@@ -436,10 +436,12 @@ def test_override_that_a_reader_wipes_is_restored_although_a_later_one_fails(fue
 
 def test_node_that_cannot_be_synced_after_its_readers_is_not_called_deployed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("external_ntp", "b", node=1)
-    fuel.engine.actions["ntp-server"] = lambda _: fuel.cloud.path(1, "astute").write_text("debug: [")
+    fuel.engine.actions["ntp-server"] = lambda _: fuel.nailgun.get_node("1").update(online=False)
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, "Deployed" in result.out) == (ExitCode.PARTIAL, False)
     assert "node 1 could not be synced" in result.out
+    fuel.nailgun.get_node("1")["online"] = True
+    assert fuel.list_remaining() == [("1", "ntp-server")]
 
 
 @pytest.mark.long
