@@ -349,6 +349,8 @@ class NodePlanner:
         rule_set = rules.get_current_rules(ledger)
         if (
             not has_overrides
+            # After a restore, this run may take back an override that only the files remember. Readers must follow.
+            and self._context.options.accept is not Accept.CONFIGDB
             and ledger == Ledger()
             and not self._context.get_tracked_keys(inventory_node.id)
             and not select_active_rules(rule_set.rules, inventory_node, rules.now)

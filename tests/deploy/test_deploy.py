@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 from werkzeug.wrappers import Response
@@ -466,3 +467,14 @@ def test_tasks_count_although_nailgun_was_down_during_the_sync(fuel: FuelCloud) 
 
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.deploy(confirm=confirm, listener=AfterSync(1, fuel.nailgun.handlers.clear))
+
+
+def test_override_that_a_restore_takes_back_is_deployed(fuel: FuelCloud, tmp_path: Path) -> None:
+    assert fuel.cloud.cli("admin", "backup", tmp_path / "backup.tgz").code == ExitCode.OK
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.deploy()
+    fuel.cloud.close()
+    assert fuel.cloud.cli("admin", "restore", tmp_path / "backup.tgz", "--replace").code == ExitCode.OK
+    fuel.cloud.sync(accept="configdb")
+    fuel.deploy()
+    assert fuel.services["2", "top-role-compute"]["workers"] == 2
