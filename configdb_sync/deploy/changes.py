@@ -8,6 +8,7 @@ from functools import cached_property
 
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.common.masking import Masker, contains_mask
+from configdb_sync.common.names import natural_sort_key
 from configdb_sync.deploy.planning import ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.deploy.tracker import DeploymentTracker, cache_required_tasks
 from configdb_sync.deploy.tracking import FindTasks
@@ -39,23 +40,27 @@ class ChangeFinder:
         return cache_required_tasks(self.reader_map)
 
     def find(self, manager: OverrideManager, conditions: Mapping[str, NodeCondition]) -> list[NodeChanges]:
-        """Return the changes of the stored nodes that are in ``conditions``. Raises ``ConfigDBSyncError``."""
+        """Return the changes of the nodes in ``conditions``. Raises ``ConfigDBSyncError``.
+
+        A node that ConfigDB has no values for is pending: only a sync can tell which overrides it needs, or still has.
+        """
         nodes = [node for node in manager.inventory.nodes if node.id in conditions]
+        unknown_nodes = map(Node, sorted(conditions.keys() - {node.id for node in nodes}, key=natural_sort_key))
         rule_set = manager.read_rules()
         masker = manager.load_masker(rule_set)
         synced_digests = {
             node_id: {key.key: key.digest for key in keys} for node_id, keys in self.tracker.list_keys().items()
         }
         secret_keys: set[KeyPath] = set()
-        pending_ids: set[str] = set()
+        synced_ids: set[str] = set()
         known_tasks = {roles: frozenset(self.reader_map.list_tasks(roles)) for roles in {node.roles for node in nodes}}
 
         def render_and_inspect() -> Iterator[Rendering]:
             for rendering in _render(manager, rule_set, nodes):
                 keys = {*list_overridden_keys(rendering), *synced_digests.get(rendering.data.node.id, ())}
                 secret_keys.update(key for key in keys - secret_keys if _holds_secret(rendering, key, masker))
-                if has_pending_keys(rendering):
-                    pending_ids.add(rendering.data.node.id)
+                if not has_pending_keys(rendering):
+                    synced_ids.add(rendering.data.node.id)
                 yield rendering
 
         forecast = self.tracker.forecast(render_and_inspect(), self.nailgun, self.find_tasks)
@@ -76,12 +81,12 @@ class ChangeFinder:
                     for key in forecast.get(node.id, ())
                     if key.remaining or not self.find_tasks(key.key, node.roles).readers
                 ),
-                known_tasks=known_tasks[node.roles],
+                known_tasks=known_tasks.get(node.roles, frozenset()),
                 secrets=secrets.get(node.id, {}),
                 condition=conditions[node.id],
-                is_pending=node.id in pending_ids,
+                is_pending=node.id not in synced_ids,
             )
-            for node in nodes
+            for node in (*nodes, *unknown_nodes)
         ]
 
     def _digest_secrets(

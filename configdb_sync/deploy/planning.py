@@ -70,7 +70,7 @@ class NodeChanges:
     Attributes:
         known_tasks: The tasks that Fuel would run on this node if a transaction named them.
         secrets: The secrets that have changed on any node, and that a task of this node reads.
-        is_pending: A sync would change an overridden key, even if no task has to run for it.
+        is_pending: A sync may change an overridden key, even if no task has to run for it.
     """
 
     node: Node

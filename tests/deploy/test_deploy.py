@@ -478,3 +478,22 @@ def test_override_that_a_restore_takes_back_is_deployed(fuel: FuelCloud, tmp_pat
     fuel.cloud.sync(accept="configdb")
     fuel.deploy()
     assert fuel.services["2", "top-role-compute"]["workers"] == 2
+
+
+def test_node_that_was_never_synced_gets_its_roles_override(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, role="compute")
+    fuel.deploy()
+    fuel.nailgun.nodes.append(fuel.nailgun.get_node("3") | {"id": 4, "fqdn": "node-4.example.com"})
+    fuel.cloud.add_node(4, "compute")
+    fuel.deploy()
+    assert fuel.services["4", "top-role-compute"]["workers"] == 9
+
+
+def test_override_that_went_with_a_purged_tenant_is_taken_back(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.deploy()
+    for command in ("create blue", "move admin blue", "delete blue --retention 0", "purge"):
+        assert fuel.cloud.cli("tenant", *command.split()).code == ExitCode.OK
+        fuel.cloud.clock.advance(5)
+    fuel.deploy()
+    assert fuel.services["2", "top-role-compute"]["workers"] == 2
