@@ -23,6 +23,7 @@ from configdb_sync.overrides.node_data import Documents
 from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.overrides.states import has_pending_keys, list_overridden_keys
+from configdb_sync.overrides.warnings import find_state_warnings
 from configdb_sync.readers.model import ReaderMap
 
 
@@ -53,6 +54,7 @@ class ChangeFinder:
         }
         secret_keys: set[KeyPath] = set()
         synced_ids: set[str] = set()
+        warnings: dict[str, tuple[str, ...]] = {}
         known_tasks = {roles: frozenset(self.reader_map.list_tasks(roles)) for roles in {node.roles for node in nodes}}
 
         def render_and_inspect() -> Iterator[Rendering]:
@@ -61,6 +63,7 @@ class ChangeFinder:
                 secret_keys.update(key for key in keys - secret_keys if _holds_secret(rendering, key, masker))
                 if not has_pending_keys(rendering):
                     synced_ids.add(rendering.data.node.id)
+                warnings[rendering.data.node.id] = tuple(warning.message for warning in find_state_warnings(rendering))
                 yield rendering
 
         forecast = self.tracker.forecast(render_and_inspect(), self.nailgun, self.find_tasks)
@@ -85,6 +88,7 @@ class ChangeFinder:
                 secrets=secrets.get(node.id, {}),
                 condition=conditions[node.id],
                 is_pending=node.id not in synced_ids,
+                warnings=warnings.get(node.id, ()),
             )
             for node in (*nodes, *unknown_nodes)
         ]

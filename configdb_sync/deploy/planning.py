@@ -12,7 +12,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.derived_values import GLOBALS_TASK
-from configdb_sync.sync.render.wording import format_node_ids
+from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 
 
 class UnknownTaskError(SettingsError):
@@ -71,6 +71,7 @@ class NodeChanges:
         known_tasks: The tasks that Fuel would run on this node if a transaction named them.
         secrets: The secrets that have changed on any node, and that a task of this node reads.
         is_pending: A sync may change an overridden key, even if no task has to run for it.
+        warnings: Why some of its overrides have no effect, although their keys may be deployed.
     """
 
     node: Node
@@ -79,6 +80,7 @@ class NodeChanges:
     secrets: Mapping[KeyPath, SecretDigests] = field(default_factory=dict, repr=False)
     condition: NodeCondition = NodeCondition()
     is_pending: bool = False
+    warnings: tuple[str, ...] = ()
 
     @property
     def tasks(self) -> frozenset[str]:
@@ -183,7 +185,10 @@ def build_plan(
             for changes in nodes
             for task in sorted(changes.tasks - chosen_tasks.get(changes.node.id, frozenset()))
         ),
-        warnings=tuple(_warn_about_globals(globals_step) if noop else _warn_about_split_secrets(nodes, planned)),
+        warnings=(
+            *group_by_line((changes.node.id, warning) for changes in selected for warning in changes.warnings),
+            *(_warn_about_globals(globals_step) if noop else _warn_about_split_secrets(nodes, planned)),
+        ),
         is_noop=noop,
         has_pending=any(changes.is_pending and not changes.condition.obstacle for changes in selected),
         has_pending_elsewhere=any(changes.is_pending for changes in nodes if changes.node.id not in chosen_tasks),

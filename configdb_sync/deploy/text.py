@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names, natural_sort_key
@@ -11,7 +11,7 @@ from configdb_sync.deploy.planning import ChangedKey, DeploymentPlan
 from configdb_sync.deploy.report import DeploymentReport, TaskResult, TransactionResult
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.nailgun.transactions import TaskStatus
-from configdb_sync.sync.render.wording import append_node_ids, format_count, format_node_ids
+from configdb_sync.sync.render.wording import append_node_ids, format_count, format_node_ids, group_by_line
 
 
 def render_deployment_plan(plan: DeploymentPlan) -> Iterator[str]:
@@ -23,7 +23,9 @@ def render_deployment_plan(plan: DeploymentPlan) -> Iterator[str]:
             f" {format_count(len(plan.node_tasks), 'task')} on {format_count(len(node_ids), 'node')}"
         )
         changed_keys = _list_keys(plan, has_tasks=True)
-        yield from (f"  changed: {line}" for line in _group(item for item in changed_keys if item[0] in node_ids))
+        yield from (
+            f"  changed: {line}" for line in group_by_line(item for item in changed_keys if item[0] in node_ids)
+        )
         if retried_ids := sorted(node_ids - {node_id for node_id, _ in changed_keys}, key=natural_sort_key):
             yield f"  stopped by an earlier failure: {format_node_ids(retried_ids)}"
         yield from (f"  {number}. {line}" for number, line in enumerate(_describe_steps(plan), start=1))
@@ -59,8 +61,8 @@ def _describe_steps(plan: DeploymentPlan) -> Iterator[str]:
 
 
 def _render_omissions(plan: DeploymentPlan) -> Iterator[str]:
-    yield from (f"No reader found: {line}" for line in _group(_list_keys(plan, has_tasks=False)))
-    yield from (f"Left out: {line}" for line in _group(plan.left_out.items()))
+    yield from (f"No reader found: {line}" for line in group_by_line(_list_keys(plan, has_tasks=False)))
+    yield from (f"Left out: {line}" for line in group_by_line(plan.left_out.items()))
     if postponed_ids := list(dict.fromkeys(node_task.node for node_task in plan.postponed)):
         yield f"Not selected: {format_count(len(plan.postponed), 'task')} on {format_node_ids(postponed_ids)}"
 
@@ -76,14 +78,6 @@ def _list_keys(plan: DeploymentPlan, *, has_tasks: bool) -> list[tuple[str, str]
 
 def _format_changed_key(key: ChangedKey) -> str:
     return f"{format_key(key.key)}, no longer overridden" if key.is_removed else format_key(key.key)
-
-
-def _group(lines_of_nodes: Iterable[tuple[str, str]]) -> list[str]:
-    """Return each distinct line of the ``(node ID, line)`` pairs once, with its nodes."""
-    node_ids_by_line = defaultdict(list)
-    for node_id, line in lines_of_nodes:
-        node_ids_by_line[line].append(node_id)
-    return append_node_ids(node_ids_by_line)
 
 
 def count_finished_tasks(transaction: TransactionResult) -> int:
@@ -106,11 +100,11 @@ def render_deployment_report(report: DeploymentReport) -> Iterator[str]:
         return
     for transaction in report.transactions:
         yield from _render_transaction(transaction)
-    yield from (f"Not needed after all, or switched off in Fuel: {line}" for line in _group(report.dropped))
+    yield from (f"Not needed after all, or switched off in Fuel: {line}" for line in group_by_line(report.dropped))
     yield from (f"Problem: {problem}" for problem in report.problems)
     if not report.is_declined:
         yield from _render_omissions(plan)
-    yield from (f"Still to run: {line}" for line in _group(_join_tasks(report.undeployed)))
+    yield from (f"Still to run: {line}" for line in group_by_line(_join_tasks(report.undeployed)))
     yield _summarize(report)
 
 
@@ -135,7 +129,7 @@ def _render_transaction(transaction: TransactionResult) -> Iterator[str]:
         yield from (f"  {label}: {line}" for line in append_node_ids(transaction.group_nodes(*statuses)))
     if transaction.is_noop:
         tasks = [task for task in transaction.tasks if task.status is TaskStatus.READY or task.changes]
-        yield from _group((task.node, f"  {line}") for task in tasks for line in _describe_noop_result(task))
+        yield from group_by_line((task.node, f"  {line}") for task in tasks for line in _describe_noop_result(task))
 
 
 def _describe_noop_result(task: TaskResult) -> Iterator[str]:

@@ -497,3 +497,11 @@ def test_override_that_went_with_a_purged_tenant_is_taken_back(fuel: FuelCloud) 
         fuel.cloud.clock.advance(5)
     fuel.deploy()
     assert fuel.services["2", "top-role-compute"]["workers"] == 2
+
+
+def test_rule_without_effect_is_named_in_the_plan(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    fuel.cloud.put_overrides(2, "astute", {"workers": 5})
+    (warning,) = fuel.env.plan_deployment().warnings
+    assert ("is blocked by" in warning, warning.endswith("(node 2)")) == (True, True)
+    assert fuel.env.plan_deployment(node=3).warnings == ()

@@ -99,3 +99,11 @@ def format_warnings(plans: Iterable[NodePlan], environment_warnings: Iterable[Ov
         for warning in plan.warnings:
             node_ids_by_message[warning.message].append(plan.node)
     return [*append_node_ids(node_ids_by_message), *(warning.message for warning in environment_warnings)]
+
+
+def group_by_line(lines_of_nodes: Iterable[tuple[str, str]]) -> list[str]:
+    """Return each distinct line of the ``(node ID, line)`` pairs once, with its nodes."""
+    node_ids_by_line = defaultdict(list)
+    for node_id, line in lines_of_nodes:
+        node_ids_by_line[line].append(node_id)
+    return append_node_ids(node_ids_by_line)
