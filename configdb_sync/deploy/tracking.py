@@ -201,6 +201,8 @@ def add_sync(
     """
     tracked = tracked or TrackedNode(observation.node)
     syncs, is_new = tracked.syncs, observation.is_new
+    if position and position.stage and _is_past(tracked, position.transaction):
+        position, is_exact = SyncPosition(position.transaction), False
     changed_keys = {entry.key for entry in observation.keys if entry.before != entry.after}
     uncertain_keys = set() if is_exact and position else set(changed_keys)
     if syncs and syncs[-1].position is None:
@@ -227,6 +229,12 @@ def add_sync(
         results.append(replace(result or KeyDeployment(entry.key, entry.after.files), is_removed=entry.is_removed))
     syncs = (*syncs, QueuedSync(position, keys, is_new))
     return replace(tracked, node=observation.node, results=tuple(results), syncs=syncs, rewritten=())
+
+
+def _is_past(tracked: TrackedNode, transaction_id: int) -> bool:
+    """Return whether a node's record has moved past a transaction, as it does if a plain sync runs during one."""
+    positions = (sync.position for sync in tracked.syncs if sync.position and sync.position.stage is None)
+    return max([tracked.replayed_id or 0, *(position.transaction for position in positions)]) >= transaction_id
 
 
 def assign_positions(tracked: TrackedNode, newest_id: int) -> TrackedNode:

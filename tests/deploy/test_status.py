@@ -248,3 +248,18 @@ def test_tracking_never_fails_a_sync(fuel: FuelCloud, monkeypatch: pytest.Monkey
         fuel.cloud.sync()
     fuel.cloud.sync()
     assert list_progress(fuel) == [WAITING]
+
+
+def test_stage_counts_after_a_plain_sync_in_the_same_transaction(fuel: FuelCloud) -> None:
+    def run_globals(node_id: str) -> None:
+        fuel.run_globals(node_id)
+        if node_id == "3":
+            fuel.cloud.sync()  # as `watch --apply` does
+            fuel.env.overrides.set("workers", 9, node=2)
+
+    fuel.env.overrides.set("external_ntp", "b", node=2)
+    fuel.engine.actions["globals"] = run_globals
+    fuel.engine.deploy_changes(force=True)
+    assert fuel.services["2", "top-role-compute"]["workers"] == 9
+    fuel.env.overrides.unset("workers", node=2)
+    assert ("2", "top-role-compute") in fuel.list_remaining()
