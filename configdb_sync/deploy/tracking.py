@@ -297,7 +297,7 @@ def replay(tracked: TrackedNode, history: Sequence[TransactionRuns], find_tasks:
     node_replay.apply_syncs_before(None)
     results = node_replay.build_results()
     if checkpoint is None:
-        finished_keys = {result.key for result in results if result.is_removed and not result.remaining}
+        finished_keys = {result.key for result in results if result.is_removed and node_replay.is_finished(result)}
         results = tuple(result for result in results if result.key not in finished_keys)
         node_replay.states = {key: state for key, state in node_replay.states.items() if key not in finished_keys}
         checkpoint = node_replay.build_node(replayed_id)
@@ -333,6 +333,12 @@ class _NodeReplay:
                 )
             )
         return tuple(results)
+
+    def is_finished(self, result: KeyDeployment) -> bool:
+        """Return whether no task has an old value, not even one that a failed scan no longer shows as a reader."""
+        state = self.states[result.key]
+        former_readers = (task for task in state.seen if self._enabled.get(task, True))
+        return not result.remaining and all(state.has_seen(task, state.synced) for task in former_readers)
 
     def apply_syncs_before(self, transaction_id: int | None) -> None:
         """Apply the syncs that precede a transaction, or all of them."""

@@ -263,3 +263,15 @@ def test_stage_counts_after_a_plain_sync_in_the_same_transaction(fuel: FuelCloud
     assert fuel.services["2", "top-role-compute"]["workers"] == 9
     fuel.env.overrides.unset("workers", node=2)
     assert ("2", "top-role-compute") in fuel.list_remaining()
+
+
+def test_removal_is_remembered_while_its_readers_manifest_is_missing(fuel: FuelCloud, tmp_path: Path) -> None:
+    fuel.env.overrides.set("external_ntp", "b", node=1)
+    fuel.deploy()
+    fuel.env.overrides.unset("external_ntp", node=1)
+    fuel.cloud.sync()
+    (manifest,) = (tmp_path / "modules").rglob("ntp-server.pp")
+    moved_manifest = manifest.rename(tmp_path / "moved.pp")
+    assert count_keys(fuel)["deployed"] == 0
+    moved_manifest.rename(manifest)
+    assert fuel.list_remaining() == [("1", "ntp-server")]
