@@ -80,13 +80,16 @@ class DeploymentRunner:
         if interrupted is not None and not self._finish(interrupted, is_resumed=True):
             return
         plan = self.target.plan(check=not self._report.transactions)
-        # A noop run leaves no trace in the next plan.
+        # A noop run leaves no trace in the next plan. It is outdated if an override has changed since.
         has_resumed_noop = plan.is_noop and any(result.is_noop for result in self._report.transactions)
-        finished_step = interrupted.step if interrupted and has_resumed_noop else None
+        finished_step = interrupted.step if interrupted and has_resumed_noop and not plan.has_pending else None
         plan = _remove_step(plan, finished_step)
         self._report = replace(self._report, plan=plan)
-        self.transactions.check_idle(plan.node_ids)
-        if not (plan.steps or plan.has_pending) or not self._ask(plan):
+        has_work = bool(plan.steps) or plan.has_pending
+        # Once a resumed transaction has completed the work, what happens in Fuel is no reason to fail.
+        if has_work or not self._report.transactions:
+            self.transactions.check_idle(plan.node_ids)
+        if not (has_work and self._ask(plan)):
             return
         sync_report = self._record_sync(self.sync(self.target.node_ids))
         # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.

@@ -121,3 +121,20 @@ def test_skip_in_a_transaction_that_may_be_someone_elses_does_not_switch_a_reade
     fuel.run_by_hand("2", "top-role-compute")
     fuel.deploy()
     assert fuel.services["2", "top-role-compute"]["workers"] == 9
+
+
+def test_resumed_noop_does_not_stand_for_a_newer_value(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    with pytest.raises(KeyboardInterrupt):
+        fuel.env.deploy(noop=True, listener=Interrupter())
+    fuel.env.overrides.set("workers", 10, node=2)
+    assert [transaction.is_resumed for transaction in fuel.deploy(noop=True).transactions] == [True, False]
+
+
+def test_change_saved_in_fuel_does_not_fail_a_deployment_that_was_complete(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("workers", 9, node=2)
+    with pytest.raises(KeyboardInterrupt):
+        fuel.env.deploy(listener=Interrupter())
+    fuel.engine.advance()
+    fuel.engine.save_setting("logging")
+    fuel.deploy()
