@@ -281,5 +281,6 @@ def _warn_about_split_secrets(nodes: Sequence[NodeChanges], planned: Mapping[str
 def _is_split(secret: SecretDigests, deployed_secrets: Collection[SecretDigests], *, is_unfinished: bool) -> bool:
     """Return whether a node shares a secret with a node that is deployed, and ends up with another value."""
     return any(
-        is_unfinished if secret.effective == other.effective else secret.own == other.own for other in deployed_secrets
+        is_unfinished if secret.effective == other.effective else bool(secret.own) and secret.own == other.own
+        for other in deployed_secrets
     )

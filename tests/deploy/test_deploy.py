@@ -505,3 +505,9 @@ def test_rule_without_effect_is_named_in_the_plan(fuel: FuelCloud) -> None:
     (warning,) = fuel.env.plan_deployment().warnings
     assert ("is blocked by" in warning, warning.endswith("(node 2)")) == (True, True)
     assert fuel.env.plan_deployment(node=3).warnings == ()
+
+
+def test_new_secret_is_shared_only_by_the_nodes_that_get_it(fuel: FuelCloud) -> None:
+    fuel.env.overrides.set("quantum_settings.new_password", NEW_PASSWORD, role="compute", new_key=True)
+    assert fuel.env.plan_deployment().warnings == ()
+    assert ["readers on node 3 keep" in warning for warning in fuel.env.plan_deployment(node=2).warnings] == [True]
