@@ -94,11 +94,8 @@ def _format_move(move: OverrideMove) -> str:
 
 def format_warnings(plans: Iterable[NodePlan], environment_warnings: Iterable[OverrideWarning] = ()) -> list[str]:
     """Return a line for each of the nodes' override warnings, with the node IDs, and then the remaining warnings."""
-    node_ids_by_message: dict[str, list[str]] = defaultdict(list)
-    for plan in plans:
-        for warning in plan.warnings:
-            node_ids_by_message[warning.message].append(plan.node)
-    return [*append_node_ids(node_ids_by_message), *(warning.message for warning in environment_warnings)]
+    node_warnings = group_by_line((plan.node, warning.message) for plan in plans for warning in plan.warnings)
+    return [*node_warnings, *(warning.message for warning in environment_warnings)]
 
 
 def group_by_line(lines_of_nodes: Iterable[tuple[str, str]]) -> list[str]:
