@@ -8,6 +8,7 @@ from __future__ import annotations
 import functools
 import re
 from collections.abc import Iterator
+from itertools import starmap
 
 from configdb_sync.common.jsonvalues import Json
 
@@ -108,13 +109,21 @@ def is_distinctive(secret: str) -> bool:
 def find_labeled_secrets(container: dict[str, Json] | list[Json]) -> set[str]:
     """Return the keys, or indexes as strings, of the items that a neighboring item labels as secret.
 
-    Examples are ``x`` in ``{name: db_password, value: x}`` and in ``[--password, x]``.
+    Examples are ``x`` in ``{name: db_password, value: x}``, ``{secret: true, value: x}`` and ``[--password, x]``.
     """
     if isinstance(container, list):
         return {str(index + 1) for index, item in enumerate(container) if _is_secret_label(item, _LONG_OPTION)}
     value_keys = {key for key in container if key.lower() in _VALUE_FIELDS}
     labels = (item for key, item in container.items() if key.lower() in _NAME_FIELDS)
-    return value_keys if value_keys and any(_is_secret_label(label, _NAME) for label in labels) else set()
+    is_labeled = bool(value_keys) and (
+        any(_is_secret_label(label, _NAME) for label in labels) or any(starmap(is_secret_flag, container.items()))
+    )
+    return value_keys if is_labeled else set()
+
+
+def is_secret_flag(key: str, value: Json) -> bool:
+    """Return whether an item is ``secret: true``, with which Puppet hides the value of a service's option."""
+    return key == "secret" and (value is True or value == "true")
 
 
 def _is_secret_label(item: Json, syntax: re.Pattern[str]) -> bool:

@@ -12,8 +12,10 @@ import msgspec
 
 from configdb_sync.common.jsonvalues import Document, Json
 from configdb_sync.common.masking import MIN_COPY_LENGTH, Masker, Path
+from configdb_sync.common.secret_patterns import is_secret_flag
 from configdb_sync.configdb import typed
 from configdb_sync.overrides.rules import RuleSet
+from configdb_sync.overrides.service_options import iter_option_leaves
 
 _FIELDS_KEY = "masked_fields"
 
@@ -22,8 +24,15 @@ def build_masker(base: Masker, records: Document, rule_set: RuleSet, documents: 
     """Return the masker for an environment, given its records, its rules and some of its documents."""
     rules = [*rule_set.rules, *(rule for change in rule_set.history for rule in change.removed)]
     leaves = [leaf for rule in rules if rule.sensitive for _, leaf in typed.iter_leaves(rule.value)]
+    # An option's value and its flag may be separate rules.
+    flagged_keys = [
+        (*path[:-1], "value")
+        for rule in rules
+        for path, leaf in iter_option_leaves(rule.key, rule.target)
+        if is_secret_flag(path[-1], leaf)
+    ]
     masker = base.with_secrets(
-        keys=rule_set.sensitive_keys,
+        keys=[*rule_set.sensitive_keys, *flagged_keys],
         fields=read_secret_fields(records),
         # Masking every `admin` or `nova` would hide ordinary values, and so give the secret away.
         values=(leaf for leaf in leaves if isinstance(leaf, str) and len(leaf) >= MIN_COPY_LENGTH),

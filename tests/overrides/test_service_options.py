@@ -71,3 +71,26 @@ def test_hiera_merges_options_with_a_file_that_fuel_rewrote_after_the_last_sync(
     scope = dict.fromkeys(("fqdn", "::fqdn"), "node-2.cloud.example.com")
     (results,) = run_hiera3([{"config": str(config), "scope": scope, "keys": ["configuration"]}])
     assert [value for _, kind, value in results if kind == "hash"] == [{"nova_config": fuels | ours}]
+
+
+@pytest.mark.parametrize("flag_source", ["rule", "mapping", "fuel"])
+def test_option_that_is_flagged_as_secret_is_masked(cloud: Cloud, flag_source: str) -> None:
+    option, secret = "configuration.nova_config.DEFAULT/a", "hunter"
+    assignments = {
+        "rule": [f"{option}.value={secret}", f"{option}.secret=true"],
+        "mapping": [f'{option}={{"value": "{secret}", "secret": true}}'],
+        "fuel": [f"{option}.value={secret}"],
+    }
+    if flag_source == "fuel":
+        cloud.rewrite(2, configuration={"nova_config": {"DEFAULT/a": {"value": f"old-{secret}", "secret": True}}})
+        cloud.sync()
+    commands = [
+        ("override", "set", *assignments[flag_source], "--node", 2),
+        *map(str.split, ("plan", "sync", "override list", "override export", "find *value", "history list")),
+        ("lookup", f"{option}.value", "--node", 2, "--explain"),
+        ("override", "unset", assignments[flag_source][0].partition("=")[0], "--node", 2, "--sync"),
+        ("history", "undo", "last"),
+    ]
+    for command in commands:
+        result = cloud.cli(*command)
+        assert (result.code, secret in result.out + result.err) == (0, False), command
