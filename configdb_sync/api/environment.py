@@ -205,8 +205,9 @@ class Environment:
         Args:
             key: A number in it selects an item of a list.
             node, role: The nodes to ask. At least one is required, and all must read the same value.
-            merge: Hiera's merge behavior: ``first``, ``unique``, ``hash`` or ``deep``. The default is ``first``
-                or, with ``explain``, that of the tasks that may read the key, if they agree.
+            merge: Hiera's merge behavior: ``first``, ``unique``, ``hash`` or ``deep``. With ``explain``, the default
+                is that of the tasks that may read the key, if they agree. Otherwise it is ``first``, except that
+                ``configuration`` is merged, as by all of Fuel's tasks.
             explain: Also list the documents that have the key, and its readers (U33).
             files: Read this directory of node trees instead of ConfigDB.
             hiera_yaml: Use the hierarchy in this file instead of the node's own.

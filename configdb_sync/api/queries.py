@@ -346,6 +346,8 @@ def _build_missing_key_error(message: str, key: KeyPath, nodes: Iterable[NodeSet
     """Return an error that appends the key to ``message``, and suggests similar keys that the nodes have."""
     suggestions = suggest_keys((layer.document for node in nodes for layer in node.layers), key)
     hint = f"did you mean {' or '.join(suggestions)}?" if suggestions else "`configdb-sync find '*'` lists all keys"
+    if format_key(key) in suggestions:
+        hint = "a file has it, but a higher one hides it; try `merge=deep`, or `explain`"
     return MissingKeyError(f"{message} {format_key(key)}", hint=hint)
 
 

@@ -114,7 +114,7 @@ _STORED_KEYS = Table(
 @click.option(
     "--merge",
     type=click.Choice([strategy.value for strategy in MergeStrategy]),
-    help="Hiera's merge behavior.  [default: first; with --explain, that of the readers]",
+    help="Hiera's merge behavior.  [default: first, but deep for configuration; with --explain, the readers']",
 )
 @click.option("--explain", is_flag=True, help="Show the documents that have the key, and the tasks that may read it.")
 @target_option(

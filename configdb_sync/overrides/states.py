@@ -19,6 +19,7 @@ from configdb_sync.overrides.ledger import KeyDigest, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.overrides.rendering import Blocks, Rendering, apply_rules, get_block_value, get_blocks
 from configdb_sync.overrides.rules import Rule
+from configdb_sync.readers.model import CONFIGURATION_KEY
 
 OWN_LEVEL = "the node's own level"
 """The cause for a raw override that is shadowed by the same key at the node's level."""
@@ -234,7 +235,8 @@ def _get_blocked_or_shadowed_state(rendering: Rendering, rule: Rule) -> NodeStat
     if rule.data_source is None:
         return None
     first_match_winner, merge_winner = _find_hiding_sources(data, blocks, rule.data_source, rule.key)
-    if first_match_winner:
+    # No task reads the options of services by first match.
+    if first_match_winner and (merge_winner or top_key != CONFIGURATION_KEY):
         return NodeState(
             State.SHADOWED, first_match_winner if merge_winner else f"{first_match_winner} in first-match lookups"
         )

@@ -11,7 +11,7 @@ from configdb_sync.hiera.layers import NodeSettings
 from configdb_sync.hiera.lookup import HieraLookupError, MergeStrategy, lookup
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.derived_values import DERIVED_KEYS, GLOBALS_TASK, find_affected_tasks
-from configdb_sync.readers.model import LookupType, ReaderMap
+from configdb_sync.readers.model import CONFIGURATION_KEY, LookupType, ReaderMap
 
 
 class ExplainedReader(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -31,6 +31,7 @@ class KeyReaders:
         unscanned: The places where readers may have been missed.
         errors_by_merge: The merge behaviors to show, each with the reason why it fails for the readers, or None.
         derived_readers: The other tasks that may read what ``globals`` derives from the key.
+        assumed_merge: The merge behavior to use if no reader is known.
     """
 
     readers: tuple[ExplainedReader, ...] | None
@@ -38,11 +39,13 @@ class KeyReaders:
     is_globals_input: bool
     errors_by_merge: dict[MergeStrategy, str | None]
     derived_readers: tuple[str, ...] = ()
+    assumed_merge: MergeStrategy = MergeStrategy.FIRST
 
     @property
     def default_merge(self) -> MergeStrategy:
         """The merge behavior of the readers if they agree and it works, and otherwise first match."""
-        readers = self.readers or ()
+        if not (readers := self.readers):
+            return self.assumed_merge
         # The globals task does not see its own file, so its result is not the node's.
         merges = {reader.merge for reader in readers if reader.task != GLOBALS_TASK} or {
             reader.merge for reader in readers
@@ -54,8 +57,10 @@ class KeyReaders:
 def find_key_readers(reader_map: ReaderMap | None, settings: NodeSettings, key: KeyPath) -> KeyReaders:
     """Return the readers of a key on a node. If none is known, first match and deep merge are both plausible."""
     plausible_merges: dict[MergeStrategy, str | None] = {MergeStrategy.FIRST: None, MergeStrategy.DEEP: None}
+    # All of Fuel's tasks merge the options of services.
+    assumed_merge = settings.hierarchy.hash_merge if key[0] == CONFIGURATION_KEY else MergeStrategy.FIRST
     if reader_map is None:
-        return KeyReaders(None, (), key[0] in DERIVED_KEYS, plausible_merges)
+        return KeyReaders(None, (), key[0] in DERIVED_KEYS, plausible_merges, assumed_merge=assumed_merge)
     merges = {
         LookupType.FIRST: MergeStrategy.FIRST,
         LookupType.HASH: settings.hierarchy.hash_merge,
@@ -74,6 +79,7 @@ def find_key_readers(reader_map: ReaderMap | None, settings: NodeSettings, key: 
         any(reader.task == GLOBALS_TASK for reader in readers),
         {MergeStrategy.FIRST: None, **errors} if readers else plausible_merges,
         tuple(sorted(find_affected_tasks(reader_map, key, roles) - {reader.task for reader in readers})),
+        assumed_merge,
     )
 
 

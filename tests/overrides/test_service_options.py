@@ -94,3 +94,14 @@ def test_option_that_is_flagged_as_secret_is_masked(cloud: Cloud, flag_source: s
     for command in commands:
         result = cloud.cli(*command)
         assert (result.code, secret in result.out + result.err) == (0, False), command
+
+
+def test_option_hides_no_other_from_lookups_or_lists(cloud: Cloud) -> None:
+    cloud.rewrite(2, configuration={"nova_config": {"DEFAULT/a": {"value": 1}}})
+    cloud.sync()
+    cloud.env.overrides.set("configuration.nova_config.DEFAULT/b.value", 2, node=2, data_source="astute")
+    cloud.env.overrides.set("configuration.nova_config.DEFAULT/c.value", 3, node=2)
+    keys = [f"configuration.nova_config.DEFAULT/{name}.value" for name in "abc"]
+    assert [cloud.env.lookup(key, node=2).value for key in keys] == [1, 2, 3]
+    assert [status.progress for status in cloud.env.overrides.list()] == ["pending on 1 of 1"] * 2
+    assert "hides it; try --merge deep" in cloud.cli("lookup", keys[0], "--node", 2, "--merge", "first").err
