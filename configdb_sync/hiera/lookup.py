@@ -93,13 +93,15 @@ def lookup(
     merge: MergeStrategy = MergeStrategy.FIRST,
     scope: Mapping[str, Json] | None = None,
     transform: Transform | None = None,
+    *,
+    hiera_version: int = 5,
 ) -> HieraResult:
     """Look up ``key`` in ``layers``, which are ordered highest priority first.
 
     ``scope`` has the variables for interpolation, without the ``::`` prefix. ``transform`` replaces each value that
     is interpolated from another key. Raises ``HieraLookupError``.
     """
-    return _LookupContext(layers, scope or {}, transform).look_up(key, merge)
+    return _LookupContext(layers, scope or {}, transform).look_up(key, merge, hiera_version)
 
 
 def split_template(text: str, scope: Mapping[str, Json]) -> list[str]:
@@ -136,7 +138,7 @@ class _LookupContext:
         """The variables that were referenced but are not in the scope."""
         return frozenset(self._unknown_variables)
 
-    def look_up(self, key: LookupKey, merge: MergeStrategy) -> HieraResult:
+    def look_up(self, key: LookupKey, merge: MergeStrategy, hiera_version: int = 5) -> HieraResult:
         root_key = str(key[0])
         layer_indexes = [index for index, layer in enumerate(self._layers) if root_key in layer.document]
         search_depth = layer_indexes[0] if layer_indexes and merge is MergeStrategy.FIRST else len(self._layers)
@@ -147,9 +149,9 @@ class _LookupContext:
             self._layers[index] for index in (layer_indexes[:1] if merge is MergeStrategy.FIRST else layer_indexes)
         ]
         named_values = [(layer.name, self.interpolate(layer.document[root_key])) for layer in layers]
-        value = _get_nested_value(
-            key[1:], _merge_values(root_key, named_values, merge, has_single_layer=len(self._layers) == 1)
-        )
+        # Hiera 5 deduplicates an unmerged list only if the hierarchy has a single file.
+        deduplicate = hiera_version < 5 or len(self._layers) == 1
+        value = _get_nested_value(key[1:], _merge_values(root_key, named_values, merge, deduplicate=deduplicate))
         exists = value is not ABSENT
         return HieraResult(
             exists, value if exists else None, tuple(layer_indexes), self.unknown_variables, self.search_depths
@@ -257,7 +259,7 @@ def _to_interpolated_string(value: Json) -> str:
 
 
 def _merge_values(
-    root_key: str, named_values: Sequence[tuple[str, Json]], merge: MergeStrategy, *, has_single_layer: bool
+    root_key: str, named_values: Sequence[tuple[str, Json]], merge: MergeStrategy, *, deduplicate: bool
 ) -> Json:
     """Merge the ``(layer name, value)`` pairs of the key ``root_key``, which are ordered highest priority first."""
     merged_name, first_value = named_values[0]
@@ -265,9 +267,8 @@ def _merge_values(
         return first_value
     merge_function = _MERGE_FUNCTIONS[merge]
     if merge is MergeStrategy.UNIQUE:
-        # Puppet deduplicates an unmerged list only if the hierarchy has a single file.
         merged_value: Json = _flatten(
-            _concatenate_unique(first_value) if has_single_layer and isinstance(first_value, list) else first_value
+            _concatenate_unique(first_value) if deduplicate and isinstance(first_value, list) else first_value
         )
     else:
         merged_value = first_value

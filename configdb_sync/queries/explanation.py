@@ -19,7 +19,7 @@ from configdb_sync.configdb.model import OVERRIDES, VALUES, StoredEnvironment
 from configdb_sync.hiera.gaps import LOOKUP_OPTIONS, describe_lookup_options
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import NodeSettings
-from configdb_sync.hiera.lookup import HieraLookupError, HieraResult, MergeStrategy, lookup
+from configdb_sync.hiera.lookup import HieraLookupError, HieraResult, MergeStrategy, Transform, lookup
 from configdb_sync.queries.key_readers import ExplainedReader, KeyReaders
 
 
@@ -93,11 +93,18 @@ def look_up(settings: NodeSettings, path: KeyPath, merge: MergeStrategy) -> Hier
 
     A number is an index in a list and a key in a mapping, so that every key that ``find`` prints can be looked up.
     """
-    hiera_result = lookup(path[:1], settings.layers, merge, settings.variables)
+    hiera_result = _look_up_block(settings, path[0], merge)
     block = {path[0]: hiera_result.value}
     if hiera_result.exists and edits.has_key(block, path):
         return replace(hiera_result, value=edits.get_value(block, path))
     return replace(hiera_result, exists=False, value=None)
+
+
+def _look_up_block(
+    settings: NodeSettings, key: str, merge: MergeStrategy, transform: Transform | None = None
+) -> HieraResult:
+    version = settings.hierarchy.version
+    return lookup((key,), settings.layers, merge, settings.variables, transform, hiera_version=version)
 
 
 def is_same_result(first: HieraResult, second: HieraResult) -> bool:
@@ -107,11 +114,11 @@ def is_same_result(first: HieraResult, second: HieraResult) -> bool:
 
 def look_up_masked(settings: NodeSettings, path: KeyPath, merge: MergeStrategy, masker: Masker) -> Json:
     """Return the masked value of a key that exists, including the secrets that are interpolated from other keys."""
-    block = lookup(path[:1], settings.layers, merge, settings.variables).value
+    block = _look_up_block(settings, path[0], merge).value
     # Interpolation can put a secret's label next to it.
     masker = masker.with_secrets_in([{path[0]: block}])
     try:
-        masked_document = {path[0]: lookup(path[:1], settings.layers, merge, settings.variables, masker.mask).value}
+        masked_document = {path[0]: _look_up_block(settings, path[0], merge, masker.mask).value}
         return masker.mask(path, edits.get_value(masked_document, path))
     except (HieraLookupError, edits.NoSuchKeyError):
         # The path, or an interpolated one, leads through a key that is itself a secret.

@@ -129,3 +129,10 @@ def test_python_api_returns_the_readers_value(cli: CommandLine, modules: Path, t
     with Workspace(cli.state, manifests=modules) as workspace:
         lookup = workspace.environment(5).lookup("nova.b", node=1, explain=True)
     assert (lookup.value, lookup.unevaluated) == (2, ())
+
+
+def test_hiera_3_deduplicates_a_list_that_only_one_file_has(
+    cli: CommandLine, options: tuple[object, ...], tmp_path: Path
+) -> None:
+    write_files(tmp_path / "trees/node-1/etc", {"hiera/globals.yaml": "repeated: [a, a, b]"})
+    assert cli("lookup", "repeated", "--merge", "unique", "-f", "json", *options).json == ["a", "b"]
