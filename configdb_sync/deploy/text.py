@@ -37,7 +37,7 @@ def render_deployment_plan(plan: DeploymentPlan) -> Iterator[str]:
         yield f"Nothing to deploy in environment {plan.environment}."
     yield from _render_omissions(plan)
     if plan.unscanned:
-        others = f" (and {len(plan.unscanned) - 1} more)" if plan.unscanned[1:] else ""
+        others = f" (and {len(plan.unscanned) - 1} more; see `--dry-run --format json`)" if plan.unscanned[1:] else ""
         yield f"Not scanned, so readers may be missing: {plan.unscanned[0]}{others}"
     yield from (f"Warning: {warning}" for warning in plan.warnings)
     if not plan.is_deployed_known:

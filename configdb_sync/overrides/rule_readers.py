@@ -53,5 +53,5 @@ def _describe_missing_reader(key: KeyPath, reader_map: ReaderMap) -> str:
     elif inputs:
         parts.append(f"globals computes it from {' and '.join(inputs)}")
     if reader_map.unscanned:
-        parts.append("parts of the manifests could not be scanned")
+        parts.append("`lookup --explain` names the parts of the manifests that could not be scanned")
     return "; ".join(parts)

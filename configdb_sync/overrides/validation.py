@@ -249,11 +249,14 @@ def _check_new_key(
         return
     if reader_map is not None:
         # `keys` leaves out the parameters of classes that were not scanned, for which any misspelling has a reader.
-        has_reader = rule.key[0] in reader_map.keys and bool(reader_map.find_readers(rule.key, roles))
+        readers = reader_map.find_readers(rule.key, roles)
+        has_reader = rule.key[0] in reader_map.keys and bool(readers)
         if has_reader and len(rule.key) == 1:
             return
         if has_reader:
             message += f"; tasks may read {format_key(rule.key[:1])}, but which keys they use in it is unknown"
+        elif readers:
+            message += "; it may be a parameter of a class that was not scanned, so its name cannot be checked"
         elif len(rule.key) == 1:
             message += ", and no reader was found for it"
             similar_keys = get_close_matches(rule.key[0], reader_map.keys)

@@ -145,3 +145,8 @@ def test_input_that_fuel_omits_is_written_where_globals_reads_it(cloud: Cloud) -
     cloud.sync()
     result = cloud.env.overrides.set("rabbit.user", "ops", node=2)
     assert {change.data_source for change in result.value_changes} == {"astute", "globals"}
+
+
+def test_parameter_of_an_unscanned_class_is_not_said_to_lack_a_reader(cloud: Cloud) -> None:
+    with pytest.raises(UnknownKeyError, match="class that was not scanned"):
+        cloud.env.overrides.set("elsewhere::port", 1, node=2)
