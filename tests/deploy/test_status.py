@@ -275,3 +275,10 @@ def test_removal_is_remembered_while_its_readers_manifest_is_missing(fuel: FuelC
     assert count_keys(fuel)["deployed"] == 0
     moved_manifest.rename(manifest)
     assert fuel.list_remaining() == [("1", "ntp-server")]
+
+
+def test_sync_without_nailgun_reminds_to_deploy_a_removal(fuel: FuelCloud) -> None:
+    del fuel.cloud.settings["nailgun"]
+    set_and_sync(fuel)
+    fuel.env.overrides.unset("workers", node=2)
+    assert "Services do not get the change of workers" in str(fuel.cloud.sync())

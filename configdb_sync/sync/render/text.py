@@ -74,14 +74,13 @@ def render_report_text(report: Report, *, brief: bool = False) -> Iterator[str]:
 
 def _render_undeployed_keys(report: Report) -> Iterator[str]:
     """Yield a reminder if the run has changed keys that tasks may still have to read (U34)."""
-    changed_keys = report.changed_keys
-    keys = {
-        entry.key
-        for node_id, entry in (report.deployment.iter_keys() if report.deployment else ())
-        if (node_id, entry.key) in changed_keys and entry.state.is_outstanding
-    }
+    if (summary := report.deployment) is None:
+        return
+    outstanding = {(node_id, entry.key) for node_id, entry in summary.iter_keys() if entry.state.is_outstanding}
+    # Without Nailgun, the summary omits removed overrides.
+    keys = {key for node_id, key in report.changed_keys if summary.unknown_reason or (node_id, key) in outstanding}
     if keys:
-        location = " on the master" if report.deployment and report.deployment.unknown_reason else ""
+        location = " on the master" if summary.unknown_reason else ""
         yield (
             f"Services do not get the change of {sanitize_line(format_names(map(format_key, sorted(keys))))} until you"
             f" run `configdb-sync deploy --env {report.environment}`{location}."
