@@ -12,7 +12,7 @@ from typing import TypeAlias
 
 from configdb_sync.common import failpoints
 from configdb_sync.common.jsonvalues import ABSENT, Document, find_changed_paths, is_json_equal
-from configdb_sync.common.masking import Masker, is_secret_path
+from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.model import OVERRIDES
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
@@ -28,6 +28,7 @@ from configdb_sync.overrides.rendering import Rendering, find_target_sources, re
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.overrides.rule_readers import find_reader_warnings, list_reading_tasks
 from configdb_sync.overrides.rules import NO_RULES, BlockChange, Change, DamagedRulesError, Rule, RuleSet, Scope
+from configdb_sync.overrides.secrets import is_secret_key
 from configdb_sync.overrides.states import KeyDeployment, NodeState, State, compute_removed_states, compute_state
 from configdb_sync.overrides.storage import OverrideStorage, check_rules_exist
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal
@@ -322,8 +323,9 @@ class OverrideManager:
     ) -> Rule:
         """Return the rule to store: a new value is checked against the nodes, and a secret is marked as sensitive."""
         rule = _unwrap_rule(rule_or_proposal)
+        is_proposal = isinstance(rule_or_proposal, Proposal)
+        nodes_in_scope = [data for data in node_data if rule.scope.matches(data.node)] if is_proposal else []
         if isinstance(rule_or_proposal, Proposal) and rule in rules_with_new_value:
-            nodes_in_scope = [data for data in node_data if rule.scope.matches(data.node)]
             # One change may set both a mapping and a key in it.
             rules = [*current.rules, *validation.find_parent_rules(rule, rules_with_new_value)]
             rule = validation.validate_and_convert_value(
@@ -334,7 +336,8 @@ class OverrideManager:
                 self._read_sample_documents(rule.scope),
                 reader_map=self.reader_map,
             )
-        return replace(rule, sensitive=True) if is_secret_path(rule.key) and not rule.sensitive else rule
+        documents = (document for data in nodes_in_scope for document in data.values.values())
+        return replace(rule, sensitive=True) if not rule.sensitive and is_secret_key(rule.key, documents) else rule
 
     def _read_sample_documents(self, scope: Scope) -> Iterator[Document]:
         """Yield the documents of one node per combination of roles in the scope, for suggesting similar keys."""

@@ -11,9 +11,10 @@ from collections.abc import Collection, Iterable
 import msgspec
 
 from configdb_sync.common.jsonvalues import Document, Json
-from configdb_sync.common.masking import MIN_COPY_LENGTH, Masker, Path
-from configdb_sync.common.secret_patterns import is_secret_flag
+from configdb_sync.common.masking import MIN_COPY_LENGTH, Masker, Path, is_secret_path
+from configdb_sync.common.secret_patterns import find_labeled_secrets, is_secret_flag
 from configdb_sync.configdb import typed
+from configdb_sync.inventory.keys import get_value
 from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.overrides.service_options import iter_option_leaves
 
@@ -38,6 +39,14 @@ def build_masker(base: Masker, records: Document, rule_set: RuleSet, documents: 
         values=(leaf for leaf in leaves if isinstance(leaf, str) and len(leaf) >= MIN_COPY_LENGTH),
     )
     return masker.with_secrets_in(documents)
+
+
+def is_secret_key(key: Path, documents: Iterable[Document]) -> bool:
+    """Return whether a key is secret by its name, or because a neighbor in one of the documents labels it so."""
+    parents = (get_value(document, key[:-1]) for document in documents) if key[1:] else ()
+    return is_secret_path(key) or any(
+        isinstance(parent, dict) and key[-1] in find_labeled_secrets(parent) for parent in parents
+    )
 
 
 def read_secret_fields(records: Document) -> frozenset[Path]:
