@@ -80,10 +80,6 @@ class DeploymentRunner:
         if interrupted is not None and not self._finish(interrupted, is_resumed=True):
             return
         plan = self.target.plan(check=not self._report.transactions)
-        # A noop run leaves no trace in the next plan. It is outdated if an override has changed since.
-        has_resumed_noop = plan.is_noop and any(result.is_noop for result in self._report.transactions)
-        finished_step = interrupted.step if interrupted and has_resumed_noop and not plan.has_pending else None
-        plan = _remove_step(plan, finished_step)
         self._report = replace(self._report, plan=plan)
         has_work = bool(plan.steps) or plan.has_pending
         # Once a resumed transaction has completed the work, what happens in Fuel is no reason to fail.
@@ -93,7 +89,7 @@ class DeploymentRunner:
             return
         sync_report = self._record_sync(self.sync(self.target.node_ids))
         # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.
-        plan = _remove_step(self.target.plan(), finished_step)
+        plan = self.target.plan()
         if unsynced_ids := _list_unsynced_nodes(sync_report, plan.node_ids):
             raise DeploymentFailedError(
                 f"{format_node_ids(unsynced_ids)} could not be synced, so no task was started",
@@ -193,10 +189,6 @@ class DeploymentRunner:
             undeployed[node_id] = undeployed.get(node_id, frozenset()) | {task}
         plan = replace(self._report.plan, left_out=final_plan.left_out)
         self._report = replace(self._report, plan=plan, undeployed=undeployed)
-
-
-def _remove_step(plan: DeploymentPlan, step: DeploymentStep | None) -> DeploymentPlan:
-    return replace(plan, steps=tuple(other for other in plan.steps if other != step))
 
 
 def _exceeds(plan: DeploymentPlan, confirmed: DeploymentPlan) -> bool:

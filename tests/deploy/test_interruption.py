@@ -41,18 +41,17 @@ def test_killed_deployment_is_finished_and_no_task_runs_twice(fuel: FuelCloud, f
     assert fuel.list_remaining() == []
 
 
-@pytest.mark.parametrize("noop", [False, True])
 @pytest.mark.long
-def test_running_transaction_is_followed_without_asking_again(fuel: FuelCloud, *, noop: bool) -> None:
+def test_running_transaction_is_followed_without_asking_again(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.hold_at = "ceilometer-compute"
     with pytest.raises(KeyboardInterrupt):
-        fuel.env.deploy(noop=noop, listener=Interrupter())
+        fuel.env.deploy(listener=Interrupter())
     plan = fuel.env.plan_deployment()
     assert ["interrupted" in warning for warning in plan.warnings] == [True]
     assert not plan.left_out
     fuel.engine.hold_at = None
-    report = fuel.deploy(noop=noop, task="top-role-compute" if not noop else None, confirm=lambda _: False)
+    report = fuel.deploy(task="top-role-compute", confirm=lambda _: False)
     assert [transaction.is_resumed for transaction in report.transactions] == [True]
     assert len(fuel.engine.starts) == 1
 
@@ -128,6 +127,7 @@ def test_resumed_noop_does_not_stand_for_a_newer_value(fuel: FuelCloud) -> None:
     with pytest.raises(KeyboardInterrupt):
         fuel.env.deploy(noop=True, listener=Interrupter())
     fuel.env.overrides.set("workers", 10, node=2)
+    fuel.cloud.sync()
     assert [transaction.is_resumed for transaction in fuel.deploy(noop=True).transactions] == [True, False]
 
 
