@@ -23,6 +23,7 @@ from configdb_sync.deploy.runner import DeploymentListener, DeploymentRunner
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
 from configdb_sync.errors import SettingsError
+from configdb_sync.inventory.nodes import select_nodes
 from configdb_sync.nailgun.transactions import TaskStatus
 from configdb_sync.store.lease import lock_deployment
 from configdb_sync.sync.report import Report
@@ -143,13 +144,13 @@ def _open_target(session: Session, request: DeploymentRequest) -> Iterator[_Targ
                 "it is unknown which tasks read a key, because no Puppet manifests were found",
                 hint="run this on the Fuel master, or set `manifests` to the release's modules directory",
             )
+        finder = ChangeFinder(DeploymentTracker(database, environment_id), reader_map, nailgun)
         node_ids = None
         if not request.selection.selects_all_nodes:
             with session.open_client() as client:
-                node_ids = [
-                    node.id for node in session.load_inventory(client, environment_id).select(*request.selection)
-                ]
-        finder = ChangeFinder(DeploymentTracker(database, environment_id), reader_map, nailgun)
+                inventory = session.load_inventory(client, environment_id)
+            nodes = [*inventory.nodes, *finder.list_unknown_nodes(inventory)]
+            node_ids = [node.id for node in select_nodes(nodes, *request.selection)]
         journal = DeploymentJournal(database, environment_id)
         transactions = FuelTransactions(nailgun, environment_id, journal, session.clock) if nailgun else None
         yield _Target(session, request, node_ids, finder, transactions)

@@ -8,20 +8,19 @@ from functools import cached_property
 
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.common.masking import Masker, contains_mask
-from configdb_sync.common.names import natural_sort_key
 from configdb_sync.deploy.planning import ChangedKey, NodeChanges, NodeCondition, SecretDigests
 from configdb_sync.deploy.tracker import DeploymentTracker, cache_required_tasks
 from configdb_sync.deploy.tracking import FindTasks
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import get_value
-from configdb_sync.inventory.nodes import Node
+from configdb_sync.inventory.nodes import Inventory, Node
 from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.node_data import Documents
 from configdb_sync.overrides.rendering import Rendering, render
-from configdb_sync.overrides.rules import RuleSet
+from configdb_sync.overrides.rules import RuleSet, select_active_rules
 from configdb_sync.overrides.states import has_pending_keys, list_overridden_keys
 from configdb_sync.overrides.warnings import find_state_warnings
 from configdb_sync.readers.model import ReaderMap
@@ -40,14 +39,29 @@ class ChangeFinder:
         """Returns the tasks that a key needs on a node with some roles."""
         return cache_required_tasks(self.reader_map)
 
+    def list_unknown_nodes(self, inventory: Inventory) -> list[Node]:
+        """Return the nodes that Nailgun has, but that were never synced."""
+        known_ids = {node.id for node in inventory.nodes}
+        return [
+            Node(node.uid, fqdn=node.fqdn, name=node.name, roles=node.roles)
+            for node in (self.nailgun.list_nodes(self.tracker.environment_id) if self.nailgun else ())
+            if node.uid not in known_ids
+        ]
+
     def find(self, manager: OverrideManager, conditions: Mapping[str, NodeCondition]) -> list[NodeChanges]:
         """Return the changes of the nodes in ``conditions``. Raises ``ConfigDBSyncError``.
 
         A node that ConfigDB has no values for is pending: only a sync can tell which overrides it needs, or still has.
         """
         nodes = [node for node in manager.inventory.nodes if node.id in conditions]
-        unknown_nodes = map(Node, sorted(conditions.keys() - {node.id for node in nodes}, key=natural_sort_key))
         rule_set = manager.read_rules()
+        # One that cannot be synced would be reported every time, so it counts only if it lacks an override.
+        unknown_nodes = [
+            node
+            for node in self.list_unknown_nodes(manager.inventory)
+            if node.id in conditions
+            and (not conditions[node.id].obstacle or select_active_rules(rule_set.rules, node, manager.now))
+        ]
         masker = manager.load_masker(rule_set)
         synced_digests = {
             node_id: {key.key: key.digest for key in keys} for node_id, keys in self.tracker.list_keys().items()

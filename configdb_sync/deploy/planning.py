@@ -120,10 +120,10 @@ class DeploymentPlan:
     Attributes:
         keys: The changed keys of the selected nodes, by node ID.
         steps: The transactions, in order. A sync precedes the first and, except in a noop run, follows each.
-        left_out: The selected nodes that need tasks but cannot run them, each with the reason.
+        left_out: The selected nodes that need tasks or a sync but cannot get them, each with the reason.
         postponed: The tasks that are needed, but are not part of the selection.
         unscanned: The places in the manifests where readers may have been missed.
-        has_pending: The selected nodes need a sync, even if there are no steps.
+        pending_ids: The selected nodes that need a sync, even if there are no steps, except those that are left out.
         has_pending_elsewhere: A sync of all nodes would write overrides to nodes that were not selected.
         is_deployed_known: False without Nailgun. The plan may then list tasks that have already run.
     """
@@ -136,7 +136,7 @@ class DeploymentPlan:
     warnings: tuple[str, ...] = ()
     unscanned: tuple[str, ...] = ()
     is_noop: bool = False
-    has_pending: bool = False
+    pending_ids: frozenset[str] = frozenset()
     has_pending_elsewhere: bool = False
     is_deployed_known: bool = True
 
@@ -169,8 +169,11 @@ def build_plan(
     """
     selected = [changes for changes in nodes if selected_ids is None or changes.node.id in selected_ids]
     chosen_tasks = {changes.node.id: _choose_tasks(changes, tasks) for changes in selected}
-    obstacles = {changes.node.id: changes.condition.obstacle for changes in selected}
-    left_out = {node_id: obstacle for node_id, obstacle in obstacles.items() if obstacle and chosen_tasks[node_id]}
+    left_out = {
+        changes.node.id: changes.condition.obstacle
+        for changes in selected
+        if changes.condition.obstacle and (chosen_tasks[changes.node.id] or changes.is_pending)
+    }
     planned = {node_id: names for node_id, names in chosen_tasks.items() if names and node_id not in left_out}
     globals_step = {node_id: frozenset({GLOBALS_TASK}) for node_id, names in planned.items() if GLOBALS_TASK in names}
     steps = [DeploymentStep(globals_step)] if globals_step and not noop else []
@@ -190,7 +193,7 @@ def build_plan(
             *(_warn_about_globals(globals_step) if noop else _warn_about_split_secrets(nodes, planned)),
         ),
         is_noop=noop,
-        has_pending=any(changes.is_pending and not changes.condition.obstacle for changes in selected),
+        pending_ids=frozenset(changes.node.id for changes in selected if changes.is_pending).difference(left_out),
         has_pending_elsewhere=any(changes.is_pending for changes in nodes if changes.node.id not in chosen_tasks),
     )
 

@@ -81,7 +81,7 @@ class DeploymentRunner:
             return
         plan = self.target.plan(check=not self._report.transactions)
         self._report = replace(self._report, plan=plan)
-        has_work = bool(plan.steps) or plan.has_pending
+        has_work = bool(plan.steps or plan.pending_ids)
         # Once a resumed transaction has completed the work, what happens in Fuel is no reason to fail.
         if has_work or not self._report.transactions:
             self.transactions.check_idle(plan.node_ids)
@@ -187,7 +187,8 @@ class DeploymentRunner:
         undeployed: dict[str, frozenset[str]] = {}
         for node_id, task in sorted(final_plan.node_tasks):
             undeployed[node_id] = undeployed.get(node_id, frozenset()) | {task}
-        plan = replace(self._report.plan, left_out=final_plan.left_out)
+        unsynced = dict.fromkeys(sorted(final_plan.pending_ids, key=natural_sort_key), "the overrides are not synced")
+        plan = replace(self._report.plan, left_out={**final_plan.left_out, **unsynced})
         self._report = replace(self._report, plan=plan, undeployed=undeployed)
 
 

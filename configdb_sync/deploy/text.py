@@ -29,7 +29,7 @@ def render_deployment_plan(plan: DeploymentPlan) -> Iterator[str]:
         if retried_ids := sorted(node_ids - {node_id for node_id, _ in changed_keys}, key=natural_sort_key):
             yield f"  stopped by an earlier failure: {format_node_ids(retried_ids)}"
         yield from (f"  {number}. {line}" for number, line in enumerate(_describe_steps(plan), start=1))
-    elif plan.has_pending:
+    elif plan.pending_ids:
         yield f"Plan for environment {plan.environment}: only a sync, because no task has to run"
     elif plan.left_out:
         yield f"Nothing can be deployed in environment {plan.environment}."

@@ -480,12 +480,17 @@ def test_override_that_a_restore_takes_back_is_deployed(fuel: FuelCloud, tmp_pat
     assert fuel.services["2", "top-role-compute"]["workers"] == 2
 
 
-def test_node_that_was_never_synced_gets_its_roles_override(fuel: FuelCloud) -> None:
+def test_node_that_was_never_synced_is_reported_until_it_gets_its_roles_override(fuel: FuelCloud) -> None:
+    new_node = fuel.nailgun.get_node("3") | {"id": 4, "fqdn": "node-4.example.com", "online": False}
+    fuel.nailgun.nodes.append(new_node)
+    assert fuel.env.plan_deployment().left_out == {}
     fuel.env.overrides.set("workers", 9, role="compute")
-    fuel.deploy()
-    fuel.nailgun.nodes.append(fuel.nailgun.get_node("3") | {"id": 4, "fqdn": "node-4.example.com"})
+    for is_online in (False, True):  # Even then, it does not respond.
+        new_node["online"] = is_online
+        report = fuel.env.deploy()
+        assert (report.exit_code, list(report.plan.left_out)) == (ExitCode.PARTIAL, ["4"])
     fuel.cloud.add_node(4, "compute")
-    fuel.deploy()
+    fuel.deploy(role="compute")
     assert fuel.services["4", "top-role-compute"]["workers"] == 9
 
 
