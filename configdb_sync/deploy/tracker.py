@@ -183,6 +183,7 @@ class DeploymentTracker:
                 for result in tracked.results
             )
         )
+        tasks.update(*(names for node in nodes.values() for names in tracking.find_former_readers(node).values()))
         # The service of a disabled task may be switched on while no key needs the task.
         tasks |= {task for tracked in nodes.values() for task, is_enabled in tracked.enabled.items() if not is_enabled}
         history = [

@@ -171,6 +171,14 @@ def get_synced_values(tracked: TrackedNode | None) -> dict[KeyPath, ValueDigests
     return {state.key: state.synced for state in (tracked.states if tracked else ())}
 
 
+def find_former_readers(tracked: TrackedNode) -> dict[KeyPath, set[str]]:
+    """Return, by key, the tasks that counted as its readers in earlier replays."""
+    readers = {state.key: set(state.seen) for state in tracked.states}
+    for result in tracked.results:
+        readers.setdefault(result.key, set()).update(result.readers)
+    return readers
+
+
 def get_last_known_id(tracked: TrackedNode | None) -> int:
     """Return the newest transaction that a node's state refers to."""
     if tracked is None:
@@ -297,7 +305,7 @@ def replay(tracked: TrackedNode, history: Sequence[TransactionRuns], find_tasks:
     node_replay.apply_syncs_before(None)
     results = node_replay.build_results()
     if checkpoint is None:
-        finished_keys = {result.key for result in results if result.is_removed and node_replay.is_finished(result)}
+        finished_keys = {result.key for result in results if result.is_removed and not result.remaining}
         results = tuple(result for result in results if result.key not in finished_keys)
         node_replay.states = {key: state for key, state in node_replay.states.items() if key not in finished_keys}
         checkpoint = node_replay.build_node(replayed_id)
@@ -310,6 +318,7 @@ class _NodeReplay:
 
     def __init__(self, tracked: TrackedNode, find_tasks: FindTasks) -> None:
         self._node, self._find_tasks = tracked.node, find_tasks
+        self._former_readers = find_former_readers(tracked)
         self._syncs, self._enabled = list(tracked.syncs), dict(tracked.enabled)
         self.states = {state.key: _copy_state(state) for state in tracked.states}
 
@@ -324,7 +333,7 @@ class _NodeReplay:
         """Return the tasks that each key still needs."""
         results = []
         for key, state in self.states.items():
-            tasks = self._find_tasks(key, self._node.roles).tasks
+            tasks = self._find_required_tasks(key).tasks
             readers = tuple(sorted(task for task in tasks if self._enabled.get(task, True)))
             remaining = tuple(task for task in readers if not state.has_seen(task, state.synced))
             results.append(
@@ -333,12 +342,6 @@ class _NodeReplay:
                 )
             )
         return tuple(results)
-
-    def is_finished(self, result: KeyDeployment) -> bool:
-        """Return whether no task has an old value, not even one that a failed scan no longer shows as a reader."""
-        state = self.states[result.key]
-        former_readers = (task for task in state.seen if self._enabled.get(task, True))
-        return not result.remaining and all(state.has_seen(task, state.synced) for task in former_readers)
 
     def apply_syncs_before(self, transaction_id: int | None) -> None:
         """Apply the syncs that precede a transaction, or all of them."""
@@ -353,6 +356,9 @@ class _NodeReplay:
         for task, is_enabled in entry.find_enabled_tasks(self._node.id).items():
             # An operator can leave tasks out of a full deployment, so a task that has run stays enabled.
             self._enabled[task] = is_enabled or self._enabled.get(task, False)
+
+    def _find_required_tasks(self, key: KeyPath) -> RequiredTasks:
+        return self._find_tasks(key, self._node.roles).with_former_readers(self._former_readers.get(key, ()))
 
     def _iter_run_events(self, entry: TransactionRuns) -> Iterator[_Event]:
         for run in entry.runs.get(self._node.id, {}).values():
@@ -374,7 +380,7 @@ class _NodeReplay:
 
     def _apply_run(self, run: TaskRun, *, is_running: bool) -> None:
         for key, state in self.states.items():
-            required = self._find_tasks(key, self._node.roles)
+            required = self._find_required_tasks(key)
             if run.task not in required.tasks:
                 continue
             is_globals_stale = required.needs_globals and not state.has_seen(GLOBALS_TASK, state.current)

@@ -282,3 +282,24 @@ def test_sync_without_nailgun_reminds_to_deploy_a_removal(fuel: FuelCloud) -> No
     set_and_sync(fuel)
     fuel.env.overrides.unset("workers", node=2)
     assert "Services do not get the change of workers" in str(fuel.cloud.sync())
+
+
+def test_run_of_a_reader_counts_while_its_manifest_is_missing(fuel: FuelCloud, tmp_path: Path) -> None:
+    set_and_sync(fuel)
+    fuel.engine.deploy_changes(force=True)
+    (manifest,) = (tmp_path / "modules").rglob("top-role-compute.pp")
+    moved_manifest = manifest.rename(tmp_path / "moved.pp")
+    assert count_keys(fuel)["deployed"] == 1
+    moved_manifest.rename(manifest)
+    fuel.env.overrides.unset("workers", node=2)
+    assert ("2", "top-role-compute") in fuel.list_remaining()
+
+
+def test_removal_ends_when_its_reader_no_longer_reads_the_key(fuel: FuelCloud, tmp_path: Path) -> None:
+    fuel.env.overrides.set("external_ntp", "b", node=1)
+    fuel.deploy()
+    (manifest,) = (tmp_path / "modules").rglob("ntp-server.pp")
+    manifest.write_text("notice('updated')\n")
+    fuel.env.overrides.unset("external_ntp", node=1)
+    fuel.deploy()
+    assert fuel.env.plan_deployment().keys == {}
