@@ -173,7 +173,7 @@ class Environment:
         A transaction that an interrupted call left behind is followed first. In addition to the arguments of
         ``plan_deployment``:
 
-        - ``confirm``: gets the plan, and returns whether to proceed. It is called again if the sync adds to the plan.
+        - ``confirm``: gets the plan, and returns whether to proceed. It is called again if a sync adds to the plan.
         - ``listener``: is notified of each sync, and of the transactions' progress.
 
         Raises what ``plan_deployment`` raises, ``SettingsError`` without Nailgun, ``BusyError`` if a transaction or

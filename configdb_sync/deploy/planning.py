@@ -150,6 +150,13 @@ class DeploymentPlan:
         """Every task that would run."""
         return frozenset(node_task for step in self.steps for node_task in step.node_tasks)
 
+    @property
+    def node_keys(self) -> frozenset[tuple[str, KeyPath]]:
+        """The node ID and the key of every change that the tasks would deploy."""
+        return frozenset(
+            (node_id, key.key) for node_id in self.node_ids for key in self.keys.get(node_id, ()) if key.tasks
+        )
+
 
 def build_plan(
     environment_id: int,

@@ -112,11 +112,14 @@ class DeploymentRunner:
             if not self._run_step(plan, plan.steps[0]):
                 return False
             confirmed_rest, plan = replace(plan, steps=plan.steps[1:]), self.target.plan()
-            if _exceeds(plan, confirmed_rest):
+            if not plan.node_tasks <= confirmed_rest.node_tasks:
                 raise PlanChangedError(
                     "overrides or nodes have changed since the plan was confirmed, so no reader was run",
                     hint=RETRY_HINT,
                 )
+            # What `globals` wrote may shadow an override, for example.
+            if _exceeds(plan, confirmed_rest) and not self._ask(plan):
+                return False
         return all(self._run_step(plan, step) for step in plan.steps)
 
     def _run_step(self, plan: DeploymentPlan, step: DeploymentStep) -> bool:
@@ -193,8 +196,12 @@ class DeploymentRunner:
 
 
 def _exceeds(plan: DeploymentPlan, confirmed: DeploymentPlan) -> bool:
-    """Return whether a plan has a task or a warning that was not confirmed."""
-    return not (plan.node_tasks <= confirmed.node_tasks and set(plan.warnings) <= set(confirmed.warnings))
+    """Return whether a plan has a task, a changed key or a warning that was not confirmed."""
+    return not (
+        plan.node_tasks <= confirmed.node_tasks
+        and plan.node_keys <= confirmed.node_keys
+        and set(plan.warnings) <= set(confirmed.warnings)
+    )
 
 
 def _list_unsynced_nodes(report: Report, node_ids: Collection[str]) -> list[str]:

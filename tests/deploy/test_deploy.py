@@ -516,3 +516,21 @@ def test_new_secret_is_shared_only_by_the_nodes_that_get_it(fuel: FuelCloud) -> 
     fuel.env.overrides.set("quantum_settings.new_password", NEW_PASSWORD, role="compute", new_key=True)
     assert fuel.env.plan_deployment().warnings == ()
     assert ["readers on node 3 keep" in warning for warning in fuel.env.plan_deployment(node=2).warnings] == [True]
+
+
+def test_key_that_is_set_during_the_question_needs_confirmation_although_it_adds_no_task(fuel: FuelCloud) -> None:
+    def confirm_first_key(plan: DeploymentPlan) -> bool:
+        fuel.env.overrides.set("neutron_config.database.passwd", NEW_PASSWORD, node=2)
+        return len(plan.node_keys) == 1
+
+    fuel.env.overrides.set("neutron_config.debug", True, node=2, new_key=True)
+    assert (fuel.env.deploy(confirm=confirm_first_key).is_declined, fuel.engine.starts) == (True, [])
+
+
+def test_override_that_globals_shadows_is_shown_before_the_readers_run(fuel: FuelCloud) -> None:
+    fuel.cloud.write(2, "globals", {"debug": False})
+    fuel.cloud.sync()
+    fuel.env.overrides.set("neutron_config.debug", True, node=2, new_key=True, data_source="astute")
+    fuel.env.overrides.set("debug", True, node=2)
+    result = fuel.cloud.cli("deploy", "--yes")
+    assert (result.code, "shadowed" in result.out) == (ExitCode.OK, True)
