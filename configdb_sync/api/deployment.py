@@ -24,6 +24,7 @@ from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import select_nodes
+from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.transactions import TaskStatus
 from configdb_sync.store.lease import lock_deployment
 from configdb_sync.sync.report import Report
@@ -111,7 +112,14 @@ class _Target:
         plan = build_plan(request.environment_id, nodes, self.node_ids, request.tasks, noop=request.noop)
         roles = {role for changes in nodes if changes.node.id in plan.keys for role in changes.node.roles}
         unscanned = self.finder.reader_map.list_unscanned(roles) if plan.keys else ()
-        return replace(plan, unscanned=tuple(map(str, unscanned)))
+        # The master is part of every transaction. Only its exact name selects it, not a pattern.
+        planned_tasks = {task for _, task in plan.node_tasks}
+        master_warnings = (
+            f"Fuel also runs {task.id} on the master"
+            for task in self.finder.reader_map.tasks
+            if task.id in planned_tasks and MASTER_UID in task.roles
+        )
+        return replace(plan, unscanned=tuple(map(str, unscanned)), warnings=(*plan.warnings, *master_warnings))
 
     def record(self, result: TransactionResult | None = None) -> None:
         finder = self.finder

@@ -24,6 +24,7 @@ from configdb_sync.api import (
 from configdb_sync.http.transport import TransferLimits
 from tests.deploy.conftest import NEW_PASSWORD, OLD_PASSWORD, PASSWORD_KEY, RELEASES, FuelCloud
 from tests.support.command_line import snapshot
+from tests.support.manifests import write_modules
 from tests.support.transactions import STAGE_TASKS
 
 DEBUG_TASKS = [("2", "globals"), ("2", "logging"), ("2", "top-role-compute")]
@@ -534,3 +535,12 @@ def test_override_that_globals_shadows_is_shown_before_the_readers_run(fuel: Fue
     fuel.env.overrides.set("debug", True, node=2)
     result = fuel.cloud.cli("deploy", "--yes")
     assert (result.code, "shadowed" in result.out) == (ExitCode.OK, True)
+
+
+def test_reader_that_also_runs_on_the_master_is_announced(fuel: FuelCloud, tmp_path: Path) -> None:
+    modules = write_modules(tmp_path / "other", {"agent": "hiera('workers')"}, roles={"agent": ["compute", "master"]})
+    fuel.engine.load_tasks(modules)
+    fuel.cloud.settings["manifests"] = str(modules)
+    fuel.env.overrides.set("workers", 9, node=2)
+    assert fuel.deploy().plan.warnings == ("Fuel also runs agent on the master",)
+    assert ("master", "agent") in fuel.engine.executed
