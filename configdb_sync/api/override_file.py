@@ -33,6 +33,7 @@ from configdb_sync.overrides.file import (
 from configdb_sync.overrides.file_edit import FileEdit
 from configdb_sync.overrides.manager import ChangeRequest, OverrideManager
 from configdb_sync.overrides.node_data import RawOverride
+from configdb_sync.overrides.rendering import render
 from configdb_sync.overrides.results import ApplyResult, ExportResult
 from configdb_sync.overrides.rules import Rule, RuleSet, Scope
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal, check_value
@@ -63,7 +64,9 @@ def export_overrides_file(manager: OverrideManager, name: str | None) -> ExportR
     rule_set = manager.read_rules()
     rules = rule_set.rules
     nodes = list(manager.read_nodes(manager.inventory.nodes, {rule.key[0] for rule in rules}))
-    variables_by_rule = export.assign_secret_variables(rules, manager.load_masker(rule_set))
+    # A value's label may be in another rule, or on any node.
+    documents = (document for data in nodes for document in render(data, rules, manager.now).effective.values())
+    variables_by_rule = export.assign_secret_variables(rules, manager.load_masker(rule_set).with_secrets_in(documents))
     proposals = [export.build_proposal_to_recreate(rule, rules, nodes, manager.now) for rule in rules]
     entries = tuple(export.build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)
     content = FileContent(version=2, name=name, environment=manager.storage.environment_id, overrides=entries)

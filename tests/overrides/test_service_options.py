@@ -105,3 +105,11 @@ def test_option_hides_no_other_from_lookups_or_lists(cloud: Cloud) -> None:
     assert [cloud.env.lookup(key, node=2).value for key in keys] == [1, 2, 3]
     assert [status.progress for status in cloud.env.overrides.list()] == ["pending on 1 of 1"] * 2
     assert "hides it; try --merge deep" in cloud.cli("lookup", keys[0], "--node", 2, "--merge", "first").err
+
+
+def test_export_omits_a_value_that_another_rule_labels_as_secret(cloud: Cloud) -> None:
+    cloud.rewrite(2, option={"name": "a", "value": "old"})
+    cloud.sync()
+    cloud.env.overrides.set_many({"option.name": "db_password", "option.value": "hunter"}, node=2)
+    result = cloud.cli("override", "export")
+    assert ("option.value" in result.out, "hunter" in result.out) == (True, False)
