@@ -65,8 +65,8 @@ attributes:
     type: text
     label: User
     description: >-
-      Logs in to Nailgun and to a served ConfigDB; optional with the ConfigDB on this master. Leave it empty if the
-      login is in /etc/configdb-sync/settings.yaml.
+      Logs in to Nailgun and to a served ConfigDB. With the ConfigDB on this master, a sync works without it, but
+      "configdb-sync deploy" does not. Leave it empty if the login is in /etc/configdb-sync/settings.yaml.
     weight: 40
     value: ''
     regex: &word {source: '^[^\s\x00-\x1f\x7f\x7b\x7d]*(?![\s\S])', error: Spaces and braces are not allowed}

@@ -26,6 +26,7 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import select_nodes
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.transactions import TaskStatus
+from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.store.lease import lock_deployment
 from configdb_sync.sync.report import Report
 
@@ -64,10 +65,8 @@ def deploy(
 ) -> DeploymentReport:
     """See ``Environment.deploy``."""
     if session.settings.nailgun is None:
-        raise SettingsError(
-            "only Nailgun can run tasks, and its address is not set",
-            hint="set `nailgun` to https://<master>:8443; `dry_run` works without it",
-        )
+        error = build_no_nailgun_error(session.settings)
+        raise replace(error, message=f"cannot run tasks: {error.message}", hint=f"{error.hint}; `dry_run` still works")
     if not get_provider(source).supports_writes:
         raise SettingsError(f"a sync from {source} cannot change files on nodes", hint="set `source` to mcollective")
     with (

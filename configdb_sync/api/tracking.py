@@ -15,6 +15,7 @@ from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.nailgun.transactions import Transaction
 from configdb_sync.overrides.progress import DeploymentSummary
+from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.store.findings import FindingKind, FindingStore
 from configdb_sync.sync.observations import NodeObservation
 from configdb_sync.sync.run_options import Stage
@@ -80,7 +81,7 @@ def _refresh(session: Session, tracker: DeploymentTracker) -> Deployments:
     session = session.for_environment(tracker.environment_id, offline=True)
     nailgun = session.connect_nailgun(fail_fast=True)
     if nailgun is None:
-        raise ConfigDBSyncError("Nailgun is not configured")
+        raise build_no_nailgun_error(session.settings)
     with nailgun:
         nailgun.get_version()  # Loading the readers would wait for a hanging Nailgun too, and then hide the outage.
         reader_map = load_reader_map(session, tracker.environment_id)

@@ -29,6 +29,8 @@ PLUGIN_NAME = "configdb-sync"
 _PLUGINS_DIRECTORY = "var/www/nailgun/plugins"
 _ENVIRONMENT_KEYS = (PLUGIN_NAME, "master_ip", "plugins")
 
+_NO_LOGIN_ORIGIN = "not used: no user to log in as"
+
 
 @dataclass(frozen=True)
 class PluginSection:
@@ -347,8 +349,19 @@ def drop_nailgun_without_login(settings: Settings, layers: Sequence[SettingsLaye
     is_from_plugin = settings.origins.get("nailgun") in {layer.origin for layer in layers}
     if not is_from_plugin or settings.has_credentials:
         return settings
-    origins = {**settings.origins, "nailgun": "not used: no user to log in as"}
+    origins = {**settings.origins, "nailgun": _NO_LOGIN_ORIGIN}
     return dataclasses.replace(settings, nailgun=None, origins=origins)
+
+
+def build_no_nailgun_error(settings: Settings) -> SettingsError:
+    """Return the error that says why the settings have no Nailgun: its address is missing, or the login."""
+    if settings.origins.get("nailgun") == _NO_LOGIN_ORIGIN:
+        return SettingsError(
+            "there is no user to log in to Nailgun as",
+            hint="add `login:` with a Fuel user's username, password and project_name to"
+            " /etc/configdb-sync/settings.yaml, or fill in the plugin's User and Password",
+        )
+    return SettingsError("Nailgun is not configured", hint="set `nailgun` to https://<master>:8443")
 
 
 def _build_section_layer(section: PluginSection, master_ip: str | None) -> SettingsLayer:

@@ -33,6 +33,7 @@ ROLE, DEBUG_KEY, READER = "compute", "debug", "top-role-compute"
 """On this role, this task copies this key to ``NOVA_CONFIG``."""
 NOVA_CONFIG = "/etc/nova/nova.conf"
 CERTIFICATE = "/var/lib/fuel/keys/master/nginx/nginx.crt"
+SETTINGS_FILE = "/etc/configdb-sync/settings.yaml"
 POLL_SECONDS = 5
 COMMAND_SECONDS = 600
 
@@ -307,8 +308,11 @@ def list_debug_overrides(master: Master, env: int) -> list[JSONObject]:
 
 
 def check_nothing_to_deploy(master: Master, env: int) -> None:
-    """Raise ``CheckError`` if ``configdb-sync deploy`` would run any task."""
-    if master.query("deploy", "--env", str(env), "--dry-run")["steps"]:
+    """Raise ``CheckError`` if ``configdb-sync deploy`` would run any task, or cannot run one."""
+    plan = master.query("deploy", "--env", str(env), "--dry-run")
+    if not plan["deployed_known"]:
+        raise CheckError(f"{PLUGIN} has no login for Nailgun; add it to {SETTINGS_FILE}, and run this check again")
+    if plan["steps"]:
         raise CheckError(f"some overrides are not deployed; see `{PLUGIN} deploy --env {env} --dry-run`")
 
 
@@ -345,7 +349,6 @@ def check_override_reaches_nova(master: Master, nailgun: Nailgun, nodes: Sequenc
     env, computes = nodes[0]["cluster"], [node for node in nodes if ROLE in node["roles"]]
     if list_debug_overrides(master, env):
         raise CheckError(f"{DEBUG_KEY} has an override, which this check would replace; remove it and deploy first")
-    check_nothing_to_deploy(master, env)
     explanation = master.query("lookup", DEBUG_KEY, "--env", str(env), "--node", str(computes[0]["id"]), "--explain")
     readers = sorted({reader["task"] for reader in explanation["readers"] or ()})
     if READER not in readers:
@@ -375,9 +378,9 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
     Enables the plugin, deploys, sets an override, deploys again, and compares ConfigDB with the nodes' files. Then
     checks that `configdb-sync deploy` brings an override of debug, and its removal, to Nova on the computes.
 
-    The plugin must be installed, and the environment must have a compute. If the plugin is already enabled, its
-    settings are kept. You need an SSH key for root on the master, and the password of Fuel's admin. OS_PASSWORD,
-    OS_USERNAME, OS_PROJECT_NAME and OS_DEFAULT_DOMAIN_NAME are used if they are set.
+    The plugin must be installed and have a login for Nailgun, and the environment must have a compute. If the plugin is
+    already enabled, its settings are kept. You need an SSH key for root on the master, and the password of Fuel's
+    admin. OS_PASSWORD, OS_USERNAME, OS_PROJECT_NAME and OS_DEFAULT_DOMAIN_NAME are used if they are set.
     """
     address = urlsplit(url)
     if address.scheme != "https" or not address.hostname or address.username is not None:
@@ -404,6 +407,7 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
         nailgun.enable_plugin(env)
     nodes = nailgun.deploy(env, timeout)
     check_nodes_match_configdb(master, nodes, {})
+    check_nothing_to_deploy(master, env)
     value, scope_options = f"check-{secrets.token_hex(4)}", ("--env", str(env), "--node", str(nodes[-1]["id"]))
     with temporary_override(master, OVERRIDE_KEY, value, scope_options, "--data-source", "globals", "--new-key"):
         check_nodes_match_configdb(master, nailgun.deploy(env, timeout), {nodes[-1]["id"]: value})

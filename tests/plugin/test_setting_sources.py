@@ -13,6 +13,7 @@ from configdb_sync.plugin.fuel_settings import (
     Master,
     PluginSection,
     _extract_top_level_blocks,
+    build_no_nailgun_error,
     drop_nailgun_without_login,
     load_plugin_layers,
 )
@@ -108,6 +109,7 @@ def test_nailgun_is_not_used_without_a_user(master: Master) -> None:
     settings = load_settings(master, staged=True)
     assert (settings.configdb, settings.nailgun) == ("embedded", None)
     assert "no user" in settings.origins["nailgun"]
+    assert "no user to log in to Nailgun" in str(build_no_nailgun_error(settings))
 
 
 def test_yaml_alias_to_another_top_level_block_is_resolved(master: Master) -> None:

@@ -148,6 +148,16 @@ def test_acceptance_fails_if_the_deployment_skips_the_sync_task(
     assert list_overrides(cli) == []
 
 
+def test_acceptance_names_a_missing_login_after_the_first_deployment(
+    master: FakeMaster, run_task: Callable[[], object], tmp_path: Path
+) -> None:
+    del run_task
+    settings_path = tmp_path / "settings.yaml"
+    settings_path.write_text(yaml.safe_dump({"manifests": yaml.safe_load(settings_path.read_text())["manifests"]}))
+    result = master.run_acceptance()
+    assert (result.exit_code, "no login for Nailgun" in result.output, result.output.count("Deploying")) == (1, True, 1)
+
+
 def test_deploy_check_fails_unless_only_the_computes_ran_and_nova_has_the_value(
     master: FakeMaster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
