@@ -431,9 +431,10 @@ def test_override_that_a_reader_wipes_is_restored_and_not_called_deployed(fuel: 
 
 def test_override_that_a_reader_wipes_is_restored_although_a_later_one_fails(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
-    fuel.engine.actions["ceilometer-compute"] = lambda _: fuel.cloud.rewrite(2)
-    fuel.engine.failing.add(("2", "top-role-compute"))
+    fuel.engine.actions["top-role-compute"] = lambda _: fuel.cloud.rewrite(2)
+    fuel.engine.failing.add(("2", "ceilometer-compute"))
     assert (fuel.env.deploy().exit_code, fuel.cloud.read(2)["workers"]) == (ExitCode.PARTIAL, 9)
+    assert ("2", "top-role-compute") in fuel.pop_executed()
 
 
 def test_node_that_cannot_be_synced_after_its_readers_is_not_called_deployed(fuel: FuelCloud) -> None:
