@@ -76,6 +76,8 @@ def test_override_and_its_expiry_pass_through_all_states(fuel: FuelCloud) -> Non
     listing = fuel.cloud.cli("override", "list")
     assert "1 deployed, 1 synced" in listing.out
     assert listing.err == "Not deployed: debug.\n"
+    gauges = read_gauges(fuel)
+    assert [gauges[f"keys_{name}"] for name in ("synced", "deployed", "undeployed")] == [1, 1, 1]
     fuel.deploy()
     assert count_keys(fuel) == {"pending": 0, "synced": 0, "deployed": 2}
 
