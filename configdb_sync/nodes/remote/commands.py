@@ -28,7 +28,7 @@ MAX_ARGUMENT_BYTES = 90_000
 """The space for file names in one command. Linux limits the argument of ``sh -c``, script included, to 128 KiB."""
 
 _KILL_AFTER_SECONDS = 5
-_STANDALONE_SCRIPTS = frozenset({"read", "chunks", "ruby"})
+_STANDALONE_SCRIPTS = frozenset({"read", "chunks", "ruby", "services", "programs", "restart", "puppet"})
 """The scripts that do not need ``common.sh``."""
 
 
@@ -62,7 +62,7 @@ class CommandBuilder:
         hiera_yaml_paths = [self.root + path for path in HIERA_YAML_PATHS]
         print_command = "cat" if contents else "true"
         # Read one byte more than the limit to detect an oversized hiera.yaml.
-        return self._build_command(
+        return self.build_command(
             "read",
             self.max_file_bytes,
             MAX_OUTPUT_BYTES,
@@ -75,13 +75,13 @@ class CommandBuilder:
     def build_chunks_command(self, chunks: Sequence[FileChunk]) -> str:
         """Return a command that prints the given file chunks."""
         arguments = [argument for chunk in chunks for argument in (chunk.path, chunk.offset, chunk.length)]
-        return self._build_command("chunks", *arguments)
+        return self.build_command("chunks", *arguments)
 
     def build_begin_replace_command(
         self, file: NodeFile, temp_name: str, part_names: Sequence[str], required_link: str = ""
     ) -> str:
         """Return a command that prepares to replace ``file``. A ``required_link`` must point to the file."""
-        return self._build_command(
+        return self.build_command(
             "replace-begin",
             *self._build_file_arguments(file),
             temp_name,
@@ -93,14 +93,14 @@ class CommandBuilder:
         self, file: NodeFile, new_sha256: str, temp_name: str, part_names: Sequence[str]
     ) -> str:
         """Return a command that verifies the uploaded content and moves it over ``file``."""
-        return self._build_command("replace-end", *self._build_file_arguments(file), new_sha256, temp_name, *part_names)
+        return self.build_command("replace-end", *self._build_file_arguments(file), new_sha256, temp_name, *part_names)
 
     def build_begin_create_command(
         self, path: str, temp_name: str, writable_paths: Sequence[str], part_names: Sequence[str]
     ) -> str:
         """Return a command that prepares to create a file, if it is at or below one of ``writable_paths``."""
         allowed_paths = [self.root + allowed_path for allowed_path in writable_paths]
-        return self._build_command(
+        return self.build_command(
             "create-begin", self.hiera_dir, path, temp_name, len(allowed_paths), *allowed_paths, *part_names
         )
 
@@ -108,26 +108,27 @@ class CommandBuilder:
         self, directory: str, path: str, new_sha256: str, temp_name: str, part_names: Sequence[str]
     ) -> str:
         """Return a command that verifies the upload and links the new file into ``directory``."""
-        return self._build_command(
+        return self.build_command(
             "create-end", directory, self.hiera_dir, path, new_sha256, f"{NEW_FILE_MODE:04o}", temp_name, *part_names
         )
 
     def build_remove_command(self, file: NodeFile) -> str:
         """Return the command that removes a file."""
-        return self._build_command("remove", self.hiera_dir, file.path, self.root + file.target, file.sha256)
+        return self.build_command("remove", self.hiera_dir, file.path, self.root + file.target, file.sha256)
 
     def build_discard_command(self, directory: str, temp_name: str, path: str) -> str:
         """Return a command that cleans up after a failed write. ``directory`` already includes ``root``."""
-        return self._build_command("discard", directory, temp_name, self.hiera_dir, path)
+        return self.build_command("discard", directory, temp_name, self.hiera_dir, path)
 
     def build_ruby_command(self, program: bytes, *arguments: str) -> str:
         """Return a command that runs a Ruby program. The program is visible in the node's process list."""
-        return self._build_command("ruby", base64.b64encode(gzip.compress(program, mtime=0)), *arguments)
+        return self.build_command("ruby", base64.b64encode(gzip.compress(program, mtime=0)), *arguments)
 
     def _build_file_arguments(self, file: NodeFile) -> tuple[str, str, str]:
         return f"{self.hiera_dir}/{file.path}", self.root + file.target, file.sha256
 
-    def _build_command(self, script_name: str, *arguments: str | bytes | int) -> str:
+    def build_command(self, script_name: str, *arguments: str | bytes | int) -> str:
+        """Return the command that runs one of the scripts, which documents its arguments."""
         string_arguments = [
             argument.decode("utf-8") if isinstance(argument, bytes) else str(argument) for argument in arguments
         ]
