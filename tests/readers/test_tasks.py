@@ -8,6 +8,10 @@ from typing import Any
 import pytest
 import yaml
 
+from configdb_sync.nailgun.transactions import parse_deployment_tasks
+from configdb_sync.readers.files import ManifestFiles, ManifestLocations
+from configdb_sync.readers.scan import scan_tasks
+from configdb_sync.readers.tasks import build_task_list
 from tests.readers.conftest import Scan, list_readers
 from tests.support.manifests import build_puppet_task, write_files, write_modules
 
@@ -137,3 +141,87 @@ def test_configuration_concerns_few_of_its_readers_from_fuel_9_2(
         *(build_puppet_task(task, condition=yaql and {"yaql_exp": yaql}) for task, (_, yaql) in cases.items()),
     )
     assert list_readers(scan(modules), key) == sorted(tasks.split())
+
+
+def test_every_kind_of_task_has_the_keys_of_its_condition(scan: Scan, modules: Path) -> None:
+    condition = {"yaql_exp": "changedAny($.debug, $.nova)"}
+    write_tasks(
+        modules,
+        build_puppet_task("puppet", condition=condition),
+        {"id": "shell", "type": "shell", "role": "*", "condition": condition, "parameters": {"cmd": "true"}},
+        {"id": "upload", "type": "upload_file", "role": "*", "condition": condition},
+        build_puppet_task("always"),
+        build_puppet_task("old-style", condition="settings:common.debug.value == true"),
+    )
+    expected = dict.fromkeys(("puppet", "shell", "upload"), frozenset({"debug", "nova"}))
+    for _ in ("scanned", "cached"):
+        keys = {task.id: task.condition_keys for task in scan(modules).tasks}
+        assert keys == {**expected, "always": None, "old-style": None}
+
+
+def test_master_tasks_are_those_that_always_run_and_only_there(scan: Scan, modules: Path) -> None:
+    write_tasks(
+        modules,
+        {"id": "always", "type": "shell", "role": ["master"]},
+        {"id": "any-change", "type": "shell", "role": "master", "condition": {"yaql_exp": "changed($)"}},
+        {"id": "one-change", "type": "shell", "role": ["master"], "condition": {"yaql_exp": "changed($.public_ssl)"}},
+        {"id": "everywhere", "type": "upload_file", "role": ["master", "/.*/"]},
+        {"id": "disabled", "type": "skipped", "role": ["master"]},
+    )
+    reader_map = scan(modules)
+    assert reader_map.master_tasks == ("always", "any-change")
+    assert [task.id for task in reader_map.tasks] == ["everywhere"]
+
+
+@pytest.mark.parametrize(
+    ("manifest", "is_writer"),
+    [
+        ("file { '/etc/hiera/plugins/a.yaml': }", True),
+        ('file { "/etc/hiera/plugins/${name}.yaml": }', True),
+        ("$directory = '/etc/hiera'", True),
+        ("include writer", True),
+        ("file { '/etc/hiera.yaml': } file { '/etc/hierarchy': }", False),
+        ("# see /etc/hiera/astute.yaml\n$x = hiera('a')", False),
+    ],
+)
+def test_task_that_names_the_hiera_directory_may_write_there(
+    scan: Scan, modules: Path, manifest: str, is_writer: bool
+) -> None:
+    files = {"writer/manifests/init.pp": "class writer { file { '/etc/hiera/override/plugins.yaml': } }"}
+    (task,) = scan(write_modules(modules, {"task": manifest}, files=files)).tasks
+    assert task.writes_hiera == is_writer
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "has_gap", "opaque_tasks"),
+    [
+        ("a.pp", "$x = hiera('debug')", False, ""),
+        ("a.pp", "notice(1)", False, ""),
+        ("a.pp", "$x = hiera('debug') $y = hiera($key)", True, "plugin"),
+        ("a.pp", "$y = hiera($key)", True, "plugin release"),
+        ("a.sh", "echo the source of it\n./other.sh\n# source ./common", False, ""),
+        ("a.sh", "hiera debug", True, "plugin"),
+        ("a.sh", "set -e\nsource ./common\nconfigure", True, "plugin"),
+        ("a.sh", 'if true; then\n\t. "$(dirname "$0")/common"\nfi', True, "plugin"),
+    ],
+)
+def test_any_gap_makes_a_plugins_task_opaque_but_few_a_task_of_the_release(
+    tmp_path: Path, name: str, text: str, has_gap: bool, opaque_tasks: str
+) -> None:
+    write_files(tmp_path, {f"modules/m/{name}": text, f"plugin/{name}": text})
+    paths = {"release": f"/etc/puppet/modules/m/{name}", "plugin": f"/etc/fuel/plugins/p-1.0/{name}"}
+    task_type, parameter = ("puppet", "puppet_manifest") if name.endswith(".pp") else ("shell", "cmd")
+    definitions = [
+        {"id": task_id, "type": task_type, "role": "*", "parameters": {parameter: path}}
+        for task_id, path in paths.items()
+    ]
+    locations = ManifestLocations(str(tmp_path / "modules"), {"/etc/fuel/plugins/p-1.0": str(tmp_path / "plugin")})
+    tasks = scan_tasks(ManifestFiles(), locations, build_task_list(parse_deployment_tasks(definitions))).tasks
+    assert [bool(task.unscanned) for task in tasks] == [has_gap] * 2
+    assert [task.id for task in tasks if task.is_opaque] == opaque_tasks.split()
+
+
+def test_task_whose_manifest_is_unknown_is_opaque(scan: Scan, modules: Path) -> None:
+    computed = build_puppet_task("computed", parameters={"puppet_manifest": {"yaql_exp": "$.a"}})
+    write_tasks(modules, computed, build_puppet_task("missing"))
+    assert [task.is_opaque for task in scan(modules).tasks] == [True, True]
