@@ -10,8 +10,15 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
 from configdb_sync.deploy.noop import PropertyChange
-from configdb_sync.deploy.planning import ChangedKey, DeploymentPlan, DeploymentStep, NodeTask, UnknownTaskError
-from configdb_sync.deploy.report import DeploymentFailedError, DeploymentReport, TaskResult, TransactionResult
+from configdb_sync.deploy.planning import Batch, ChangedKey, DeploymentPlan
+from configdb_sync.deploy.quick import UnknownTaskError
+from configdb_sync.deploy.report import (
+    DeploymentFailedError,
+    DeploymentReport,
+    ServiceStoppedError,
+    TaskResult,
+    TransactionResult,
+)
 from configdb_sync.deploy.runner import DeploymentListener
 from configdb_sync.deploy.transactions import UndeployedChangesError
 from configdb_sync.errors import (
@@ -71,6 +78,7 @@ __all__ = [
     "AdoptionResult",
     "AmbiguousNodeError",
     "ApplyResult",
+    "Batch",
     "BusyError",
     "Change",
     "ChangeDetails",
@@ -86,7 +94,6 @@ __all__ = [
     "DeploymentPlan",
     "DeploymentReport",
     "DeploymentState",
-    "DeploymentStep",
     "Environment",
     "ExitCode",
     "Explanation",
@@ -106,7 +113,6 @@ __all__ = [
     "Node",
     "NodeDetails",
     "NodeState",
-    "NodeTask",
     "NotOverriddenError",
     "OverrideStatus",
     "OverrideWarning",
@@ -125,6 +131,7 @@ __all__ = [
     "Scope",
     "SearchResult",
     "Secret",
+    "ServiceStoppedError",
     "SettingsError",
     "State",
     "StoredFinding",

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import logging
 import socket
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import closing, contextmanager, nullcontext
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from configdb_sync.api.arguments import Selection
+import msgspec
+
+from configdb_sync.api.arguments import Names, Selection, parse_names
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
@@ -17,21 +20,26 @@ from configdb_sync.api.tracking import resolve_findings
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.deploy.changes import ChangeFinder
 from configdb_sync.deploy.journal import DeploymentJournal
-from configdb_sync.deploy.planning import DeploymentPlan, NodeCondition, build_plan, check_tasks
-from configdb_sync.deploy.report import DeploymentReport, TransactionResult
+from configdb_sync.deploy.planning import BatchSize, DeploymentPlan, NodeChanges, NodeCondition, PlanOptions, build_plan
+from configdb_sync.deploy.quick import PLUGIN_TASKS
+from configdb_sync.deploy.report import DeploymentReport
 from configdb_sync.deploy.runner import DeploymentListener, DeploymentRunner
+from configdb_sync.deploy.services import ServiceSupervisor
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
-from configdb_sync.errors import SettingsError
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.inventory.nodes import select_nodes
-from configdb_sync.nailgun.model import MASTER_UID
-from configdb_sync.nailgun.transactions import TaskStatus
+from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
+from configdb_sync.readers.model import ReaderMap
+from configdb_sync.readers.tasks import build_task_list
 from configdb_sync.store.lease import lock_deployment
 from configdb_sync.sync.report import Report
 
-SyncNodes = Callable[[Collection[str] | None], Report]
-"""Syncs the nodes with these IDs, or all."""
+SyncNodes = Callable[[Collection[str]], Report]
+"""Syncs the nodes with these IDs."""
+
+_LOG = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -40,18 +48,24 @@ class DeploymentRequest:
 
     environment_id: int
     selection: Selection
-    tasks: tuple[str, ...]
-    noop: bool
+    options: PlanOptions
+
+
+def parse_options(*, quick: bool, task: Names | None, batch: int | str, noop: bool) -> PlanOptions:
+    """Validate the arguments of ``Environment.plan_deployment``. Raises ``SettingsError``."""
+    extra_tasks = parse_names(task, "task")
+    if extra_tasks and not quick:
+        raise SettingsError("`task` has no effect, because all tasks run", hint="add `quick`, or leave `task` out")
+    return PlanOptions(BatchSize.parse(batch), quick, extra_tasks, noop)
 
 
 def plan_deployment(session: Session, request: DeploymentRequest) -> DeploymentPlan:
     """See ``Environment.plan_deployment``."""
     with _open_target(session, request) as target:
-        plan = target.plan(check=True)
+        plan = target.plan()
         if target.transactions is None:
             return replace(plan, is_deployed_known=False)
-        warnings = target.transactions.list_warnings(plan.node_ids)
-        return replace(plan, warnings=(*warnings, *plan.warnings))
+        return replace(plan, warnings=(*target.transactions.list_warnings(), *plan.warnings))
 
 
 def deploy(
@@ -60,6 +74,7 @@ def deploy(
     source: str | Path,
     sync_nodes: SyncNodes,
     *,
+    allowed_stops: Collection[str],
     confirm: Callable[[DeploymentPlan], bool],
     listener: DeploymentListener,
 ) -> DeploymentReport:
@@ -67,7 +82,8 @@ def deploy(
     if session.settings.nailgun is None:
         error = build_no_nailgun_error(session.settings)
         raise replace(error, message=f"cannot run tasks: {error.message}", hint=f"{error.hint}; `dry_run` still works")
-    if not get_provider(source).supports_writes:
+    provider = get_provider(source)
+    if not provider.supports_writes:
         raise SettingsError(f"a sync from {source} cannot change files on nodes", hint="set `source` to mcollective")
     with (
         _open_target(session, request) as target,
@@ -81,9 +97,43 @@ def deploy(
         ) as lease,
     ):
         assert target.transactions is not None
+        open_batch = target.transactions.journal.load().open_batch
+        if request.options.is_noop and open_batch and not open_batch.is_noop:
+            raise SettingsError(
+                "an interrupted deployment must be finished first, and that may restart services",
+                hint="run `configdb-sync deploy` without `noop`",
+            )
         with open_manager(session, request.environment_id) as manager:
             masker = manager.load_masker(manager.read_rules())
-        return DeploymentRunner(target, target.transactions, sync_nodes, masker, confirm, listener, lease.check).run()
+        return DeploymentRunner(
+            target=target,
+            transactions=target.transactions,
+            tracker=target.finder.tracker,
+            services=ServiceSupervisor(provider.get_services(session), session.clock, allowed_stops),
+            sync=sync_nodes,
+            masker=masker,
+            confirm=confirm,
+            listener=listener,
+            check_lock=lease.check,
+        ).run()
+
+
+def find_running_batch(session: Session, environment_id: int) -> list[str] | None:
+    """Return the nodes of the batch that Fuel is running for ``deploy`` now, so that a stage need sync only those.
+
+    The result is None unless Nailgun confirms it: a batch stays open after an interruption, while Fuel moves on.
+    """
+    try:
+        with closing(session.open_database()) as database:
+            open_batch = DeploymentJournal(database, environment_id).load().open_batch
+        if open_batch and open_batch.id is not None and (nailgun := session.connect_nailgun(fail_fast=True)):
+            with nailgun:
+                transaction = nailgun.get_transaction(open_batch.id)
+            if transaction is not None and transaction.is_running:
+                return open_batch.batch.node_ids
+    except ConfigDBSyncError as error:
+        _LOG.info("cannot tell whether this is a batch of `deploy`: %s", error)
+    return None
 
 
 @dataclass(frozen=True)
@@ -96,42 +146,26 @@ class _Target:
     finder: ChangeFinder
     transactions: FuelTransactions | None
 
-    def plan(self, *, check: bool = False) -> DeploymentPlan:
-        request = self.request
-        with open_manager(self.session, request.environment_id) as manager:
+    def plan(self) -> DeploymentPlan:
+        nodes, request = list(self.find_changes(None).values()), self.request
+        return build_plan(request.environment_id, nodes, self.node_ids, request.options, self.finder.reader_map)
+
+    def find_changes(self, node_ids: Collection[str] | None) -> Mapping[str, NodeChanges]:
+        with open_manager(self.session, self.request.environment_id) as manager:
             if self.transactions is None:
                 inventory = manager.inventory
-                node_ids = [node.id for node in inventory.nodes if node.id not in inventory.missing_ids]
-                conditions = dict.fromkeys(node_ids, NodeCondition())
+                found_ids = [node.id for node in inventory.nodes if node.id not in inventory.missing_ids]
+                conditions = dict.fromkeys(found_ids, NodeCondition())
             else:
                 conditions = self.transactions.find_conditions()
-            nodes = self.finder.find(manager, conditions)
-        if check:
-            check_tasks(nodes, self.node_ids, request.tasks)
-        plan = build_plan(request.environment_id, nodes, self.node_ids, request.tasks, noop=request.noop)
-        roles = {role for changes in nodes if changes.node.id in plan.keys for role in changes.node.roles}
-        unscanned = self.finder.reader_map.list_unscanned(roles) if plan.keys else ()
-        # The master is part of every transaction. Only its exact name selects it, not a pattern.
-        planned_tasks = {task for _, task in plan.node_tasks}
-        master_warnings = (
-            f"Fuel also runs {task.id} on the master"
-            for task in self.finder.reader_map.tasks
-            if task.id in planned_tasks and MASTER_UID in task.roles
-        )
-        return replace(plan, unscanned=tuple(map(str, unscanned)), warnings=(*plan.warnings, *master_warnings))
+            if node_ids is not None:
+                conditions = {node_id: conditions[node_id] for node_id in node_ids if node_id in conditions}
+            return {changes.node.id: changes for changes in self.finder.find(manager, conditions)}
 
-    def record(self, result: TransactionResult | None = None) -> None:
-        finder = self.finder
-        assert finder.nailgun is not None
-        # After a failure, Astute also skips the tasks that depend on the failed one.
-        tasks = () if result is None or any(result.find_failures()) else result.tasks
-        skipped_tasks = [(task.node, task.task) for task in tasks if task.status is TaskStatus.SKIPPED]
-        deployments = finder.tracker.refresh(finder.nailgun, finder.find_tasks, skipped_tasks)
-        resolve_findings(self.session, finder.tracker, deployments)
-
-    def discard_runs(self, node_ids: Collection[str]) -> None:
-        self.finder.tracker.discard_unconfirmed(node_ids)
-        self.record()
+    def refresh(self) -> None:
+        tracker, nailgun = self.finder.tracker, self.finder.nailgun
+        assert nailgun is not None
+        resolve_findings(self.session, tracker, tracker.refresh(nailgun))
 
 
 @contextmanager
@@ -140,17 +174,14 @@ def _open_target(session: Session, request: DeploymentRequest) -> Iterator[_Targ
     environment_id, nailgun = request.environment_id, session.connect_nailgun()
     with nailgun or nullcontext(), closing(session.open_database()) as database:
         version = nailgun and nailgun.get_version()
-        if request.noop and version and not version.supports_noop:
+        if request.options.is_noop and version and not version.supports_noop:
             raise SettingsError(
                 f"Fuel {version.release} does not support `noop`, and would really run the tasks",
-                hint="`dry_run` shows the tasks",
+                hint="`dry_run` shows the plan",
             )
         reader_map = load_reader_map(session, environment_id)
-        if reader_map is None:
-            raise SettingsError(
-                "it is unknown which tasks read a key, because no Puppet manifests were found",
-                hint="run this on the Fuel master, or set `manifests` to the release's modules directory",
-            )
+        if request.options.is_quick:
+            reader_map = _check_for_quick(reader_map, nailgun, environment_id)
         finder = ChangeFinder(DeploymentTracker(database, environment_id), reader_map, nailgun)
         node_ids = None
         if not request.selection.selects_all_nodes:
@@ -161,3 +192,16 @@ def _open_target(session: Session, request: DeploymentRequest) -> Iterator[_Targ
         journal = DeploymentJournal(database, environment_id)
         transactions = FuelTransactions(nailgun, environment_id, journal, session.clock) if nailgun else None
         yield _Target(session, request, node_ids, finder, transactions)
+
+
+def _check_for_quick(reader_map: ReaderMap | None, nailgun: NailgunClient | None, environment_id: int) -> ReaderMap:
+    """Return the readers, with a problem for each of Nailgun's tasks that the setting ``manifests`` hides."""
+    if reader_map is None:
+        raise SettingsError(
+            "`quick` needs to know which tasks read a key, but no Puppet manifests were found",
+            hint="run this on the Fuel master, set `manifests` to the release's modules, or leave `quick` out",
+        )
+    tasks = build_task_list(nailgun.get_deployment_tasks(environment_id)).tasks if nailgun else ()
+    known_ids = PLUGIN_TASKS.union(reader_map.list_tasks(None))
+    problems = (f"the task {task.id} is not in {reader_map.directory}" for task in tasks if task.id not in known_ids)
+    return msgspec.structs.replace(reader_map, problems=(*reader_map.problems, *problems))

@@ -19,7 +19,7 @@ from configdb_sync.api.runs import SyncJob
 from configdb_sync.api.session import Session
 from configdb_sync.api.sources import find_last_source
 from configdb_sync.common.clock import generate_run_id
-from configdb_sync.deploy.planning import DeploymentPlan
+from configdb_sync.deploy.planning import DEFAULT_BATCH_SIZE, DeploymentPlan
 from configdb_sync.deploy.report import DeploymentReport
 from configdb_sync.deploy.runner import DeploymentListener
 from configdb_sync.hiera.layers import PuppetCaller
@@ -116,7 +116,7 @@ class Environment:
         In addition to the arguments of ``plan``:
 
         - ``digest``: apply exactly the plan with this digest, or nothing.
-        - ``stage``: run as this task of a Fuel deployment (F5).
+        - ``stage``: run as this task of a Fuel deployment (F5). In a batch of ``deploy``, it syncs only that batch.
         - ``run_id``: an ID that no earlier run had. By default a new one is generated.
         - ``on_note``: is called with a message if nodes are skipped because they are in another environment.
         - ``supervise``: returns a context manager that encloses the run, such as a watchdog.
@@ -130,32 +130,42 @@ class Environment:
         options = replace(options, plan_digest=digest, stage=stage)
         selection, source = parse_selection(node, role), self._get_source_or_last_used()
         job = runs.SyncJob(session, options)
-        with (
-            supervise(job),
-            runs.open_run(session, source, options, listener, on_note, selection=selection) as run,
-        ):
-            report = replace(job.execute(run), default_source=self._format_default_source(source))
+        with supervise(job):
+            if stage is not None and selection.selects_all_nodes:
+                selection = parse_selection(deployment.find_running_batch(session, self.id), None)
+            with runs.open_run(session, source, options, listener, on_note, selection=selection) as run:
+                report = replace(job.execute(run), default_source=self._format_default_source(source))
         report = replace(report, deployment=job.summarize_deployment(report))
         job.update_dashboard_link()
         return runs.PrintableReport(**vars(report))
 
     def plan_deployment(
-        self, *, node: Names | None = None, role: Names | None = None, task: Names | None = None, noop: bool = False
+        self,
+        *,
+        node: Names | None = None,
+        role: Names | None = None,
+        quick: bool = False,
+        task: Names | None = None,
+        batch: int | str = DEFAULT_BATCH_SIZE,
+        noop: bool = False,
     ) -> DeploymentPlan:
         """Return what ``deploy`` would do, without changing anything (U34).
 
-        It covers the keys whose overrides were set, changed, removed or have expired since their readers last ran,
-        whether or not they are synced. It needs manifests, but not Nailgun.
+        It covers the nodes on which an override was set, changed, removed or has expired since their last deployment,
+        whether or not that is synced. It works without Nailgun.
 
         Args:
             node, role: Deploy only these nodes. The default is all.
-            task: Run only these readers, after ``globals`` if they need it.
+            quick: Run only the tasks that the changed keys are known to need. Other services may keep the old value.
+            task: With ``quick``, also run these tasks, and those that Fuel always runs together with them.
+            batch: How many nodes to deploy at once after the controllers and one other node: ``5`` or ``"20%"``.
             noop: Run Puppet in noop mode, which changes nothing and deploys nothing.
 
-        Raises ``SettingsError`` for invalid arguments or without manifests, and another ``ConfigDBSyncError`` if
-        ConfigDB or Nailgun fails.
+        Raises ``SettingsError`` for invalid arguments or for ``quick`` without manifests, and another
+        ``ConfigDBSyncError`` if ConfigDB or Nailgun fails.
         """
-        request = deployment.DeploymentRequest(self.id, parse_selection(node, role), parse_names(task, "task"), noop)
+        options = deployment.parse_options(quick=quick, task=task, batch=batch, noop=noop)
+        request = deployment.DeploymentRequest(self.id, parse_selection(node, role), options)
         return deployment.plan_deployment(self.session, request)
 
     def deploy(
@@ -163,27 +173,36 @@ class Environment:
         *,
         node: Names | None = None,
         role: Names | None = None,
+        quick: bool = False,
         task: Names | None = None,
+        batch: int | str = DEFAULT_BATCH_SIZE,
         noop: bool = False,
+        allow_stop: Names | None = None,
         confirm: Callable[[DeploymentPlan], bool] = lambda _: True,
         listener: DeploymentListener | None = None,
     ) -> DeploymentReport:
-        """Sync, have Nailgun run the tasks that read changed keys, and wait for them. Services may restart (U34).
+        """Sync the nodes whose overrides have changed, and have Fuel redeploy them in batches (U34).
 
-        A transaction that an interrupted call left behind is followed first. In addition to the arguments of
-        ``plan_deployment``:
+        Services may restart. It stops if a task fails, or if a service that ran before a batch no longer runs. A batch
+        that an interrupted call left behind is finished first. In addition to the arguments of ``plan_deployment``:
 
-        - ``confirm``: gets the plan, and returns whether to proceed. It is called again if a sync adds to the plan.
-        - ``listener``: is notified of each sync, and of the transactions' progress.
+        - ``allow_stop``: the services that the change is meant to stop, as names or globs.
+        - ``confirm``: gets the plan, and returns whether to proceed. It is called again if the sync adds to the plan.
+        - ``listener``: is notified of each sync and batch, and of the transactions' progress.
 
-        Raises what ``plan_deployment`` raises, ``SettingsError`` without Nailgun, ``BusyError`` if a transaction or
-        another deployment is running, ``UndeployedChangesError``, and ``UnsafeError`` if it cannot check for such
-        changes. Once anything has been done, failures are reported instead: check ``DeploymentReport.exit_code``.
+        Raises what ``plan_deployment`` raises, ``SettingsError`` without Nailgun or if the plugin is not enabled,
+        ``BusyError`` if a transaction or another deployment is running, and ``UndeployedChangesError``. Once anything
+        has been done, failures are reported instead: check ``DeploymentReport.exit_code``.
         """
-        request = deployment.DeploymentRequest(self.id, parse_selection(node, role), parse_names(task, "task"), noop)
-        source, listener = self._get_source_or_last_used(), listener or DeploymentListener()
+        options = deployment.parse_options(quick=quick, task=task, batch=batch, noop=noop)
         return deployment.deploy(
-            self.session, request, source, lambda ids: self.sync(node=ids), confirm=confirm, listener=listener
+            self.session,
+            deployment.DeploymentRequest(self.id, parse_selection(node, role), options),
+            self._get_source_or_last_used(),
+            lambda node_ids: self.sync(node=node_ids),
+            allowed_stops=parse_names(allow_stop, "allow_stop"),
+            confirm=confirm,
+            listener=listener or DeploymentListener(),
         )
 
     def lookup(

@@ -262,7 +262,7 @@ class Overrides:
             data_sources: Only the overrides that apply to these data sources.
             show_secrets: Do not mask the values.
             include_removed: Append a ``RemovedOverride`` for each key whose override was removed or has expired, until
-                the nodes' files have lost it and its readers have run.
+                the nodes' files have lost it and the nodes are deployed.
             refresh: Ask Nailgun which tasks have run, instead of using the last result (U34). Without Nailgun or
                 manifests, no override counts as deployed.
         """

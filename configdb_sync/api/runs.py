@@ -37,7 +37,7 @@ _LOG = logging.getLogger(__name__)
 _LINK_UPDATE_SECONDS = 75.0
 """The longest that a dashboard link update can take: seven requests to a slow Keystone and a slow Nailgun."""
 _REFRESH_SECONDS = 120.0
-"""The time to allow for scanning the manifests and reading a large environment's history."""
+"""The time to allow for reading a large environment's history."""
 _ACCEPT_BY_NAME = {None: Accept.NEITHER, "node": Accept.NODE, "configdb": Accept.CONFIGDB}
 
 

@@ -28,6 +28,7 @@ from configdb_sync.nodes.hiera_backend import RemovalRequest, RemovalResult, rem
 from configdb_sync.nodes.nailgun import NailgunNodes
 from configdb_sync.nodes.node_files import BUS_LOCATION, DIRECTORY_LOCATION_PREFIX, NAILGUN_LOCATION, Nodes
 from configdb_sync.nodes.selection import SelectedNodes
+from configdb_sync.nodes.services import NodeServices
 from configdb_sync.settings.loader import Settings
 from configdb_sync.store.runs import RunStore
 from configdb_sync.sync.deployment import format_note_log_line
@@ -84,6 +85,11 @@ class Provider(ABC):
         del environment_id
         return None
 
+    def get_services(self, session: Session) -> NodeServices | None:
+        """Return the means to check the nodes' services, or None if the nodes are only files."""
+        del session
+        return None
+
 
 class _BusProvider(Provider):
     is_remote = True
@@ -119,6 +125,9 @@ class _BusProvider(Provider):
                 responding_ids = _connect_bus_nodes(bus, settings, environment_id, expected_ids=expected_ids).list_ids()
                 node_ids = sorted({*responding_ids, *expected_ids}, key=natural_sort_key)
             yield from remove_over_bus(bus, program, node_ids, request, timeout=settings.mco_timeout)
+
+    def get_services(self, session: Session) -> NodeServices:
+        return NodeServices(partial(open_bus, session.settings), session.settings.mco_timeout)
 
 
 class _NailgunProvider(Provider):

@@ -1,4 +1,4 @@
-"""Connect a ``DeploymentTracker`` to a session's database, Nailgun and manifests (U34)."""
+"""Connect a ``DeploymentTracker`` to a session's database and Nailgun (U34)."""
 
 from __future__ import annotations
 
@@ -7,13 +7,11 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 
-from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
-from configdb_sync.deploy.tracker import Deployments, DeploymentTracker, cache_required_tasks
-from configdb_sync.deploy.tracking import is_worth_recording
+from configdb_sync.deploy.tracker import Deployments, DeploymentTracker, find_first_usable_id
+from configdb_sync.deploy.tracking import add_sync
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.nailgun.transactions import Transaction
 from configdb_sync.overrides.progress import DeploymentSummary
 from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.store.findings import FindingKind, FindingStore
@@ -38,22 +36,22 @@ def load_shown_deployments(session: Session, environment_id: int) -> Deployments
 def refresh_deployments(session: Session, environment_id: int) -> DeploymentSummary:
     """Find out from Nailgun's history which keys are deployed, and store the result. Raises ``StateError``.
 
-    Without Nailgun or manifests, the keys become unknown and the summary says why. A Nailgun that hangs costs a few
+    Without Nailgun, the waiting keys become unknown and the summary says why. A Nailgun that hangs costs a few
     seconds, and none is contacted unless a key is tracked.
     """
     with closing(session.open_database()) as database:
         tracker = DeploymentTracker(database, environment_id)
         try:
-            summary = DeploymentSummary(_refresh(session, tracker))
+            deployments = _refresh(session, tracker)
         except ConfigDBSyncError as error:
             tracker.mark_unknown()
             return DeploymentSummary(tracker.list_shown_keys(), error.message)
-        resolve_findings(session, tracker, summary.keys)
-        return summary
+        resolve_findings(session, tracker, deployments)
+        return DeploymentSummary(deployments)
 
 
 def resolve_findings(session: Session, tracker: DeploymentTracker, deployments: Deployments) -> None:
-    """Close the watch's findings for the keys that no longer wait for any task."""
+    """Close the watch's findings for the keys that no longer wait for a deployment."""
     open_keys = {
         format_key(entry.key) for entries in deployments.values() for entry in entries if entry.state.is_outstanding
     }
@@ -83,11 +81,7 @@ def _refresh(session: Session, tracker: DeploymentTracker) -> Deployments:
     if nailgun is None:
         raise build_no_nailgun_error(session.settings)
     with nailgun:
-        nailgun.get_version()  # Loading the readers would wait for a hanging Nailgun too, and then hide the outage.
-        reader_map = load_reader_map(session, tracker.environment_id)
-        if reader_map is None:
-            raise ConfigDBSyncError("no manifests were found")
-        return tracker.refresh(nailgun, cache_required_tasks(reader_map))
+        return tracker.refresh(nailgun)
 
 
 @dataclass
@@ -100,29 +94,29 @@ class SyncTracker:
 
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
         """Return the digest that each tracked key should have, by node ID."""
-        nodes = {}
+        nodes: Deployments = {}
         with log_tracking_errors():
-            nodes = self.tracker.load()
-        return {node_id: tracked.expected_digests for node_id, tracked in nodes.items()}
+            nodes = self.tracker.list_keys()
+        return {node_id: {entry.key: entry.digest for entry in keys} for node_id, keys in nodes.items()}
 
     def record(self, observations: Collection[NodeObservation]) -> None:
         """Store the observations that tell something new. Nailgun is contacted only if there are any."""
         with log_tracking_errors():
-            nodes = self.tracker.load() if observations else {}
-            # A stage always reports, as proof that the files were right after Fuel had rewritten them.
+            nodes = self.tracker.list_keys() if observations else {}
+            # No transaction has the ID 0, so every key that the sync affects comes out different.
             changed = [
                 entry
                 for entry in observations
-                if entry.keys and (self.stage or is_worth_recording(nodes.get(entry.node.id), entry))
+                if add_sync(nodes.get(entry.node_id, ()), entry, self.stage, since=0) != nodes.get(entry.node_id, ())
             ]
             if changed:
-                self.tracker.record(changed, self.stage, self._list_transactions())
+                self.tracker.record_sync(changed, self.stage, self._find_first_usable_id())
 
-    def _list_transactions(self) -> tuple[Transaction, ...] | None:
+    def _find_first_usable_id(self) -> int | None:
         try:
             if (nailgun := self.session.connect_nailgun(fail_fast=True)) is not None:
                 with nailgun:
-                    return nailgun.list_transactions(self.tracker.environment_id)
+                    return find_first_usable_id(nailgun.list_transactions(self.tracker.environment_id), self.stage)
         except ConfigDBSyncError as error:
             _LOG.info("cannot list Nailgun's transactions: %s", error)
         return None

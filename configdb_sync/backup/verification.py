@@ -55,7 +55,7 @@ class DatabaseKind:
 def _is_state_row_intact(table: sa.Table, row: _Row) -> bool:
     if table is tenant_schema.TENANTS:
         return isinstance(json.loads(row["metadata"]), dict)
-    if table is schema.DEPLOYMENTS:
+    if table is schema.DEPLOYMENTS or table is schema.TRACKED_NODES:
         return isinstance(json.loads(row["body"]), dict)
     if table is schema.BLOBS:
         return _has_address(row["body"], row["address"])

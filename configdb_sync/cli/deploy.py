@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable
 from contextlib import ExitStack
 from typing import Self
 
 import click
 from msgspec import Struct
 
-from configdb_sync.api import DeploymentListener, DeploymentPlan, DeploymentReport, Environment, Report
+from configdb_sync.api import Batch, DeploymentListener, DeploymentPlan, DeploymentReport, Environment, Report
 from configdb_sync.cli.help import command, replace_parameter_names_in_error
 from configdb_sync.cli.options import (
     PLAN_SETTINGS,
@@ -28,10 +27,10 @@ from configdb_sync.cli.output import (
     show_notes,
 )
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.deploy.planning import NodeTask
+from configdb_sync.deploy.planning import DEFAULT_BATCH_SIZE
 from configdb_sync.deploy.report import TransactionResult
 from configdb_sync.deploy.text import (
-    count_finished_tasks,
+    format_batch,
     format_progress,
     render_deployment_plan,
     render_deployment_report,
@@ -42,26 +41,33 @@ from configdb_sync.sync.render.wording import format_count
 
 
 class ChangedKeyOutput(Struct, frozen=True):
-    """A key that has changed on a node, and the tasks that it still needs. Without tasks, no reader was found."""
+    """A key that has changed on a node, and the tasks that may read it. These are null without manifests."""
 
     node: str
     key: list[str]
     removed: bool
     pending: bool
-    tasks: list[str]
+    readers: tuple[str, ...] | None
+
+
+class BatchOutput(Struct, frozen=True):
+    """The nodes of one transaction. ``tasks`` are by node ID or ``master``, and null if all tasks run."""
+
+    nodes: list[str]
+    tasks: dict[str, list[str]] | None
 
 
 class DeploymentPlanOutput(Struct, frozen=True):
-    """What ``deploy`` would do. Each of the ``steps`` is a transaction, with its tasks by node ID."""
+    """What ``deploy`` would do. ``not_quick`` and ``left_out`` have reasons by node ID."""
 
     environment: int
     noop: bool
     deployed_known: bool
     keys: list[ChangedKeyOutput]
-    steps: list[dict[str, list[str]]]
+    batches: list[BatchOutput]
+    not_quick: dict[str, str]
     left_out: dict[str, str]
-    postponed: dict[str, list[str]]
-    unscanned: list[str]
+    postponed: list[str]
     warnings: list[str]
 
     @classmethod
@@ -72,34 +78,39 @@ class DeploymentPlanOutput(Struct, frozen=True):
             noop=plan.is_noop,
             deployed_known=plan.is_deployed_known,
             keys=[
-                ChangedKeyOutput(node_id, list(key.key), key.is_removed, key.is_pending, sorted(key.tasks))
+                ChangedKeyOutput(node_id, list(key.key), key.is_removed, key.is_pending, key.readers)
                 for node_id, keys in plan.keys.items()
                 for key in keys
             ],
-            steps=[_group_by_node(step.node_tasks) for step in plan.steps],
+            batches=[
+                BatchOutput(
+                    batch.node_ids,
+                    None if batch.tasks is None else {node: sorted(tasks) for node, tasks in batch.tasks.items()},
+                )
+                for batch in plan.batches
+            ],
+            not_quick=dict(plan.complete_reasons),
             left_out=dict(plan.left_out),
-            postponed=_group_by_node(plan.postponed),
-            unscanned=list(plan.unscanned),
+            postponed=list(plan.postponed_ids),
             warnings=list(plan.warnings),
         )
 
 
-def _group_by_node(node_tasks: Iterable[NodeTask]) -> dict[str, list[str]]:
-    tasks_by_node: dict[str, list[str]] = {}
-    for node_id, task in node_tasks:
-        tasks_by_node.setdefault(node_id, []).append(task)
-    return tasks_by_node
-
-
 class DeploymentReportOutput(Struct, frozen=True):
-    """What ``deploy`` did. ``syncs`` are run IDs, and ``undeployed`` has the tasks that remain, by node ID."""
+    """What ``deploy`` did. ``syncs`` are run IDs.
+
+    Each planned node is ``deployed``, ``not_started``, or has keys that are ``undeployed`` although its batch began.
+    """
 
     exit_code: int
     declined: bool
     plan: DeploymentPlanOutput
     syncs: list[str]
     transactions: list[TransactionResult]
-    undeployed: dict[str, list[str]]
+    deployed: list[str]
+    undeployed: dict[str, list[list[str]]]
+    not_started: list[str]
+    notes: list[str]
     problems: list[ProblemOutput]
 
     @classmethod
@@ -111,17 +122,20 @@ class DeploymentReportOutput(Struct, frozen=True):
             plan=DeploymentPlanOutput.from_plan(report.plan),
             syncs=[sync.run_id for sync in report.syncs],
             transactions=list(report.transactions),
-            undeployed={node_id: sorted(tasks) for node_id, tasks in report.undeployed.items()},
+            deployed=list(report.deployed_ids),
+            undeployed={node_id: list(map(list, keys)) for node_id, keys in report.undeployed.items()},
+            not_started=report.unstarted_ids,
+            notes=list(report.notes),
             problems=list(map(ProblemOutput.from_error, report.problems)),
         )
 
 
 class _ProgressPrinter(DeploymentListener):
-    """Shows progress on standard error: a bar on a terminal, and otherwise a line whenever something has changed."""
+    """Shows progress on standard error: a bar on a terminal, and otherwise a line for each quarter."""
 
     def __init__(self) -> None:
         self.running_id: int | None = None
-        self._last_line = ""
+        self._last_step: tuple[int, str, int] | None = None
         self._bar: BarProgress | None = None
         self._exit_stack = ExitStack()
 
@@ -129,20 +143,23 @@ class _ProgressPrinter(DeploymentListener):
         written_files = format_count(report.writes, "file")
         show_notes([f"Synced {format_count(len(report.nodes), 'node')}: {written_files} written, run {report.run_id}"])
 
+    def on_batch_start(self, batch: Batch, number: int, count: int) -> None:
+        show_notes([f"Batch {number} of {count}: {format_batch(batch)}"])
+
     def on_progress(self, transaction: TransactionResult) -> None:
         if transaction.is_resumed and self.running_id != transaction.id:
             show_notes([f"Following transaction {transaction.id}, which an earlier call started"])
         self.running_id = transaction.id if transaction.is_running else None
-        line = format_progress(transaction)
         if not transaction.is_running:
             self.close()
         elif can_show_bar():
             self._bar = self._bar or self._exit_stack.enter_context(BarProgress())
-            self._bar.show(f"transaction {transaction.id}", count_finished_tasks(transaction), len(transaction.tasks))
+            self._bar.show(f"transaction {transaction.id}", transaction.progress, 100)
             return
-        if line != self._last_line:
-            self._last_line = line
-            show_notes([line])
+        step = transaction.id, transaction.status, transaction.progress // 25
+        if step != self._last_step:
+            self._last_step = step
+            show_notes([format_progress(transaction)])
 
     def close(self) -> None:
         """Remove the bar, so that other output and questions are not drawn over."""
@@ -153,8 +170,19 @@ class _ProgressPrinter(DeploymentListener):
 @command("deploy", example="configdb-sync deploy --node 3")
 @with_environment(*PLAN_SETTINGS, "wait", "keep_runs", "manifests", source=True)
 @selection_options
+@click.option("--quick", is_flag=True, help="Run fewer tasks. Other services may keep the old value.")
 @target_option(
-    "--task", multiple=True, metavar="LIST", callback=split_names, help="Only these tasks, separated by commas."
+    "--task", multiple=True, metavar="LIST", callback=split_names, help="With --quick, also run these tasks."
+)
+@click.option(
+    "--batch",
+    metavar="SIZE",
+    default=DEFAULT_BATCH_SIZE,
+    show_default=True,
+    help="Nodes per batch after the first: a number or a percentage.",
+)
+@click.option(
+    "--allow-stop", multiple=True, metavar="LIST", callback=split_names, help="Services that are meant to stop."
 )
 @click.option("--dry-run", is_flag=True, help="Show the plan, and change nothing.")
 @click.option("--noop", is_flag=True, help="Sync, and show what Puppet would change. Not on Fuel 9.0.")
@@ -165,16 +193,19 @@ def deploy(
     *,
     node: tuple[str, ...] | None,
     role: tuple[str, ...] | None,
+    quick: bool,
     task: tuple[str, ...] | None,
+    batch: str,
+    allow_stop: tuple[str, ...] | None,
     dry_run: bool,
     noop: bool,
     yes: bool,
     output_format: str,
 ) -> ExitCode:
-    """Run the Fuel tasks that read changed keys.
+    """Redeploy the nodes whose overrides have changed.
 
-    Finds the keys that were overridden, changed, removed or have expired since their readers last ran. Shows the nodes
-    and tasks and asks for confirmation, then syncs and has Nailgun run those tasks. They may restart services.
+    Shows the plan and asks for confirmation. Then syncs and redeploys the controllers, one other node, and the
+    rest in batches. Services may restart. Stops if a task fails, or if a service that ran before no longer runs.
 
     After an interruption, run it again: it follows the same transaction. Exits with 3 if a selected key stays
     undeployed.
@@ -183,7 +214,7 @@ def deploy(
         raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
     is_text = output_format == "text"
     if dry_run:
-        plan = env.plan_deployment(node=node, role=role, task=task, noop=noop)
+        plan = env.plan_deployment(node=node, role=role, quick=quick, task=task, batch=batch, noop=noop)
         if is_text:
             show_escaped_lines(render_deployment_plan(plan))
         else:
@@ -199,7 +230,17 @@ def deploy(
 
     printer = _ProgressPrinter()
     try:
-        report = env.deploy(node=node, role=role, task=task, noop=noop, confirm=confirm, listener=printer)
+        report = env.deploy(
+            node=node,
+            role=role,
+            quick=quick,
+            task=task,
+            batch=batch,
+            noop=noop,
+            allow_stop=allow_stop,
+            confirm=confirm,
+            listener=printer,
+        )
     finally:
         printer.close()
         if printer.running_id is not None:

@@ -22,7 +22,7 @@ COMMANDS: CommandTable = {
     "Sync": {
         "plan": ("runs.plan", "Show what `sync` would change."),
         "sync": ("runs.sync", "Upload the nodes' settings and write their files."),
-        "deploy": ("deploy.deploy", "Run the Fuel tasks that read changed keys."),
+        "deploy": ("deploy.deploy", "Redeploy the nodes whose overrides have changed."),
         "approve": ("runs.approve", "Approve unsafe changes by their digest."),
     },
     "Monitor": {

@@ -12,7 +12,7 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.api import Environment, Secret
+from configdb_sync.api import DeploymentState, Environment, Secret
 from configdb_sync.cli import completion, execution
 from configdb_sync.cli.assignments import parse_non_secret_assignment
 from configdb_sync.cli.help import EditGroup
@@ -83,7 +83,9 @@ def _format_state_notes(records: Sequence[OverrideRecord]) -> Iterator[str]:
     keys_by_note: dict[str, set[str]] = defaultdict(set)
     for record in records:
         for group in record.states:
-            if group.deployment:
+            if group.deployment is DeploymentState.QUICK:
+                keys_by_note["deployed with --quick"].add(format_key(record.key))
+            elif group.deployment:
                 keys_by_note[group.deployment].add(format_key(record.key))
             if group.may_be_shadowed:
                 keys_by_note["may be shadowed"].add(format_key(record.key))
@@ -213,8 +215,8 @@ def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) ->
 def list_overrides(env: Environment, *, details: bool, show_secrets: bool, output: TableOutput, **filters: Any) -> None:
     """List rules and raw overrides, with their state.
 
-    On each node an override is pending (the file does not have it yet), synced, deployed (the tasks that read it have
-    run), shadowed or blocked. A removed override is listed until its removal is deployed.
+    On each node an override is pending (the file does not have it yet), synced, deployed (the node was deployed
+    since), shadowed or blocked. A removed override is listed until its removal is deployed.
     """
     statuses = env.overrides.list(show_secrets=show_secrets, include_removed=True, **filters)
     if details and statuses and output.is_text:

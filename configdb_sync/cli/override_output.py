@@ -74,7 +74,7 @@ def show_errors_or_next_step(result: ChangeResult, *, dry_run: bool = False, syn
     elif not result.value_changes and not is_pending:
         show_message("No effective value changes." if result.change else "Nothing changed.")
     elif result.can_deploy and not syncing:
-        show_message(add_options_to_suggestions("Run `configdb-sync deploy` to update the nodes and run these tasks."))
+        show_message(add_options_to_suggestions("Run `configdb-sync deploy` to update the nodes and their services."))
     elif not syncing:
         show_message(add_options_to_suggestions("Run `configdb-sync sync` to update the nodes."))
     return ExitCode.OK

@@ -1,1 +1,1 @@
-"""Run the tasks that read changed keys, and track which changes are deployed (U34)."""
+"""Redeploy the nodes whose overrides have changed, and track what is deployed (U34)."""

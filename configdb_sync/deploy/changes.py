@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from functools import cached_property
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cache, cached_property
 
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.common.masking import Masker, contains_mask
 from configdb_sync.deploy.planning import ChangedKey, NodeChanges, NodeCondition, SecretDigests
-from configdb_sync.deploy.tracker import DeploymentTracker, cache_required_tasks
-from configdb_sync.deploy.tracking import FindTasks
+from configdb_sync.deploy.tracker import DeploymentTracker
+from configdb_sync.deploy.tracking import NodeKeys, add_sync
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.inventory.keys import get_value
 from configdb_sync.inventory.nodes import Inventory, Node
@@ -20,24 +20,27 @@ from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.node_data import Documents
 from configdb_sync.overrides.rendering import Rendering, render
+from configdb_sync.overrides.rule_readers import list_reading_tasks
 from configdb_sync.overrides.rules import RuleSet, select_active_rules
-from configdb_sync.overrides.states import has_pending_keys, list_overridden_keys
+from configdb_sync.overrides.service_options import list_options
+from configdb_sync.overrides.states import has_pending_keys
 from configdb_sync.overrides.warnings import find_state_warnings
-from configdb_sync.readers.model import ReaderMap
+from configdb_sync.readers.model import CONFIGURATION_KEY, ReaderMap
+from configdb_sync.sync.observations import NodeObservation, observe_keys
 
 
 @dataclass(frozen=True)
 class ChangeFinder:
-    """Finds the keys that need tasks once the current rules are synced. Without ``nailgun``, it may find too many."""
+    """Finds the keys to deploy once the current rules are synced. Without ``nailgun``, it may find too many."""
 
     tracker: DeploymentTracker
-    reader_map: ReaderMap
+    reader_map: ReaderMap | None
     nailgun: NailgunClient | None
 
     @cached_property
-    def find_tasks(self) -> FindTasks:
-        """Returns the tasks that a key needs on a node with some roles."""
-        return cache_required_tasks(self.reader_map)
+    def _list_readers(self) -> Callable[[KeyPath, tuple[str, ...]], tuple[str, ...] | None]:
+        """Returns the readers of a key on a node with some roles. It is cached, because most nodes are alike."""
+        return cache(lambda key, roles: list_reading_tasks(self.reader_map, key, roles) if self.reader_map else None)
 
     def list_unknown_nodes(self, inventory: Inventory) -> list[Node]:
         """Return the nodes that Nailgun has, but that were never synced."""
@@ -55,57 +58,51 @@ class ChangeFinder:
         """
         nodes = [node for node in manager.inventory.nodes if node.id in conditions]
         rule_set = manager.read_rules()
-        # One that cannot be synced would be reported every time, so it counts only if it lacks an override.
-        unknown_nodes = [
-            node
-            for node in self.list_unknown_nodes(manager.inventory)
-            if node.id in conditions
-            and (not conditions[node.id].obstacle or select_active_rules(rule_set.rules, node, manager.now))
-        ]
         masker = manager.load_masker(rule_set)
-        synced_digests = {
-            node_id: {key.key: key.digest for key in keys} for node_id, keys in self.tracker.list_keys().items()
-        }
+        tracked = self.tracker.fetch_current_keys(self.nailgun) if self.nailgun else self.tracker.list_keys()
+        changes = {node.id: NodeChanges(node, (), condition=conditions[node.id], is_pending=True) for node in nodes}
         secret_keys: set[KeyPath] = set()
-        synced_ids: set[str] = set()
-        warnings: dict[str, tuple[str, ...]] = {}
-        known_tasks = {roles: frozenset(self.reader_map.list_tasks(roles)) for roles in {node.roles for node in nodes}}
-
-        def render_and_inspect() -> Iterator[Rendering]:
-            for rendering in _render(manager, rule_set, nodes):
-                keys = {*list_overridden_keys(rendering), *synced_digests.get(rendering.data.node.id, ())}
-                secret_keys.update(key for key in keys - secret_keys if _holds_secret(rendering, key, masker))
-                if not has_pending_keys(rendering):
-                    synced_ids.add(rendering.data.node.id)
-                warnings[rendering.data.node.id] = tuple(warning.message for warning in find_state_warnings(rendering))
-                yield rendering
-
-        forecast = self.tracker.forecast(render_and_inspect(), self.nailgun, self.find_tasks)
-        secret_keys &= {key.key for keys in forecast.values() for key in keys if key.remaining}
-        # Nodes are too large to keep in memory, so they are read again if a secret has changed.
-        renderings = _render(manager, rule_set, nodes if secret_keys else (), {key[0] for key in secret_keys})
-        secrets = {entry.data.node.id: self._digest_secrets(entry, secret_keys, masker) for entry in renderings}
-        return [
-            NodeChanges(
-                node,
-                keys=tuple(
-                    ChangedKey(
-                        masker.mask_path(key.key),
-                        frozenset(key.remaining),
-                        key.is_removed,
-                        is_pending=synced_digests.get(node.id, {}).get(key.key) != key.digest,
-                    )
-                    for key in forecast.get(node.id, ())
-                    if key.remaining or not self.find_tasks(key.key, node.roles).readers
-                ),
-                known_tasks=known_tasks.get(node.roles, frozenset()),
-                secrets=secrets.get(node.id, {}),
-                condition=conditions[node.id],
-                is_pending=node.id not in synced_ids,
-                warnings=warnings.get(node.id, ()),
+        for rendering in _render(manager, rule_set, nodes):
+            node = rendering.data.node
+            keys = tuple(self._find_changed_keys(rendering, tracked.get(node.id, ()), masker))
+            secret_keys.update(
+                path for path in {key.path for key in keys} - secret_keys if _holds_secret(rendering, path, masker)
             )
-            for node in (*nodes, *unknown_nodes)
-        ]
+            warnings = tuple(warning.message for warning in find_state_warnings(rendering))
+            is_pending = has_pending_keys(rendering) or any(key.is_pending for key in keys)
+            changes[node.id] = replace(changes[node.id], keys=keys, is_pending=is_pending, warnings=warnings)
+        # Nodes are too large to keep in memory, so they are read again if a secret has changed.
+        for rendering in _render(manager, rule_set, nodes if secret_keys else (), {key[0] for key in secret_keys}):
+            node_id = rendering.data.node.id
+            changes[node_id] = replace(changes[node_id], secrets=self._digest_secrets(rendering, secret_keys, masker))
+        for node in self.list_unknown_nodes(manager.inventory):
+            condition = conditions.get(node.id)
+            if condition and condition.has_failed:
+                condition = NodeCondition("its first deployment did not finish")
+            # One that cannot be synced would be reported every time, so it counts only if it lacks an override.
+            if condition and (not condition.obstacle or select_active_rules(rule_set.rules, node, manager.now)):
+                changes[node.id] = NodeChanges(node, (), condition=condition, is_pending=True)
+        return list(changes.values())
+
+    def _find_changed_keys(self, rendering: Rendering, tracked: NodeKeys, masker: Masker) -> Iterator[ChangedKey]:
+        """Yield the keys that would be undeployed after a sync of the node."""
+        node, effective = rendering.data.node, rendering.effective
+        synced_digests = {entry.key: entry.digest for entry in tracked}
+        observation = NodeObservation(node.id, observe_keys(rendering, effective, effective, synced_digests))
+        for entry in add_sync(tracked, observation, stage=None, since=None):
+            if entry.state.is_outstanding:
+                # Another key may have taken an option over.
+                kept_options = list_options(effective, (CONFIGURATION_KEY,)) if entry.dropped_options else frozenset()
+                yield ChangedKey(
+                    masker.mask_path(entry.key),
+                    entry.key,
+                    entry.digest,
+                    self._list_readers(entry.key, node.roles),
+                    entry.is_removed,
+                    is_pending=synced_digests.get(entry.key) != entry.digest,
+                    options=entry.options,
+                    dropped_options=entry.dropped_options - kept_options,
+                )
 
     def _digest_secrets(
         self, rendering: Rendering, keys: Collection[KeyPath], masker: Masker
@@ -117,7 +114,7 @@ class ChangeFinder:
                 _digest_values(data.values, key), _digest_values(rendering.effective, key)
             )
             for key in keys
-            if self.find_tasks(key, data.node.roles).readers
+            if self._list_readers(key, data.node.roles) != ()
         }
 
 

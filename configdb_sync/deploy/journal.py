@@ -1,51 +1,46 @@
-"""What one call of ``deploy`` leaves for the next: the open transaction, and the nodes that it failed on (U34)."""
+"""What one call of ``deploy`` leaves for the next: the open batch, and the services that it found stopped (U34)."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple
 
 import msgspec
 import sqlalchemy as sa
 
-from configdb_sync.deploy.planning import DeploymentStep
+from configdb_sync.deploy.planning import Batch
 from configdb_sync.errors import DamagedStateError
 from configdb_sync.store.database import Database
 from configdb_sync.store.schema import DEPLOYMENTS
 
 
 @dataclass(frozen=True)
-class OpenTransaction:
-    """A transaction that was requested, and whose outcome has not been dealt with.
+class OpenBatch:
+    """A batch whose transaction was requested, and whose outcome has not been dealt with.
 
     Attributes:
+        services: The services that must run afterward, by ID of the nodes that can be checked.
         previous_id: The newest transaction before the request, or 0.
-        id: None until Nailgun has responded.
+        id: The transaction. None until Nailgun has responded.
     """
 
-    step: DeploymentStep
+    batch: Batch
+    services: Mapping[str, frozenset[str]]
     is_noop: bool
     previous_id: int
     id: int | None = None
-
-
-class FailedAttempt(NamedTuple):
-    """A failed transaction, by the ID of the one that has its history, and the tasks that it had for one node."""
-
-    transaction_id: int
-    tasks: frozenset[str]
 
 
 @dataclass(frozen=True)
 class JournalEntry:
     """The journal of one environment.
 
-    ``failures`` has, by node ID, the last transaction of ``deploy`` on that node, if it failed.
+    ``stopped_services`` has, by node ID, the services that ran before a batch and have not been seen running since.
+    Without it, a second attempt would take a service that the first one stopped for one that never ran.
     """
 
-    open_transaction: OpenTransaction | None = None
-    failures: Mapping[str, FailedAttempt] = field(default_factory=dict)
+    open_batch: OpenBatch | None = None
+    stopped_services: Mapping[str, frozenset[str]] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

@@ -1,46 +1,99 @@
-"""Decide which tasks run on which nodes, and in which transactions (U34). This module does no I/O."""
+"""Decide which nodes to deploy, in which batches, and with which tasks (U34). This module does no I/O."""
 
 from __future__ import annotations
 
+import itertools
+import math
+import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cache, partial
 from typing import NamedTuple
 
-from configdb_sync.common.names import format_names, natural_sort_key, suggest_names
+from configdb_sync.common.names import natural_sort_key
+from configdb_sync.deploy import quick
+from configdb_sync.deploy.option_files import is_file_option
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.nodes import Node
+from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.overrides.derived_values import GLOBALS_TASK
+from configdb_sync.overrides.service_options import ServiceOption
+from configdb_sync.readers.model import ReaderMap
 from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 
+DEFAULT_BATCH_SIZE = "20%"
 
-class UnknownTaskError(SettingsError):
-    """A requested task does not exist, or no changed key needs it."""
+_CONTROL_PLANE_ROLES = ("controller", "database", "keystone", "neutron", "rabbitmq")
+"""The controller's role, and its tags that can be moved to other nodes from Fuel 9.2 on."""
 
 
-class NodeTask(NamedTuple):
-    """One task on one node."""
+class BatchSize(NamedTuple):
+    """The size of the batches that follow the first nodes, as a number or as a percentage of the nodes."""
 
-    node: str
-    task: str
+    number: int
+    is_percentage: bool
+
+    @classmethod
+    def parse(cls, size: int | str) -> BatchSize:
+        """Parse a size such as ``5`` or ``"20%"``. Raises ``SettingsError``."""
+        match = re.fullmatch(r"([1-9][0-9]{0,8})(%?)", str(size))
+        if match is None or (match[2] and int(match[1]) > 100):
+            raise SettingsError(
+                f"`batch` has the invalid value {size!r}", hint="give a number of nodes, or a percentage such as 20%"
+            )
+        return cls(int(match[1]), bool(match[2]))
+
+    def resolve(self, node_count: int) -> int:
+        """Return the number of nodes per batch, which is at least 1."""
+        return max(1, math.ceil(node_count * self.number / 100)) if self.is_percentage else self.number
+
+
+@dataclass(frozen=True)
+class PlanOptions:
+    """How to deploy. See ``Environment.plan_deployment``."""
+
+    batch_size: BatchSize
+    is_quick: bool = False
+    extra_tasks: tuple[str, ...] = ()
+    is_noop: bool = False
 
 
 @dataclass(frozen=True)
 class ChangedKey:
-    """A key that has changed on a node since its readers last ran.
+    """A key whose override was set, changed or removed on a node since its last deployment.
 
     Attributes:
         key: The key, with secrets masked.
-        tasks: The tasks that still have to run. Empty if no reader was found.
+        path, digest: The key and its override, as in ``KeyDeployment``.
+        readers: The tasks that may read it, or None without manifests. They only explain a complete deployment.
         is_removed: Its override was removed or has expired.
         is_pending: The change has not been synced yet.
+        options: The service options under the key.
+        dropped_options: The service options to take out of the services' files.
     """
 
     key: KeyPath
-    tasks: frozenset[str]
+    path: KeyPath = field(repr=False)
+    digest: str = field(repr=False)
+    readers: tuple[str, ...] | None = None
     is_removed: bool = False
     is_pending: bool = False
+    options: frozenset[ServiceOption] = frozenset()
+    dropped_options: frozenset[ServiceOption] = frozenset()
+
+    @property
+    def effect(self) -> tuple[object, ...]:
+        """What deploying the key does. It is the same before and after the sync, unless that finds something new."""
+        return self.path, self.digest, self.dropped_options
+
+    @property
+    def option_types(self) -> frozenset[str]:
+        """The resource types of the options in configuration files that change with the key."""
+        return frozenset(
+            option.resource_type for option in self.options | self.dropped_options if is_file_option(option)
+        )
 
 
 class SecretDigests(NamedTuple):
@@ -50,17 +103,11 @@ class SecretDigests(NamedTuple):
     effective: frozenset[str]
 
 
-@dataclass(frozen=True)
-class NodeCondition:
-    """Whether a node's status in Fuel allows a deployment, or requires one.
-
-    Attributes:
-        obstacle: Why no task may run on the node, if there is a reason.
-        failed_tasks: If a transaction of ``deploy`` left the node ``error`` or ``stopped``, its tasks on that node.
-    """
+class NodeCondition(NamedTuple):
+    """A node's status in Fuel: why no task may run on it, if there is a reason, and whether its last run failed."""
 
     obstacle: str | None = None
-    failed_tasks: frozenset[str] = frozenset()
+    has_failed: bool = False
 
 
 @dataclass(frozen=True)
@@ -68,49 +115,54 @@ class NodeChanges:
     """Everything about one node that a plan depends on.
 
     Attributes:
-        known_tasks: The tasks that Fuel would run on this node if a transaction named them.
-        secrets: The secrets that have changed on any node, and that a task of this node reads.
-        is_pending: A sync may change an overridden key, even if no task has to run for it.
-        warnings: Why some of its overrides have no effect, although their keys may be deployed.
+        secrets: The secrets that have changed on any node, and that a task of this node may read.
+        is_pending: A sync may change an overridden key, even if ``keys`` is empty.
+        warnings: Why some of its overrides have no effect.
     """
 
     node: Node
     keys: tuple[ChangedKey, ...]
-    known_tasks: frozenset[str]
     secrets: Mapping[KeyPath, SecretDigests] = field(default_factory=dict, repr=False)
-    condition: NodeCondition = NodeCondition()
+    condition: NodeCondition = field(default_factory=NodeCondition)
     is_pending: bool = False
     warnings: tuple[str, ...] = ()
 
     @property
-    def tasks(self) -> frozenset[str]:
-        """The tasks that the changed keys need, or else those that make the node ``ready`` again.
+    def paths(self) -> tuple[KeyPath, ...]:
+        """The changed keys, unmasked."""
+        return tuple(key.path for key in self.keys)
 
-        A failure elsewhere can stop a node whose own tasks have succeeded. Fuel would later deploy it from scratch.
-        """
-        return frozenset(task for key in self.keys for task in key.tasks) or self.condition.failed_tasks
+    @property
+    def dropped_types(self) -> frozenset[str]:
+        """The resource types of the options to remove."""
+        return frozenset(
+            option.resource_type for key in self.keys for option in filter(is_file_option, key.dropped_options)
+        )
 
 
 @dataclass(frozen=True)
-class DeploymentStep:
-    """One transaction: the tasks that it runs, by node ID."""
+class Batch:
+    """The nodes of one transaction.
 
-    tasks_by_node: Mapping[str, frozenset[str]]
+    Attributes:
+        keys: The changed keys by node ID.
+        tasks: The tasks of a quick batch by node ID, or ``master``, apart from the plugin's own. None means all.
+        is_control_plane: These are the controllers.
+    """
 
-    @property
-    def tasks(self) -> list[str]:
-        """The tasks to name in the request."""
-        return sorted({task for tasks in self.tasks_by_node.values() for task in tasks})
-
-    @property
-    def node_tasks(self) -> list[NodeTask]:
-        """Each task on each node."""
-        return [NodeTask(node_id, task) for node_id, tasks in self.tasks_by_node.items() for task in sorted(tasks)]
+    keys: Mapping[str, tuple[ChangedKey, ...]]
+    tasks: Mapping[str, frozenset[str]] | None = None
+    is_control_plane: bool = False
 
     @property
-    def runs_globals(self) -> bool:
-        """Whether it runs ``globals``, which rewrites its file without the overrides."""
-        return GLOBALS_TASK in self.tasks
+    def node_ids(self) -> list[str]:
+        """The nodes, in natural order."""
+        return sorted(self.keys, key=natural_sort_key)
+
+    @property
+    def is_quick(self) -> bool:
+        """Whether it runs only some of the tasks."""
+        return self.tasks is not None
 
 
 @dataclass(frozen=True)
@@ -118,163 +170,171 @@ class DeploymentPlan:
     """What ``deploy`` would do.
 
     Attributes:
-        keys: The changed keys of the selected nodes, by node ID.
-        steps: The transactions, in order. A sync precedes the first and, except in a noop run, follows each.
-        left_out: The selected nodes that need tasks or a sync but cannot get them, each with the reason.
-        postponed: The tasks that are needed, but are not part of the selection.
-        unscanned: The places in the manifests where readers may have been missed.
-        pending_ids: The selected nodes that need a sync, even if there are no steps, except those that are left out.
-        has_pending_elsewhere: A sync of all nodes would write overrides to nodes that were not selected.
-        is_deployed_known: False without Nailgun. The plan may then list tasks that have already run.
+        batches: The transactions, in order. A sync of its nodes precedes and follows each.
+        complete_reasons: By node ID, why a node runs all tasks although a quick deployment was requested.
+        left_out: The selected nodes that need a deployment or a sync but cannot get it, each with the reason.
+        postponed_ids: The nodes that need a deployment, but were not selected.
+        pending_ids: The selected nodes that need a sync, even if there are no batches, except those that are left out.
+        is_deployed_known: False without Nailgun. The plan may then list nodes that Fuel has deployed.
     """
 
     environment: int
-    keys: Mapping[str, tuple[ChangedKey, ...]] = field(default_factory=dict)
-    steps: tuple[DeploymentStep, ...] = ()
+    batches: tuple[Batch, ...] = ()
+    complete_reasons: Mapping[str, str] = field(default_factory=dict)
     left_out: Mapping[str, str] = field(default_factory=dict)
-    postponed: tuple[NodeTask, ...] = ()
+    postponed_ids: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
-    unscanned: tuple[str, ...] = ()
     is_noop: bool = False
     pending_ids: frozenset[str] = frozenset()
-    has_pending_elsewhere: bool = False
     is_deployed_known: bool = True
 
     @property
-    def node_ids(self) -> frozenset[str]:
-        """The nodes that run tasks."""
-        return frozenset(node_id for step in self.steps for node_id in step.tasks_by_node)
+    def keys(self) -> dict[str, tuple[ChangedKey, ...]]:
+        """The changed keys of the nodes that run tasks, by node ID in natural order."""
+        keys = {node_id: node_keys for batch in self.batches for node_id, node_keys in batch.keys.items()}
+        return {node_id: keys[node_id] for node_id in sorted(keys, key=natural_sort_key)}
 
-    @property
-    def node_tasks(self) -> frozenset[NodeTask]:
-        """Every task that would run."""
-        return frozenset(node_task for step in self.steps for node_task in step.node_tasks)
+    def exceeds(self, confirmed: DeploymentPlan) -> bool:
+        """Return whether this plan has a change, a task or a warning that a confirmed one lacks."""
+        return not (self._list_effects() <= confirmed._list_effects() and set(self.warnings) <= set(confirmed.warnings))
 
-    @property
-    def node_keys(self) -> frozenset[tuple[str, KeyPath]]:
-        """The node ID and the key of every change that the tasks would deploy."""
-        return frozenset(
-            (node_id, key.key) for node_id in self.node_ids for key in self.keys.get(node_id, ()) if key.tasks
-        )
+    def _list_effects(self) -> set[tuple[str, object]]:
+        effects: set[tuple[str, object]] = {(node_id, None) for node_id in self.complete_reasons}
+        effects.update((node_id, key.effect) for node_id, keys in self.keys.items() for key in keys)
+        task_lists = (item for batch in self.batches for item in (batch.tasks or {}).items())
+        return effects.union((node_id, task) for node_id, tasks in task_lists for task in tasks)
 
 
 def build_plan(
     environment_id: int,
     nodes: Sequence[NodeChanges],
-    selected_ids: Collection[str] | None = None,
-    tasks: Collection[str] = (),
-    *,
-    noop: bool = False,
+    selected_ids: Collection[str] | None,
+    options: PlanOptions,
+    reader_map: ReaderMap | None,
 ) -> DeploymentPlan:
-    """Plan the deployment of the changed keys.
+    """Plan the deployment of the changed keys. Raises ``UnknownTaskError``.
 
     Args:
         nodes: All nodes of the environment.
         selected_ids: The nodes to deploy, or None for all.
-        tasks: Run only these tasks, and ``globals`` if they depend on it. Empty means all.
-        noop: Plan a noop run. It omits ``globals``, which would write nothing.
+        reader_map: Required for a quick deployment.
     """
     selected = [changes for changes in nodes if selected_ids is None or changes.node.id in selected_ids]
-    chosen_tasks = {changes.node.id: _choose_tasks(changes, tasks) for changes in selected}
     left_out = {
         changes.node.id: changes.condition.obstacle
         for changes in selected
-        if changes.condition.obstacle and (chosen_tasks[changes.node.id] or changes.is_pending)
+        if changes.condition.obstacle and (changes.keys or changes.is_pending)
     }
-    planned = {node_id: names for node_id, names in chosen_tasks.items() if names and node_id not in left_out}
-    globals_step = {node_id: frozenset({GLOBALS_TASK}) for node_id, names in planned.items() if GLOBALS_TASK in names}
-    steps = [DeploymentStep(globals_step)] if globals_step and not noop else []
-    steps += _group_readers(selected, {node_id: names - {GLOBALS_TASK} for node_id, names in planned.items()})
+    planned = [changes for changes in selected if changes.keys and changes.node.id not in left_out]
+    planned_ids = {changes.node.id for changes in planned}
+    quick_map = reader_map if options.is_quick else None
+    reasons = _find_complete_reasons(planned, quick_map) if quick_map else {}
+    if quick_map:
+        roles = {role for changes in planned for role in changes.node.roles}
+        quick.check_tasks(quick_map, options.extra_tasks, roles if planned else None)
+    batches = tuple(
+        Batch(
+            {changes.node.id: changes.keys for changes in group},
+            _choose_quick_tasks(group, quick_map, options) if quick_map and group[0].node.id not in reasons else None,
+            _is_control_plane(group[0].node),
+        )
+        for group in _split_into_batches(planned, options.batch_size, reasons)
+    )
+    warnings = group_by_line((changes.node.id, warning) for changes in selected for warning in changes.warnings)
+    if not options.is_noop:
+        warnings += _warn_about_split_secrets(nodes, batches)
+    elif batches:
+        warnings.append(f"in a noop run {GLOBALS_TASK} writes nothing, so changes to the values it derives are missed")
     return DeploymentPlan(
         environment_id,
-        keys={changes.node.id: changes.keys for changes in selected if changes.keys},
-        steps=tuple(steps),
+        batches=batches,
+        complete_reasons=reasons,
         left_out=left_out,
-        postponed=tuple(
-            NodeTask(changes.node.id, task)
+        postponed_ids=tuple(
+            changes.node.id
             for changes in nodes
-            for task in sorted(changes.tasks - chosen_tasks.get(changes.node.id, frozenset()))
+            if changes.keys and changes.node.id not in planned_ids and changes.node.id not in left_out
         ),
-        warnings=(
-            *group_by_line((changes.node.id, warning) for changes in selected for warning in changes.warnings),
-            *(_warn_about_globals(globals_step) if noop else _warn_about_split_secrets(nodes, planned)),
-        ),
-        is_noop=noop,
+        warnings=tuple(warnings),
+        is_noop=options.is_noop,
         pending_ids=frozenset(changes.node.id for changes in selected if changes.is_pending).difference(left_out),
-        has_pending_elsewhere=any(changes.is_pending for changes in nodes if changes.node.id not in chosen_tasks),
     )
 
 
-def check_tasks(nodes: Sequence[NodeChanges], selected_ids: Collection[str] | None, tasks: Collection[str]) -> None:
-    """Raise ``UnknownTaskError`` unless a changed key on a selected node needs each of the tasks."""
-    selected = [changes for changes in nodes if selected_ids is None or changes.node.id in selected_ids]
-    needed_tasks = sorted({task for changes in selected for task in changes.tasks})
-    known_tasks = {task for changes in nodes for task in changes.known_tasks}
-    hint = f"the tasks to run are {format_names(needed_tasks)}" if needed_tasks else "there is nothing to deploy"
-    for task in tasks:
-        if task not in known_tasks:
-            suggestion = suggest_names(task, needed_tasks) or suggest_names(task, known_tasks)
-            raise UnknownTaskError(f"no node has a task {task!r}", hint=f"{suggestion}{hint}")
-        if task not in needed_tasks:
-            raise UnknownTaskError(
-                f"no changed key needs the task {task!r} on the selected nodes",
-                hint=f"{suggest_names(task, needed_tasks)}{hint}",
-            )
+def _is_control_plane(node: Node) -> bool:
+    return any(map(node.has_role, _CONTROL_PLANE_ROLES))
 
 
-def _choose_tasks(changes: NodeChanges, tasks: Collection[str]) -> frozenset[str]:
-    if not tasks:
-        return changes.tasks
-    # A reader that ran without `globals` would see the old derived values.
-    needs_globals = any(GLOBALS_TASK in key.tasks and not key.tasks.isdisjoint(tasks) for key in changes.keys)
-    return changes.tasks & {*tasks, GLOBALS_TASK} if needs_globals else changes.tasks.intersection(tasks)
+def _find_complete_reasons(nodes: Sequence[NodeChanges], reader_map: ReaderMap) -> dict[str, str]:
+    find_doubt = cache(partial(quick.find_doubt, reader_map))
+    reasons = {}
+    for changes in nodes:
+        if changes.condition.has_failed:
+            # Any task that succeeds would make the node `ready`, although Fuel never finished deploying it.
+            reasons[changes.node.id] = "the last deployment failed"
+        elif doubt := find_doubt(changes.paths, changes.node.roles):
+            reasons[changes.node.id] = doubt
+    controller_ids = [changes.node.id for changes in nodes if _is_control_plane(changes.node)]
+    if any(node_id in reasons for node_id in controller_ids):
+        return dict.fromkeys(controller_ids, "the controllers are deployed together") | reasons
+    return reasons
 
 
-def _group_readers(nodes: Sequence[NodeChanges], planned: Mapping[str, frozenset[str]]) -> list[DeploymentStep]:
-    """Return the transactions that run exactly the planned tasks, controllers first.
-
-    Fuel orders tasks across nodes only within a transaction, so nodes should share one. But every node runs all named
-    tasks that it has, so they can share one only if that adds no task.
-    """
-
-    def get_order(changes: NodeChanges) -> tuple[object, ...]:
-        node = changes.node
-        is_primary, is_controller = "primary-controller" in node.roles, node.has_role("controller")
-        return not is_primary, not is_controller, sorted(planned[node.id]), sorted(node.roles)
-
-    groups: list[list[str]] = []
-    named_tasks = unwanted_tasks = frozenset[str]()
-    for changes in sorted((changes for changes in nodes if planned.get(changes.node.id)), key=get_order):
-        tasks = planned[changes.node.id]
-        named_tasks, unwanted_tasks = named_tasks | tasks, unwanted_tasks | (changes.known_tasks - tasks)
-        if not groups or named_tasks & unwanted_tasks:
-            groups.append([])
-            named_tasks, unwanted_tasks = tasks, changes.known_tasks - tasks
-        groups[-1].append(changes.node.id)
-    ids_by_group = (sorted(group, key=natural_sort_key) for group in groups)
-    return [DeploymentStep({node_id: planned[node_id] for node_id in node_ids}) for node_ids in ids_by_group]
-
-
-def _warn_about_globals(node_ids: Collection[str]) -> Iterator[str]:
-    if node_ids:
-        yield (
-            f"a noop run cannot run {GLOBALS_TASK}, so it misses the changes that follow from the values that"
-            f" {GLOBALS_TASK} derives ({format_node_ids(list(node_ids))})"
+def _split_into_batches(
+    nodes: Sequence[NodeChanges], size: BatchSize, complete_ids: Collection[str]
+) -> Iterator[list[NodeChanges]]:
+    """Yield the controllers, then one other node, then the rest. No batch mixes quick and complete deployments."""
+    # Fuel orders tasks across nodes only within a transaction, so the controllers must share one.
+    if controllers := [changes for changes in nodes if _is_control_plane(changes.node)]:
+        yield controllers
+    others = [changes for changes in nodes if not _is_control_plane(changes.node)]
+    # A node that has failed goes first, so that a second attempt puts no other node at risk.
+    others.sort(
+        key=lambda changes: (
+            not changes.condition.has_failed,
+            changes.node.id not in complete_ids,
+            natural_sort_key(changes.node.id),
         )
+    )
+    if others:
+        yield others[:1]
+    count = size.resolve(len(others))
+    for _, same_kind in itertools.groupby(others[1:], key=lambda changes: changes.node.id in complete_ids):
+        group = list(same_kind)
+        yield from (group[start : start + count] for start in range(0, len(group), count))
 
 
-def _warn_about_split_secrets(nodes: Sequence[NodeChanges], planned: Mapping[str, frozenset[str]]) -> Iterator[str]:
-    """Yield a warning for each secret that some readers get, while others that share it keep another value."""
-    deployed_digests: dict[KeyPath, set[SecretDigests]] = defaultdict(set)
+def _choose_quick_tasks(
+    nodes: Sequence[NodeChanges], reader_map: ReaderMap, options: PlanOptions
+) -> dict[str, frozenset[str]]:
+    """Return the tasks of a batch by node ID. A node runs every named task that it has, and needs its companions."""
+    role_lists = {changes.node.roles for changes in nodes}
+    needs = {(changes.paths, changes.dropped_types, changes.node.roles) for changes in nodes}
+    named = frozenset(options.extra_tasks).union(*(quick.choose_tasks(reader_map, *need) for need in needs))
+    while True:
+        tasks_by_roles = {roles: quick.add_companions(reader_map, named, roles) for roles in role_lists}
+        if all(tasks <= named for tasks in tasks_by_roles.values()):
+            break
+        named = named.union(*tasks_by_roles.values())
+    master_tasks = frozenset(reader_map.master_tasks) - quick.PLUGIN_TASKS
+    # Some of the nodes' tasks also name the master. Only its exact name selects it, not a pattern.
+    master_tasks |= {task.id for task in reader_map.tasks if task.id in named and MASTER_UID in task.roles}
+    return {changes.node.id: tasks_by_roles[changes.node.roles] for changes in nodes} | {MASTER_UID: master_tasks}
+
+
+def _warn_about_split_secrets(nodes: Sequence[NodeChanges], batches: Sequence[Batch]) -> Iterator[str]:
+    """Yield a warning for each secret that the nodes that share it do not all get at the same time."""
+    batch_numbers = {node_id: number for number, batch in enumerate(batches) for node_id in batch.keys}
+    deployed: dict[KeyPath, dict[str, SecretDigests]] = defaultdict(dict)
     unfinished: set[tuple[str, KeyPath]] = set()
     for changes in nodes:
-        node_tasks = planned.get(changes.node.id, frozenset())
         for key in changes.keys:
-            if key.key in changes.secrets and key.tasks & node_tasks:
-                deployed_digests[key.key].add(changes.secrets[key.key])
-            if key.tasks - node_tasks:
+            if changes.node.id not in batch_numbers:
                 unfinished.add((changes.node.id, key.key))
-    for path, digests in deployed_digests.items():
+            elif key.key in changes.secrets:
+                deployed[key.key][changes.node.id] = changes.secrets[key.key]
+    for path, digests_by_node in deployed.items():
+        digests = set(digests_by_node.values())
         lagging_ids = [
             changes.node.id
             for changes in nodes
@@ -283,8 +343,13 @@ def _warn_about_split_secrets(nodes: Sequence[NodeChanges], planned: Mapping[str
         ]
         if lagging_ids:
             yield (
-                f"this splits the shared secret {format_key(path)}: readers on {format_node_ids(lagging_ids)} keep"
-                " another value, so services may fail to log in to each other"
+                f"this splits the shared secret {format_key(path)}: it keeps another value on"
+                f" {format_node_ids(lagging_ids)}, so services may fail to log in to each other"
+            )
+        elif len({batch_numbers[node_id] for node_id in digests_by_node}) > 1:
+            yield (
+                f"the shared secret {format_key(path)} differs between the nodes until the last batch has run, so"
+                " services may fail to log in to each other meanwhile"
             )
 
 

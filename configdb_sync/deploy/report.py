@@ -9,13 +9,15 @@ from dataclasses import dataclass, field
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.masking import Masker
 from configdb_sync.deploy.noop import PropertyChange, extract_changes
-from configdb_sync.deploy.planning import DeploymentPlan, DeploymentStep, NodeTask
+from configdb_sync.deploy.planning import Batch, DeploymentPlan
 from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.transactions import FINAL_STATUSES, TaskRun, TaskStatus
 from configdb_sync.overrides.derived_values import GLOBALS_TASK
 from configdb_sync.sync.render.wording import format_node_ids
 from configdb_sync.sync.report import Report
+from configdb_sync.sync.run_options import STAGE_TASKS, Stage
 
 RETRY_HINT = "run `configdb-sync deploy` again"
 
@@ -23,7 +25,11 @@ _PUPPET_LOG = "/var/log/puppet.log"
 
 
 class DeploymentFailedError(ConfigDBSyncError):
-    """A task failed or did not run, so its keys are not deployed."""
+    """A task failed or did not run, or its outcome could not be checked."""
+
+
+class ServiceStoppedError(DeploymentFailedError):
+    """A service that ran before a batch does not run after it."""
 
 
 @dataclass(frozen=True)
@@ -47,15 +53,19 @@ class TransactionResult:
 
     Attributes:
         status: Nailgun's: ``pending``, ``running``, ``ready`` or ``error``.
+        tasks: Empty until it has ended. A complete deployment lists no tasks that Fuel has skipped.
         message: Nailgun's explanation of an error, masked.
+        progress: In percent.
         is_resumed: An earlier call started it.
     """
 
     id: int
     status: str
-    tasks: tuple[TaskResult, ...]
+    tasks: tuple[TaskResult, ...] = ()
     message: str = ""
     is_noop: bool = False
+    progress: int = 0
+    is_quick: bool = False
     is_resumed: bool = False
 
     @property
@@ -75,9 +85,8 @@ class TransactionResult:
         """Yield why the finished transaction did not do its work, even if Nailgun calls it ``ready``."""
         failed_tasks = self.group_nodes(TaskStatus.ERROR)
         for task, node_ids in failed_tasks.items():
-            location = "the master" if node_ids == [MASTER_UID] else format_node_ids(node_ids)
             yield DeploymentFailedError(
-                f"the task {task} failed on {location} in transaction {self.id}",
+                f"the task {task} failed on {_format_location(node_ids)} in transaction {self.id}",
                 hint=f"see {_PUPPET_LOG} there, then {RETRY_HINT}",
             )
         if failed_tasks:
@@ -89,26 +98,40 @@ class TransactionResult:
             )
             return
         unfinished_tasks = self.group_nodes(TaskStatus.PENDING, TaskStatus.RUNNING, TaskStatus.MISSING)
-        # Fuel skips a reader whose service is switched off. But no reader may run without `globals`.
-        if node_ids := self.group_nodes(TaskStatus.SKIPPED).get(GLOBALS_TASK, []):
-            unfinished_tasks.setdefault(GLOBALS_TASK, []).extend(node_ids)
         for task, node_ids in unfinished_tasks.items():
             yield DeploymentFailedError(
-                f"transaction {self.id} ended without running the task {task} on {format_node_ids(node_ids)}",
+                f"transaction {self.id} ended without running the task {task} on {_format_location(node_ids)}",
                 hint=f"check with `fuel node` that the node is online, then {RETRY_HINT}",
             )
 
 
-def build_task_results(step: DeploymentStep, runs: Iterable[TaskRun], masker: Masker) -> tuple[TaskResult, ...]:
-    """Return the result of each task of a step, and of any task that failed on the master, from the history."""
-    runs_by_task = {NodeTask(run.node, run.task): run for run in runs}
-    master_failures = [
-        key for key, run in runs_by_task.items() if run.node == MASTER_UID and run.status == TaskStatus.ERROR
+def _format_location(node_ids: list[str]) -> str:
+    return "the master" if node_ids == [MASTER_UID] else format_node_ids(node_ids)
+
+
+def build_task_results(
+    batch: Batch, runs: Iterable[TaskRun], masker: Masker, *, is_noop: bool
+) -> tuple[TaskResult, ...]:
+    """Return the result of each task of a batch, from the history. One that had to run but did not is ``missing``."""
+    runs_by_task = {(run.node, run.task): run for run in runs}
+    planned = [(node_id, task) for node_id, tasks in (batch.tasks or {}).items() for task in sorted(tasks)]
+    started = [key for key, run in runs_by_task.items() if run.status != TaskStatus.SKIPPED]
+    started_ids = {node_id for node_id, _ in started}
+    # Fuel skips a task whose service is switched off. But without these, the other tasks would not see the overrides.
+    # Nailgun drops an offline node from the transaction without a word, so a node without any run lacks them too.
+    required = [
+        (node_id, GLOBALS_TASK)
+        for node_id in batch.node_ids
+        if (node_id, GLOBALS_TASK) in runs_by_task or node_id not in started_ids
     ]
-    return tuple(_build_task_result(key, runs_by_task.get(key), masker) for key in [*step.node_tasks, *master_failures])
+    required += [] if is_noop else [(MASTER_UID, STAGE_TASKS[stage]) for stage in (Stage.PRE, Stage.MAIN)]
+    for key in set(required).difference(started):
+        runs_by_task.pop(key, None)
+    node_tasks = dict.fromkeys([*started, *planned, *required])
+    return tuple(_build_task_result(key, runs_by_task.get(key), masker) for key in node_tasks)
 
 
-def _build_task_result(node_task: NodeTask, run: TaskRun | None, masker: Masker) -> TaskResult:
+def _build_task_result(node_task: tuple[str, str], run: TaskRun | None, masker: Masker) -> TaskResult:
     if run is None or run.status not in set(TaskStatus):
         return TaskResult(*node_task, TaskStatus.MISSING)
     if run.summary is None:
@@ -130,10 +153,13 @@ class DeploymentReport:
     """The outcome of ``deploy``.
 
     Attributes:
-        plan: The last plan that was offered for confirmation, or the one without steps.
+        plan: The last plan that was offered for confirmation, or the one without batches.
         syncs: The reports of its syncs, in order.
         errors: What stopped it.
-        undeployed: The tasks that the selected keys still need although nothing failed, by node ID.
+        deployed_ids: The nodes that now have all their changes, and on which no service has stopped.
+        undeployed: The keys that are not deployed on the nodes whose batch began, by node ID, with secrets masked.
+        notes: What was done to the nodes' services, and what could not be checked.
+        has_unchecked: Some of the notes are of the second kind.
         is_declined: The plan was not confirmed.
     """
 
@@ -141,7 +167,10 @@ class DeploymentReport:
     syncs: tuple[Report, ...] = ()
     transactions: tuple[TransactionResult, ...] = ()
     errors: tuple[ConfigDBSyncError, ...] = ()
-    undeployed: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    deployed_ids: tuple[str, ...] = ()
+    undeployed: Mapping[str, tuple[KeyPath, ...]] = field(default_factory=dict)
+    notes: tuple[str, ...] = ()
+    has_unchecked: bool = False
     is_declined: bool = False
 
     @property
@@ -150,12 +179,10 @@ class DeploymentReport:
         return (*{str(problem): problem for sync in self.syncs for problem in sync.problems}.values(), *self.errors)
 
     @property
-    def dropped(self) -> list[NodeTask]:
-        """The confirmed tasks that proved unnecessary, as when the history shows that Fuel always skips them."""
-        if self.errors or self.is_declined:
-            return []
-        sent = {NodeTask(task.node, task.task) for transaction in self.transactions for task in transaction.tasks}
-        return sorted(task for task in self.plan.node_tasks - sent if task.node not in self.plan.left_out)
+    def unstarted_ids(self) -> list[str]:
+        """The planned nodes on which no task has run."""
+        started_ids = {*self.deployed_ids, *self.undeployed}
+        return [] if self.plan.is_noop else [node_id for node_id in self.plan.keys if node_id not in started_ids]
 
     @property
     def exit_code(self) -> ExitCode:

@@ -1,25 +1,25 @@
-"""The flow of a deployment: resume, plan, confirm, sync, run ``globals``, run the readers (U34).
+"""The flow of a deployment: resume, plan, confirm, and then sync, run and check each batch (U34).
 
-Every transaction that really runs tasks ends with a sync of its nodes. ``globals`` always rewrites its file without the
-overrides, and a plugin's task may rewrite any file.
-
-Only the open transaction is recorded. What remains to be done after an interruption follows from a new plan.
+Only the open batch is recorded. What remains to be done after an interruption follows from a new plan.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Protocol
 
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import natural_sort_key
-from configdb_sync.deploy.journal import OpenTransaction
-from configdb_sync.deploy.planning import DeploymentPlan, DeploymentStep
+from configdb_sync.deploy.journal import JournalEntry, OpenBatch
+from configdb_sync.deploy.planning import Batch, ChangedKey, DeploymentPlan, NodeChanges
 from configdb_sync.deploy.report import RETRY_HINT, DeploymentFailedError, DeploymentReport, TransactionResult
+from configdb_sync.deploy.services import ServiceSupervisor, describe_stopped
+from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
-from configdb_sync.errors import ConfigDBSyncError, PlanChangedError
-from configdb_sync.sync.render.wording import format_node_ids
+from configdb_sync.errors import ConfigDBSyncError, NodeError, PlanChangedError, RunOutcomeUnknownError
+from configdb_sync.hiera.keys import format_key
+from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 from configdb_sync.sync.report import Report
 
 
@@ -29,25 +29,24 @@ class DeploymentListener:
     def on_sync_done(self, report: Report) -> None:
         """Handle a finished sync."""
 
+    def on_batch_start(self, batch: Batch, number: int, count: int) -> None:
+        """Handle the start of a batch. ``number`` counts from 1 to ``count``."""
+
     def on_progress(self, transaction: TransactionResult) -> None:
         """Handle the current state of a transaction. Called every few seconds, and when it has ended."""
 
 
 class DeploymentTarget(Protocol):
-    """The selected nodes and tasks of an environment."""
+    """The selected nodes of an environment."""
 
-    @property
-    def node_ids(self) -> Collection[str] | None:
-        """The selected nodes, or None for all."""
+    def plan(self) -> DeploymentPlan:
+        """Return what is left to deploy."""
 
-    def plan(self, *, check: bool = False) -> DeploymentPlan:
-        """Return what is left to deploy. With ``check``, raise ``UnknownTaskError`` for a task that is not needed."""
+    def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
+        """Return what is left to deploy on some nodes, by node ID. Those that have left the environment are omitted."""
 
-    def record(self, result: TransactionResult | None = None) -> None:
-        """Update the keys' status. ``result`` is a transaction that has just really run forced tasks."""
-
-    def discard_runs(self, node_ids: Collection[str]) -> None:
-        """Stop counting the readers that have run on these nodes since their last sync."""
+    def refresh(self) -> None:
+        """Bring the keys' status up to date."""
 
 
 @dataclass
@@ -56,7 +55,9 @@ class DeploymentRunner:
 
     target: DeploymentTarget
     transactions: FuelTransactions
-    sync: Callable[[Collection[str] | None], Report]
+    tracker: DeploymentTracker
+    services: ServiceSupervisor
+    sync: Callable[[Collection[str]], Report]
     masker: Masker
     confirm: Callable[[DeploymentPlan], bool]
     listener: DeploymentListener
@@ -73,73 +74,98 @@ class DeploymentRunner:
             if not self._has_started:
                 raise
             self._add_errors(error.detach())
-        return self._report
+        notes = group_by_line(dict.fromkeys([*self.services.notes, *self.services.unchecked]))
+        return replace(self._report, notes=tuple(notes), has_unchecked=bool(self.services.unchecked))
 
     def _deploy(self) -> None:
-        interrupted = self.transactions.journal.load().open_transaction
-        if interrupted is not None and not self._finish(interrupted, is_resumed=True):
-            return
-        plan = self.target.plan(check=not self._report.transactions)
+        if (interrupted := self.transactions.journal.load().open_batch) is not None:
+            self._finish(interrupted, is_resumed=True)
+        plan = self.target.plan()
         self._report = replace(self._report, plan=plan)
-        has_work = bool(plan.steps or plan.pending_ids)
-        # Once a resumed transaction has completed the work, what happens in Fuel is no reason to fail.
-        if has_work or not self._report.transactions:
-            self.transactions.check_idle(plan.node_ids)
-        if not (has_work and self._ask(plan)):
+        if self._report.errors or not (plan.batches or plan.pending_ids):
             return
-        sync_report = self._record_sync(self.sync(self.target.node_ids))
+        self.transactions.list_plugin_tasks()  # It raises if the plugin is not enabled.
+        self.transactions.check_idle()
+        if not self._ask(plan):
+            return
+        # The later batches are synced in their turn, so that a failure leaves their files as they are.
+        first_ids = {*(plan.batches[0].keys if plan.batches else ()), *(plan.pending_ids - plan.keys.keys())}
+        unsynced_ids = self._sync(sorted(first_ids, key=natural_sort_key))
         # The sync may have found changes that ConfigDB did not know of, such as a file that Fuel has rewritten.
         plan = self.target.plan()
-        if unsynced_ids := _list_unsynced_nodes(sync_report, plan.node_ids):
-            raise DeploymentFailedError(
-                f"{format_node_ids(unsynced_ids)} could not be synced, so no task was started",
-                hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
-            )
-        if _exceeds(plan, self._report.plan) and not self._ask(plan):
+        if plan.exceeds(self._report.plan) and not self._ask(plan):
             return
-        self._report = replace(self._report, plan=plan)
-        if self._run_steps(plan) and not plan.is_noop:
-            self._record_remaining_tasks()
+        left_out = {node_id: "the node could not be synced" for node_id in unsynced_ids if node_id not in plan.keys}
+        self._report = replace(self._report, plan=replace(plan, left_out={**plan.left_out, **left_out}))
+        for number, batch in enumerate(plan.batches, start=1):
+            self.listener.on_batch_start(batch, number, len(plan.batches))
+            if number > 1 or not first_ids.issuperset(batch.keys):
+                unsynced_ids = self._sync(batch.node_ids)
+            if failed_ids := [node_id for node_id in unsynced_ids if node_id in batch.keys]:
+                raise DeploymentFailedError(
+                    f"{format_node_ids(failed_ids)} could not be synced, so the batch was not started",
+                    hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
+                )
+            self._finish(self._start(batch, noop=plan.is_noop), is_resumed=False)
+            if self._report.errors:
+                return
 
     def _ask(self, plan: DeploymentPlan) -> bool:
         is_confirmed = self.confirm(plan)
         self._report = replace(self._report, plan=plan, is_declined=not is_confirmed)
         return is_confirmed
 
-    def _run_steps(self, plan: DeploymentPlan) -> bool:
-        """Run the transactions of a confirmed plan, and return whether all succeeded."""
-        if plan.steps and plan.steps[0].runs_globals:
-            if not self._run_step(plan, plan.steps[0]):
-                return False
-            confirmed_rest, plan = replace(plan, steps=plan.steps[1:]), self.target.plan()
-            if not plan.node_tasks <= confirmed_rest.node_tasks:
+    def _start(self, batch: Batch, *, noop: bool) -> OpenBatch:
+        self.check_lock()
+        self.transactions.check_idle()
+        self.target.refresh()  # If the sync could not reach Nailgun, the transaction would not count as later than it.
+        self._check_unchanged(batch)
+        if noop:
+            return self.transactions.start(batch, {}, self.masker, noop=True)
+        stopped_earlier = self.transactions.journal.load().stopped_services
+        expected = {
+            node_id: names.union(stopped_earlier.get(node_id, ()))
+            for node_id, names in self.services.list_running(batch).items()
+        }
+        if any(key.dropped_options for keys in batch.keys.values() for key in keys):
+            self._set_outcome(batch, batch.keys)
+            self.services.remove_options(batch)
+        try:
+            return self.transactions.start(batch, expected, self.masker, noop=False)
+        except RunOutcomeUnknownError:
+            self._set_outcome(batch, batch.keys)
+            raise
+
+    def _check_unchanged(self, batch: Batch) -> None:
+        """Raise unless a batch is as it was confirmed. The plugin's stages would sync, and so deploy, any new rule."""
+        nodes = self.target.find_changes(batch.node_ids)
+        for node_id in batch.node_ids:
+            changes = nodes.get(node_id)
+            if changes is None or changes.condition.obstacle:
+                reason = changes.condition.obstacle if changes else "the node has left the environment"
+                raise DeploymentFailedError(str(reason), node=node_id, hint=RETRY_HINT)
+            is_confirmed = {key.effect for key in changes.keys} <= {key.effect for key in batch.keys[node_id]}
+            if not is_confirmed or (batch.is_quick and changes.condition.has_failed):
                 raise PlanChangedError(
-                    "overrides or nodes have changed since the plan was confirmed, so no reader was run",
+                    f"the overrides or the status of node {node_id} have changed since the plan was confirmed",
                     hint=RETRY_HINT,
                 )
-            # What `globals` wrote may shadow an override, for example.
-            if _exceeds(plan, confirmed_rest) and not self._ask(plan):
-                return False
-        return all(self._run_step(plan, step) for step in plan.steps)
 
-    def _run_step(self, plan: DeploymentPlan, step: DeploymentStep) -> bool:
-        self.check_lock()
-        self.target.record()  # If the sync could not reach Nailgun, the tasks would not count as later than it.
-        may_sync_all = not plan.has_pending_elsewhere
-        request = self.transactions.start(step, self.masker, noop=plan.is_noop, may_sync_all=may_sync_all)
-        return self._finish(request, is_resumed=False)
-
-    def _finish(self, request: OpenTransaction, *, is_resumed: bool) -> bool:
-        """Follow a transaction, sync its nodes, and return whether the deployment may continue."""
+    def _finish(self, request: OpenBatch, *, is_resumed: bool) -> None:
+        """Follow a transaction and look at its result. If a step raises, the next call repeats them all."""
 
         def report_progress(result: TransactionResult) -> None:
             self._has_started = True
             self.listener.on_progress(replace(result, is_resumed=is_resumed))
 
+        if not request.is_noop:
+            self._set_outcome(request.batch, request.batch.keys)
         result = self.transactions.follow(request, self.masker, report_progress)
         if result is not None:
             transactions = (*self._report.transactions, replace(result, is_resumed=is_resumed))
             self._report = replace(self._report, transactions=transactions)
+        # One that was found without its ID may be someone else's, so it proves nothing, and the batch is repeated.
+        if result is not None and request.id is not None:
             self._add_errors(*result.find_failures())
             if request.is_noop and not result.is_noop:
                 self._add_errors(
@@ -150,13 +176,74 @@ class DeploymentRunner:
                 )
         elif not is_resumed:
             self._add_errors(DeploymentFailedError(f"transaction {request.id} was deleted", hint=RETRY_HINT))
-        # If one of these steps raises, the transaction stays open, and the next call repeats them.
-        if result is not None and not result.is_noop:
-            # One that was found without its ID may be someone else's, and unforced. Its skips then prove nothing.
-            self.target.record(None if request.id is None else result)
-        node_ids = self._find_affected_nodes(request, result)
-        if node_ids and (unsynced_ids := _list_unsynced_nodes(self._record_sync(self.sync(node_ids)), node_ids)):
-            self.target.discard_runs(unsynced_ids)
+        if request.is_noop and (result is None or result.is_noop):
+            self.transactions.save(None)
+        else:
+            self._inspect(request, result, has_succeeded=bool(result and request.id and not self._report.errors))
+
+    def _inspect(self, request: OpenBatch, result: TransactionResult | None, *, has_succeeded: bool) -> None:
+        """Sync the nodes of a batch that may have run, check their services, and record which keys are deployed."""
+        existing_ids = self.transactions.find_conditions().keys() & request.batch.keys
+        keys = {node_id: request.batch.keys[node_id] for node_id in sorted(existing_ids, key=natural_sort_key)}
+        batch = replace(request.batch, keys=keys)
+        unsynced_ids = self._sync_after_tasks(batch)
+        unread: Mapping[str, Collection[str]] = {}
+        try:
+            unread = self.services.reload_options(batch) if has_succeeded else {}
+        except DeploymentFailedError as error:
+            has_succeeded = False
+            self._add_errors(error)
+        expected = {node_id: names for node_id, names in request.services.items() if node_id in existing_ids}
+        stopped = self.services.find_stopped(expected)
+        self._add_errors(*describe_stopped(stopped))
+        healthy_ids = existing_ids - {*stopped, *unsynced_ids} if has_succeeded else set()
+        if result is not None:
+            self.tracker.record_batch(batch, self.transactions.find_history_id(result.id), healthy_ids, unread)
+        journal = self.transactions.journal
+        stopped_services = {
+            **{node_id: names for node_id, names in journal.load().stopped_services.items() if node_id not in expected},
+            **{
+                node_id: expected[node_id] if isinstance(names, NodeError) else names
+                for node_id, names in stopped.items()
+            },
+        }
+        journal.save(JournalEntry(None, stopped_services))
+        self._report_outcome(request.batch, healthy_ids, unread)
+
+    def _report_outcome(
+        self, batch: Batch, healthy_ids: Collection[str], unread: Mapping[str, Collection[str]]
+    ) -> None:
+        """Report what the status says about a batch's nodes, so that success is never claimed against it."""
+        self.target.refresh()
+        nodes = self.target.find_changes(batch.node_ids)
+        remaining = {
+            node_id: changes.keys for node_id, changes in nodes.items() if changes.keys or node_id not in healthy_ids
+        }
+        self._set_outcome(batch, remaining, deployed_ids=nodes.keys() - remaining.keys())
+        missed_keys = [
+            (node_id, format_key(key.key))
+            for node_id, keys in remaining.items()
+            for key in keys
+            if node_id in healthy_ids and not key.is_pending and key.option_types.isdisjoint(unread.get(node_id, ()))
+        ]
+        self._add_errors(
+            *(
+                DeploymentFailedError(
+                    f"the files did not have this override throughout the tasks: {line}",
+                    hint="a stage has failed, or a task has rewritten a file; see `configdb-sync history list`. An"
+                    " override with the data source override/node is safe from a plugin's task",
+                )
+                for line in group_by_line(missed_keys)
+            )
+        )
+
+    def _sync_after_tasks(self, batch: Batch) -> list[str]:
+        """Sync a batch, and return the nodes on which that failed.
+
+        After a failed task, Fuel's own files may be in place. And a plugin's task may rewrite a file at any time.
+        """
+        unsynced_ids = self._sync(batch.node_ids) if batch.keys else []
+        if unsynced_ids:
             self._add_errors(
                 DeploymentFailedError(
                     f"{format_node_ids(unsynced_ids)} could not be synced after the tasks, so it is unknown which"
@@ -164,47 +251,27 @@ class DeploymentRunner:
                     hint=f"see `configdb-sync plan` for the cause, then {RETRY_HINT}",
                 )
             )
-        self.transactions.close(request, result)
-        return not self._report.errors
+        return unsynced_ids
 
-    def _find_affected_nodes(self, request: OpenTransaction, result: TransactionResult | None) -> list[str]:
-        """Return the nodes on which tasks may really have run, except those that have been removed since."""
-        # A transaction that had an ID, but is gone, may have run before it was deleted.
-        may_have_run = not result.is_noop if result else request.id is not None and not request.is_noop
-        existing_ids = self.transactions.find_conditions() if may_have_run else {}
-        return [node_id for node_id in request.step.tasks_by_node if node_id in existing_ids]
+    def _set_outcome(
+        self, batch: Batch, remaining: Mapping[str, Collection[ChangedKey]], deployed_ids: Collection[str] = ()
+    ) -> None:
+        """Replace what the report says about the nodes of a batch."""
+        report = self._report
+        undeployed = {node_id: keys for node_id, keys in report.undeployed.items() if node_id not in batch.keys}
+        for node_id in sorted(remaining, key=natural_sort_key):
+            undeployed[node_id] = tuple(key.key for key in remaining[node_id])
+        all_deployed_ids = sorted({*report.deployed_ids, *deployed_ids} - undeployed.keys(), key=natural_sort_key)
+        self._report = replace(report, deployed_ids=tuple(all_deployed_ids), undeployed=undeployed)
 
-    def _record_sync(self, report: Report) -> Report:
+    def _sync(self, node_ids: Collection[str]) -> list[str]:
+        """Sync some nodes, and return those whose files were not all brought up to date."""
+        report = replace(self.sync(node_ids), deployment=None)  # It would advise to deploy.
         self._has_started = True
-        report = replace(report, deployment=None)  # It would advise to deploy.
         self._report = replace(self._report, syncs=(*self._report.syncs, report))
         self.listener.on_sync_done(report)
-        return report
+        synced_ids = {node.plan.node for node in report.nodes if not node.problems and not node.plan.is_skipped}
+        return [node_id for node_id in node_ids if node_id not in synced_ids]
 
     def _add_errors(self, *errors: ConfigDBSyncError) -> None:
         self._report = replace(self._report, errors=(*self._report.errors, *errors))
-
-    def _record_remaining_tasks(self) -> None:
-        """Report what the status still counts as undeployed, so that success is never claimed against it."""
-        final_plan = self.target.plan()
-        undeployed: dict[str, frozenset[str]] = {}
-        for node_id, task in sorted(final_plan.node_tasks):
-            undeployed[node_id] = undeployed.get(node_id, frozenset()) | {task}
-        unsynced = dict.fromkeys(sorted(final_plan.pending_ids, key=natural_sort_key), "the overrides are not synced")
-        plan = replace(self._report.plan, left_out={**final_plan.left_out, **unsynced})
-        self._report = replace(self._report, plan=plan, undeployed=undeployed)
-
-
-def _exceeds(plan: DeploymentPlan, confirmed: DeploymentPlan) -> bool:
-    """Return whether a plan has a task, a changed key or a warning that was not confirmed."""
-    return not (
-        plan.node_tasks <= confirmed.node_tasks
-        and plan.node_keys <= confirmed.node_keys
-        and set(plan.warnings) <= set(confirmed.warnings)
-    )
-
-
-def _list_unsynced_nodes(report: Report, node_ids: Collection[str]) -> list[str]:
-    """Return those of the nodes whose files a sync did not all bring up to date."""
-    synced_ids = {node.plan.node for node in report.nodes if not node.problems and not node.plan.is_skipped}
-    return sorted(set(node_ids) - synced_ids, key=natural_sort_key)

@@ -2,155 +2,181 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator
 
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.names import format_names, natural_sort_key
-from configdb_sync.deploy.planning import ChangedKey, DeploymentPlan
+from configdb_sync.common.names import format_names, natural_sort_key, sanitize_line
+from configdb_sync.deploy.option_files import is_file_option
+from configdb_sync.deploy.planning import Batch, ChangedKey, DeploymentPlan
 from configdb_sync.deploy.report import DeploymentReport, TaskResult, TransactionResult
 from configdb_sync.hiera.keys import format_key
+from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.transactions import TaskStatus
 from configdb_sync.sync.render.wording import append_node_ids, format_count, format_node_ids, group_by_line
 
+_WIDTH = 80
+_MAX_LISTED_BATCHES = 8
+
 
 def render_deployment_plan(plan: DeploymentPlan) -> Iterator[str]:
-    """Yield the lines of a plan. Every task and every node that would be affected is named."""
-    node_ids = {node_task.node for node_task in plan.node_tasks}
-    if plan.steps:
+    """Yield the lines of a plan, wrapped to 80 columns. Nodes with the same changes are listed together."""
+    for line in _iter_plan_lines(plan):
+        indent = " " * (len(line) - len(line.lstrip()) + 4)
+        yield from textwrap.wrap(sanitize_line(line), _WIDTH, subsequent_indent=indent, break_on_hyphens=False)
+
+
+def _iter_plan_lines(plan: DeploymentPlan) -> Iterator[str]:
+    if plan.batches:
+        batch_count = f"{len(plan.batches)} batch{'' if len(plan.batches) == 1 else 'es'}"
         yield (
             f"{'Noop' if plan.is_noop else 'Deployment'} plan for environment {plan.environment}:"
-            f" {format_count(len(plan.node_tasks), 'task')} on {format_count(len(node_ids), 'node')}"
+            f" {format_count(len(plan.keys), 'node')} in {batch_count}"
         )
-        changed_keys = _list_keys(plan, has_tasks=True)
-        yield from (
-            f"  changed: {line}" for line in group_by_line(item for item in changed_keys if item[0] in node_ids)
-        )
-        if retried_ids := sorted(node_ids - {node_id for node_id, _ in changed_keys}, key=natural_sort_key):
-            yield f"  stopped by an earlier failure: {format_node_ids(retried_ids)}"
-        yield from (f"  {number}. {line}" for number, line in enumerate(_describe_steps(plan), start=1))
+        yield from _describe_changes(plan)
+        yield from _describe_batches(plan.batches)
     elif plan.pending_ids:
         yield f"Plan for environment {plan.environment}: only a sync, because no task has to run"
     elif plan.left_out:
         yield f"Nothing can be deployed in environment {plan.environment}."
     else:
         yield f"Nothing to deploy in environment {plan.environment}."
+    yield from (f"Not quick: {line}" for line in group_by_line(plan.complete_reasons.items()))
     yield from _render_omissions(plan)
-    if plan.unscanned:
-        others = f" (and {len(plan.unscanned) - 1} more; see `--dry-run --format json`)" if plan.unscanned[1:] else ""
-        yield f"Not scanned, so readers may be missing: {plan.unscanned[0]}{others}"
     yield from (f"Warning: {warning}" for warning in plan.warnings)
     if not plan.is_deployed_known:
         yield "Without Nailgun, it is unknown what is already deployed."
-    if plan.steps and not plan.is_noop:
-        yield "These tasks may restart services."
+    if plan.batches and not plan.is_noop:
+        if any(batch.is_quick for batch in plan.batches):
+            yield "After a quick deployment, other services may keep the old value."
+            yield f"If one does, run `fuel2 env redeploy {plan.environment}`."
+        if any(key.option_types for keys in plan.keys.values() for key in keys):
+            yield "A service that has not read its changed options afterward is restarted."
+        yield "The tasks may restart services. The first failure stops the rollout."
 
 
-def _describe_steps(plan: DeploymentPlan) -> Iterator[str]:
-    yield "sync"
-    for step in plan.steps:
-        node_ids_by_tasks = defaultdict(list)
-        for node_id, tasks in step.tasks_by_node.items():
-            node_ids_by_tasks[", ".join(sorted(tasks))].append(node_id)
-        yield "; ".join(
-            f"on node{'s' if len(node_ids) > 1 else ''} {', '.join(node_ids)}: {tasks}"
-            for tasks, node_ids in node_ids_by_tasks.items()
-        )
-        if not plan.is_noop:
-            yield "sync"
+def _describe_changes(plan: DeploymentPlan) -> Iterator[str]:
+    node_ids_by_lines = defaultdict(list)
+    for node_id, keys in plan.keys.items():
+        node_ids_by_lines[tuple(line for key in keys for line in _describe_key(key, plan))].append(node_id)
+    for lines, node_ids in node_ids_by_lines.items():
+        yield f"  {format_node_ids(node_ids)}:"
+        yield from (f"    {line}" for line in lines)
+
+
+def _describe_key(key: ChangedKey, plan: DeploymentPlan) -> Iterator[str]:
+    text = f"{format_key(key.key)}, no longer overridden" if key.is_removed else format_key(key.key)
+    if key.readers is None:
+        yield text
+    else:
+        yield f"{text}: may be read by {format_names(key.readers)}" if key.readers else f"{text}: no reader found"
+    if not plan.is_noop and (titles := sorted(option.title for option in filter(is_file_option, key.dropped_options))):
+        yield f"  removes {format_names(titles)} from its file, unless Fuel has a value"
+
+
+def _describe_batches(batches: tuple[Batch, ...]) -> Iterator[str]:
+    lines = [f"  {number}. {format_batch(batch)}" for number, batch in enumerate(batches, start=1)]
+    yield from lines[:_MAX_LISTED_BATCHES]
+    if rest := batches[_MAX_LISTED_BATCHES:]:
+        yield f"  ... and {len(rest)} more, with {format_count(sum(len(batch.keys) for batch in rest), 'node')}"
+    node_ids_by_tasks = defaultdict(list)
+    for batch in batches:
+        for node_id, tasks in (batch.tasks or {}).items():
+            if node_id != MASTER_UID:
+                node_ids_by_tasks[", ".join(sorted(tasks))].append(node_id)
+    for names, node_ids in node_ids_by_tasks.items():
+        yield f"  tasks on {format_node_ids(sorted(node_ids, key=natural_sort_key))}: {names}"
+
+
+def format_batch(batch: Batch) -> str:
+    """Return a line such as ``redeploy nodes 1, 2, 3 (controllers)``."""
+    action = "run some tasks on" if batch.is_quick else "redeploy"
+    return f"{action} {format_node_ids(batch.node_ids)}{' (controllers)' if batch.is_control_plane else ''}"
 
 
 def _render_omissions(plan: DeploymentPlan) -> Iterator[str]:
-    yield from (f"No reader found: {line}" for line in group_by_line(_list_keys(plan, has_tasks=False)))
     yield from (f"Left out: {line}" for line in group_by_line(plan.left_out.items()))
-    if postponed_ids := list(dict.fromkeys(node_task.node for node_task in plan.postponed)):
-        yield f"Not selected: {format_count(len(plan.postponed), 'task')} on {format_node_ids(postponed_ids)}"
-
-
-def _list_keys(plan: DeploymentPlan, *, has_tasks: bool) -> list[tuple[str, str]]:
-    return [
-        (node_id, _format_changed_key(key))
-        for node_id, keys in plan.keys.items()
-        for key in keys
-        if bool(key.tasks) == has_tasks
-    ]
-
-
-def _format_changed_key(key: ChangedKey) -> str:
-    return f"{format_key(key.key)}, no longer overridden" if key.is_removed else format_key(key.key)
-
-
-def count_finished_tasks(transaction: TransactionResult) -> int:
-    """Return the number of tasks that have ended, whether or not they succeeded."""
-    return sum(task.status in {TaskStatus.READY, TaskStatus.SKIPPED, TaskStatus.ERROR} for task in transaction.tasks)
+    if plan.postponed_ids:
+        yield f"Not selected: {format_node_ids(plan.postponed_ids)}"
 
 
 def format_progress(transaction: TransactionResult) -> str:
-    """Return a line such as ``Transaction 36: 3 of 8 tasks done; running logging``."""
-    line = f"Transaction {transaction.id}: {count_finished_tasks(transaction)} of {len(transaction.tasks)} tasks done"
-    running_tasks = transaction.group_nodes(TaskStatus.RUNNING)
-    return f"{line}; running {format_names(running_tasks)}" if running_tasks else line
+    """Return a line such as ``Transaction 36: running, 40 %``."""
+    return f"Transaction {transaction.id}: {transaction.status}, {transaction.progress} %"
 
 
 def render_deployment_report(report: DeploymentReport) -> Iterator[str]:
     """Yield the lines of a report, ending with the outcome."""
-    plan = report.plan
-    if not (report.transactions or report.syncs or report.is_declined):
-        yield from render_deployment_plan(plan)
+    if not (report.transactions or report.syncs or report.is_declined or report.errors):
+        yield from render_deployment_plan(report.plan)
         return
     for transaction in report.transactions:
         yield from _render_transaction(transaction)
-    yield from (f"Not needed after all, or switched off in Fuel: {line}" for line in group_by_line(report.dropped))
+    yield from (f"Note: {note}" for note in report.notes)
     yield from (f"Problem: {problem}" for problem in report.problems)
     if not report.is_declined:
-        yield from _render_omissions(plan)
-    yield from (f"Still to run: {line}" for line in group_by_line(_join_tasks(report.undeployed)))
+        yield from _render_omissions(report.plan)
+    if report.exit_code is not ExitCode.OK and (report.deployed_ids or report.undeployed or report.errors):
+        yield from _render_node_outcomes(report)
     yield _summarize(report)
 
 
-def _join_tasks(tasks_by_node: Mapping[str, frozenset[str]]) -> list[tuple[str, str]]:
-    return [(node_id, ", ".join(sorted(tasks))) for node_id, tasks in tasks_by_node.items()]
+def _render_node_outcomes(report: DeploymentReport) -> Iterator[str]:
+    if report.deployed_ids:
+        yield f"Has the change: {format_node_ids(report.deployed_ids)}"
+    names = ((node_id, format_names(map(format_key, keys))) for node_id, keys in report.undeployed.items() if keys)
+    yield from (f"May have a part of the change: {line}" for line in group_by_line(names))
+    removals = (
+        (node_id, str(option))
+        for node_id, keys in report.plan.keys.items()
+        if report.errors and node_id in report.undeployed
+        for key in keys
+        for option in sorted(filter(is_file_option, key.dropped_options))
+    )
+    yield from (f"May lack Fuel's value until it is deployed: {line}" for line in group_by_line(removals))
+    if report.unstarted_ids:
+        yield f"Not started: {format_node_ids(report.unstarted_ids)}"
 
 
 def _render_transaction(transaction: TransactionResult) -> Iterator[str]:
-    ready_count = sum(task.status is TaskStatus.READY for task in transaction.tasks)
+    tasks = [task for task in transaction.tasks if task.node != MASTER_UID]
+    node_ids = sorted({task.node for task in tasks}, key=natural_sort_key)
     remarks = ["noop"] if transaction.is_noop else []
     if transaction.is_resumed:
         remarks.append("from an earlier call")
     suffix = f" ({', '.join(remarks)})" if remarks else ""
-    yield f"Transaction {transaction.id}{suffix}: {ready_count} of {format_count(len(transaction.tasks), 'task')} ran"
-    has_failed = any(transaction.find_failures())
-    labels = {
-        "skipped" if has_failed else "skipped by Fuel, because its condition is false": [TaskStatus.SKIPPED],
-        "failed": [TaskStatus.ERROR],
-        "not run": [TaskStatus.PENDING, TaskStatus.RUNNING, TaskStatus.MISSING],
-    }
-    for label, statuses in labels.items():
-        yield from (f"  {label}: {line}" for line in append_node_ids(transaction.group_nodes(*statuses)))
+    ready_count = format_count(sum(task.status is TaskStatus.READY for task in tasks), "task")
+    yield f"Transaction {transaction.id}{suffix}: {ready_count} ran on {format_node_ids(node_ids)}"
+    if not any(transaction.find_failures()):
+        skipped = append_node_ids(transaction.group_nodes(TaskStatus.SKIPPED))
+        yield from (f"  skipped by Fuel, because its condition is false: {line}" for line in skipped)
     if transaction.is_noop:
-        tasks = [task for task in transaction.tasks if task.status is TaskStatus.READY or task.changes]
-        yield from group_by_line((task.node, f"  {line}") for task in tasks for line in _describe_noop_result(task))
+        yield from _render_noop_results(task for task in tasks if task.out_of_sync or task.changes)
 
 
-def _describe_noop_result(task: TaskResult) -> Iterator[str]:
-    if task.out_of_sync is None:
-        yield f"{task.task} sent no report"
-        return
-    yield f"{task.task} would change {format_count(task.out_of_sync, 'resource')}"
-    for change in task.changes:
-        yield f"{task.task}: {change.resource}/{change.name}: {change.before} -> {change.after}"
+def _render_noop_results(tasks: Iterable[TaskResult]) -> Iterator[str]:
+    lines = []
+    for task in tasks:
+        lines.append((task.node, f"  {task.task} would change {format_count(task.out_of_sync or 0, 'resource')}"))
+        lines += [
+            (task.node, f"  {task.task}: {change.resource}/{change.name}: {change.before} -> {change.after}")
+            for change in task.changes
+        ]
+    yield from group_by_line(lines) or ["  Puppet reported no changes"]
 
 
 def _summarize(report: DeploymentReport) -> str:
     if report.is_declined:
         return "Canceled." if report.syncs or report.transactions else "Canceled. Nothing was changed."
-    if report.errors:
-        return "Stopped. Keys whose readers have not all run stay undeployed."
+    if report.problems:
+        return "Stopped." if report.errors else "Not everything was deployed."
     if report.transactions and report.transactions[-1].is_noop:
         return "This was a noop run, so the keys are not deployed."
     if report.undeployed or report.plan.left_out:
         return "Not everything was deployed."
-    if not report.transactions:
-        return "No task had to run." if report.exit_code is ExitCode.OK else "The sync had problems."
-    outcome = "The selection is deployed" if report.plan.postponed else "Deployed"
-    return f"{outcome}." if report.exit_code is ExitCode.OK else f"{outcome}, but the sync had problems elsewhere."
+    if not report.deployed_ids:
+        return "No task had to run."
+    quick_label = " (quick)" if any(transaction.is_quick for transaction in report.transactions) else ""
+    outcome = f"Deployed {format_node_ids(report.deployed_ids)}{quick_label}"
+    return f"{outcome}, but not everything could be checked." if report.has_unchecked else f"{outcome}."

@@ -30,7 +30,6 @@ from configdb_sync.errors import (
     StaleResponseError,
     TLSError,
     UnavailableError,
-    UnsafeError,
 )
 from configdb_sync.http import json_bodies, urls
 from configdb_sync.http.session import ApiCall, ApiSession, RetryPolicy, Timing, get_auth_scheme
@@ -46,6 +45,7 @@ from configdb_sync.nailgun.model import (
     PluginSettings,
     UndeployedChange,
 )
+from configdb_sync.nailgun.roster import READY
 from configdb_sync.nailgun.transactions import TaskDefinition, TaskRun, TaskStatus, Transaction
 
 T = TypeVar("T")
@@ -116,6 +116,9 @@ class NailgunClient:
         self._session: ApiSession | None = None
         self._version: NailgunVersion | None = None
         self._custom_data_by_env: dict[int, DeploymentData] = {}
+        # A transaction that has ended never changes, and `deploy` asks again before each batch.
+        self._uploaded_ids_by_transaction: dict[int, set[str]] = {}
+        self._common_data_by_transaction: dict[int, Mapping[str, str]] = {}
 
     def __enter__(self) -> NailgunClient:
         return self
@@ -240,12 +243,8 @@ class NailgunClient:
         """Return the tasks of an environment's default graph, including those of enabled plugins."""
         return self._get_cluster_resource(env, "deployment_tasks", transactions.parse_deployment_tasks)
 
-    def list_undeployed_changes(self, env: int, node_ids: Collection[str] = ()) -> tuple[UndeployedChange, ...]:
-        """Return what was saved in Fuel but not deployed. After ``run_tasks``, Fuel would take it for deployed.
-
-        Fuel keeps no record of some changes. They are found only in the data of ``node_ids``, which is slow, and so
-        is done only if there are no others. Raises ``UnsafeError`` if the deployed data cannot be read.
-        """
+    def list_undeployed_changes(self, env: int) -> tuple[UndeployedChange, ...]:
+        """Return what was saved in Fuel but not deployed, and what Fuel might skip after ``run_tasks``."""
         nodes = self.list_nodes(env)
         changes = list(self.get_cluster(env).changes)
         for node in nodes:
@@ -253,8 +252,8 @@ class NailgunClient:
             changes += [UndeployedChange(name, node.uid) for name, is_pending in flags.items() if is_pending]
         if self._has_undeployed_networks(env):
             changes.append(UndeployedChange("networks"))
-        existing_ids = {node.uid for node in nodes}.intersection(node_ids)
-        return tuple(dict.fromkeys(changes or self._find_data_changes(env, existing_ids)))
+        ready_ids = {node.uid for node in nodes if node.online and node.status == READY}
+        return tuple(dict.fromkeys(changes or self._find_common_data_changes(env, ready_ids)))
 
     def _has_undeployed_networks(self, env: int) -> bool:
         """Compare the network settings with those of the last deployment. Saving them adds nothing to ``changes``."""
@@ -263,36 +262,41 @@ class NailgunClient:
             env, "network_configuration/neutron", model.parse_network_settings
         )
 
-    def _find_data_changes(self, env: int, node_ids: set[str]) -> Iterator[UndeployedChange]:
-        """Compare the data that Nailgun would send to nodes now with the data that it last sent them."""
-        for transaction, uploaded_ids in self._find_last_uploads(env, node_ids):
-            try:
-                deployed = self._get(f"/api/transactions/{transaction.id}/deployment_info", model.parse_deployment_info)
-            except NailgunResponseError as error:
-                # Fuel 9.0 repeats the common data for each node, which can exceed the limit for a response.
-                raise UnsafeError(
-                    f"cannot check for undeployed node settings, which a forced task would make Fuel skip:"
-                    f" {error.message}",
-                    hint=f"run `fuel2 env redeploy {env}` instead; above about 150 nodes, `deploy` needs Fuel 9.2",
-                ) from None
-            deployed_by_node = deployed.merge_per_node() if deployed else {}
-            known_ids = sorted(uploaded_ids.intersection(deployed_by_node), key=int)
-            for start in range(0, len(known_ids), NODES_PER_REQUEST):
-                batch = known_ids[start : start + NODES_PER_REQUEST]
-                for node_id, values in self.get_deployment_data(env, batch).items():
-                    if keys := model.list_edited_keys(deployed_by_node[node_id], values):
-                        yield UndeployedChange(f"deployment data ({', '.join(keys)})", node_id)
+    def _find_common_data_changes(self, env: int, node_ids: set[str]) -> Iterator[UndeployedChange]:
+        """Compare the data that all nodes share with what Nailgun last sent to each of them.
 
-    def _find_last_uploads(self, env: int, node_ids: set[str]) -> Iterator[tuple[Transaction, set[str]]]:
-        """Yield the transactions that last wrote Fuel's data to these nodes, each with the IDs of its nodes."""
-        history = list(self._list_transactions("transactions", env)) if node_ids else []
+        Nailgun remembers this data once per task, so after a task has run on one node, it looks unchanged on all.
+        A node's own data needs no comparison: it is remembered per node, and every run of ``deploy`` uploads it.
+        That is all there is in Fuel 9.0.
+        """
+        if not node_ids or self.get_version().release == "9.0":
+            return
+        resource = f"orchestrator/deployment/defaults?split=1&nodes={min(node_ids)}"
+        defaults = self._get_cluster_resource(env, resource, model.parse_deployment_data)
+        current = model.digest_unlisted_keys(defaults.apply_custom_data(self._get_custom_data(env)).common)
+        for transaction in self._find_last_uploads(env, node_ids):
+            if transaction.id not in self._common_data_by_transaction:
+                path = f"/api/transactions/{transaction.id}/deployment_info"
+                self._common_data_by_transaction[transaction.id] = self._get_required(path, model.parse_common_data)
+            deployed = self._common_data_by_transaction[transaction.id]
+            if keys := [key for key in deployed if deployed[key] != current.get(key)]:
+                yield UndeployedChange(f"deployment data ({', '.join(keys)})")
+
+    def _find_last_uploads(self, env: int, node_ids: set[str]) -> Iterator[Transaction]:
+        """Yield the transactions that last wrote Fuel's data to these nodes."""
+        history = list(self._list_transactions("transactions", env))
         while node_ids and history:
-            if (transaction := history.pop()).is_real_deployment:
-                path = f"/api/transactions/{transaction.id}/deployment_history?tasks_names={','.join(_UPLOAD_TASKS)}"
-                runs = self._get(path, transactions.parse_task_runs) or ()
-                ready_ids = {run.node for run in runs if run.task in _UPLOAD_TASKS and run.status == TaskStatus.READY}
-                if uploaded_ids := node_ids & ready_ids:
-                    yield transaction, uploaded_ids
+            if (transaction := history.pop()).is_real_deployment and not transaction.is_running:
+                if transaction.id not in self._uploaded_ids_by_transaction:
+                    path = (
+                        f"/api/transactions/{transaction.id}/deployment_history?tasks_names={','.join(_UPLOAD_TASKS)}"
+                    )
+                    runs = self._get(path, transactions.parse_task_runs) or ()
+                    self._uploaded_ids_by_transaction[transaction.id] = {
+                        run.node for run in runs if run.task in _UPLOAD_TASKS and run.status == TaskStatus.READY
+                    }
+                if node_ids & (uploaded_ids := self._uploaded_ids_by_transaction[transaction.id]):
+                    yield transaction
                     node_ids = node_ids - uploaded_ids
 
     def list_transactions(self, env: int) -> tuple[Transaction, ...]:
@@ -341,7 +345,7 @@ class NailgunClient:
             tasks: The tasks to include, or None for all.
             include_summary: Also fetch Puppet's reports.
         """
-        owner = self._find_history_owner(transaction)
+        owner = self.find_history_owner(transaction)
         if owner is None:
             return ()
         query = {"include_summary": "1"} if include_summary else {}
@@ -356,15 +360,18 @@ class NailgunClient:
             runs += [run for run in batch_runs if run.node in batch and (tasks is None or run.task in tasks)]
         return tuple(runs)
 
-    def _find_history_owner(self, transaction: Transaction) -> Transaction | None:
+    def find_history_owner(self, transaction: Transaction) -> Transaction | None:
+        """Return the transaction that runs the tasks of this one: itself, or its child if that exists."""
         if transaction.has_history:
             return transaction
         if transaction.name != transactions.PARENT_NAME or transaction.env is None:
             return None
         return transactions.find_child(transaction, self._list_transactions("transactions", transaction.env))
 
-    def run_tasks(self, env: int, nodes: Collection[str], tasks: Collection[str], *, noop: bool = False) -> Transaction:
-        """Force tasks to run on nodes, and return the transaction. It may have ended already, even with an error.
+    def run_tasks(
+        self, env: int, nodes: Collection[str], tasks: Collection[str] | None, *, noop: bool = False
+    ) -> Transaction:
+        """Force tasks, or for None all tasks, to run on nodes. Return the transaction, which may have ended already.
 
         Nailgun silently leaves out offline nodes, tasks of other roles and tasks whose condition is false, so check
         ``get_task_runs`` afterward. With ``noop``, Puppet only reports what it would change. It is never retried.
@@ -374,7 +381,11 @@ class NailgunClient:
             RunRefusedError: Nothing started. ``EnvironmentBusyError`` if another transaction is the reason.
             RunOutcomeUnknownError: The tasks may have started.
         """
-        if not nodes or not tasks or not all(model.UID_PATTERN.fullmatch(node_id) for node_id in nodes):
+        if (
+            not nodes
+            or (tasks is not None and not tasks)
+            or not all(model.UID_PATTERN.fullmatch(node_id) for node_id in nodes)
+        ):
             raise ValueError("run_tasks needs at least one task and one node, and node IDs must be numbers")
         version = self.get_version()
         if noop and not version.supports_noop:
@@ -383,9 +394,12 @@ class NailgunClient:
                 hint="`noop` requires Fuel 9.1 to 11",
             )
         query = f"nodes={','.join(sorted(set(nodes), key=int))}&force=1" + ("&noop_run=1" if noop else "")
-        body = json.dumps(sorted(set(tasks))).encode()
-        session = self._get_session()
-        call = ApiCall("PUT", f"/api/clusters/{env}/deploy_tasks/?{query}", body, accept=_CLIENT_ERROR_STATUSES)
+        if tasks is None and not version.can_force_graph:
+            tasks = [task.id for task in self.get_deployment_tasks(env)]
+        # From Fuel 9.1 on, naming all tasks would skip those of old-style plugins, which Nailgun does not list.
+        resource, body = ("deploy", {}) if tasks is None else ("deploy_tasks", sorted(set(tasks)))
+        session, path = self._get_session(), f"/api/clusters/{env}/{resource}/?{query}"
+        call = ApiCall("PUT", path, json.dumps(body).encode(), accept=_CLIENT_ERROR_STATUSES)
         try:
             response = self._send(session, call)
             if response.status not in _CLIENT_ERROR_STATUSES:

@@ -14,7 +14,7 @@ from typing import Annotated, TypeVar
 
 import msgspec
 
-from configdb_sync.common.jsonvalues import Json
+from configdb_sync.common.jsonvalues import Json, hash_value
 from configdb_sync.common.redaction import describe_validation_error
 
 MASTER_UID = "master"
@@ -26,20 +26,15 @@ COMMON_UID = "common"
 _SECRET_TYPES = ("password", "file")
 """The types of the Fuel UI's secret fields. Files are keys and licenses. ``hidden`` fields are mostly constants."""
 
-_EDITABLE_KEYS = (
-    *("nova", "cpu_pinning", "hugepages", "dpdk"),  # node attributes
-    *("configuration", "configuration_options"),  # openstack-config
-    "network_scheme",  # interfaces and network templates
-    *("network_metadata", "nodes"),  # names, tags, addresses and plugins' attributes of all nodes
-)
-"""The keys of deployment data that can be edited without a trace in ``changes``. Others, such as statuses, vary."""
+_UNLISTED_KEYS = ("network_metadata", "nodes")
+"""The common deployment data that can be edited without a trace in ``changes``: nodes' names, tags and attributes."""
 
 _T = TypeVar("_T")
 Id = Annotated[int, msgspec.Meta(gt=0, lt=10**18)]
 Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
 UID_PATTERN = re.compile(r"[1-9][0-9]{0,17}")
 _PathSegment = Annotated[str, msgspec.Meta(pattern=r"\A\w[\w.+-]{0,254}\Z")]
-_NOOP_RELEASES = re.compile(r"(9\.[12]|1[01]\.\d+)(\.\d+)?")
+_RELEASES_AFTER_9_0 = re.compile(r"(9\.[12]|1[01]\.\d+)(\.\d+)?")
 
 
 class NailgunVersion(msgspec.Struct, frozen=True):
@@ -52,9 +47,14 @@ class NailgunVersion(msgspec.Struct, frozen=True):
         check_printable(release=self.release)
 
     @property
+    def can_force_graph(self) -> bool:
+        """Whether the release is known to force a deployment of some nodes. Fuel 9.0 forces only named tasks."""
+        return _RELEASES_AFTER_9_0.fullmatch(self.release) is not None
+
+    @property
     def supports_noop(self) -> bool:
         """Whether the release is known to honor ``noop_run``. Fuel 9.0.1 (which says ``9.0``) really runs tasks."""
-        return _NOOP_RELEASES.fullmatch(self.release) is not None
+        return _RELEASES_AFTER_9_0.fullmatch(self.release) is not None
 
 
 @dataclass(frozen=True)
@@ -103,7 +103,7 @@ class NailgunNode:
 
 @dataclass(frozen=True)
 class DeploymentData:
-    """Deployment data, split into ``common`` values (empty before Fuel 9.2) and each node's values by node ID."""
+    """Deployment data, split into ``common`` values (empty in Fuel 9.0) and each node's values by node ID."""
 
     common: Mapping[str, Json] = field(default_factory=dict, repr=False)
     nodes: Mapping[str, Mapping[str, Json]] = field(default_factory=dict, repr=False)
@@ -171,8 +171,7 @@ class _NetworksBody(msgspec.Struct):
 
 
 class _DeploymentInfoBody(msgspec.Struct):
-    common: dict[str, Json]
-    nodes: dict[str, dict[str, Json]]
+    common: dict[str, Json] = {}
 
 
 class _ClusterBody(msgspec.Struct):
@@ -274,17 +273,14 @@ def parse_network_settings(body: Json) -> str:
     return json.dumps([networks, settings.networking_parameters], sort_keys=True)
 
 
-def parse_deployment_info(body: Json) -> DeploymentData:
-    """Parse the deployment data that a transaction used. Before Fuel 9.2, it has no common part."""
-    is_split = isinstance(body, dict) and COMMON_UID in body
-    split_body = body if is_split else {"common": {}, "nodes": body or {}}
-    data = convert_body(split_body, _DeploymentInfoBody, "the transaction's deployment data")
-    return DeploymentData(data.common, data.nodes)
+def parse_common_data(body: Json) -> dict[str, str]:
+    """Return the result of ``digest_unlisted_keys`` for the deployment data that a transaction used."""
+    return digest_unlisted_keys(convert_body(body or {}, _DeploymentInfoBody, "the deployment data").common)
 
 
-def list_edited_keys(deployed: Mapping[str, Json], current: Mapping[str, Json]) -> list[str]:
-    """Return the keys of a node's deployment data that were edited since it was deployed."""
-    return [key for key in _EDITABLE_KEYS if deployed.get(key) != current.get(key)]
+def digest_unlisted_keys(common: Mapping[str, Json]) -> dict[str, str]:
+    """Return a digest of each part of the common deployment data whose changes Fuel does not list."""
+    return {key: hash_value(common[key]) for key in _UNLISTED_KEYS if key in common}
 
 
 def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:

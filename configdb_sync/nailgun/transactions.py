@@ -8,9 +8,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from enum import StrEnum
-from typing import Annotated
 
 import msgspec
 
@@ -63,6 +61,7 @@ class Transaction:
     Attributes:
         status: ``pending``, ``running``, ``ready`` or ``error``. ``ready`` does not prove that any task ran.
         is_dry_run: This is a dry run or a noop run. Its tasks become ``ready`` without having changed anything.
+        progress: In percent.
         message: One printable line. It may quote deployment data, so mask it before showing it.
     """
 
@@ -72,6 +71,7 @@ class Transaction:
     status: str
     is_dry_run: bool = False
     message: str = field(default="", repr=False)
+    progress: int = 0
 
     @property
     def is_running(self) -> bool:
@@ -119,21 +119,13 @@ class TaskRun:
         node: A node ID, or ``master``.
         status: ``pending``, ``running``, ``ready``, ``error`` or ``skipped``. After a failure, the tasks that were not
             reached stay ``pending``.
-        started_at: By Nailgun's clock, in UTC, like ``ended_at``.
         summary: None unless it was requested and the node sent one. Fuel 9.0 has none.
     """
 
     node: str
     task: str
     status: str
-    started_at: datetime | None = None
-    ended_at: datetime | None = None
     summary: TaskSummary | None = None
-
-    @property
-    def has_started(self) -> bool:
-        """Whether the task is running or has run."""
-        return self.status not in {TaskStatus.PENDING, TaskStatus.SKIPPED}
 
 
 def find_child(parent: Transaction, transactions: Iterable[Transaction]) -> Transaction | None:
@@ -175,6 +167,7 @@ class _TransactionBody(msgspec.Struct):
     status: Name
     dry_run: bool | None = None
     message: str | None = None
+    progress: int | None = None
 
     def __post_init__(self) -> None:
         check_printable(name=self.name, status=self.status)
@@ -184,8 +177,6 @@ class _RunBody(msgspec.Struct):
     task_name: Name
     node_id: str | None
     status: Name
-    time_start: Annotated[datetime, msgspec.Meta(tz=False)] | None = None
-    time_end: Annotated[datetime, msgspec.Meta(tz=False)] | None = None
     summary: Json = None
 
     def __post_init__(self) -> None:
@@ -251,6 +242,7 @@ def parse_transaction(body: Json) -> Transaction:
         status=transaction.status,
         is_dry_run=bool(transaction.dry_run) or transaction.name == _DRY_RUN_NAME,
         message="".join(character if character.isprintable() else "?" for character in message),
+        progress=min(max(transaction.progress or 0, 0), 100),
     )
 
 
@@ -269,8 +261,6 @@ def parse_task_runs(body: Json) -> tuple[TaskRun, ...]:
             node=row.node_id,
             task=row.task_name,
             status=row.status,
-            started_at=row.time_start and row.time_start.replace(tzinfo=UTC),
-            ended_at=row.time_end and row.time_end.replace(tzinfo=UTC),
             summary=_parse_summary(row.summary),
         )
         for row in convert_body(body, list[_RunBody], "the deployment history")

@@ -462,8 +462,8 @@ class OverrideManager:
         for rule, affected_nodes in set_rules.items():
             for warning in find_reader_warnings(rule, readers.get(rule, {}), self.reader_map) if affected_nodes else ():
                 warnings[warning] = [node.id for node in affected_nodes]
-        has_tasks = any(any(tasks_by_node_id.values()) for tasks_by_node_id in readers.values())
-        return replace(result, readers=readers, warnings=warnings, can_deploy=self.has_nailgun and has_tasks)
+        has_nodes = any((removed_rules | set_rules).values())
+        return replace(result, readers=readers, warnings=warnings, can_deploy=self.has_nailgun and has_nodes)
 
     def _compute_state(self, rendering: Rendering, override: Rule | RawOverride) -> NodeState:
         deployments = self._deployments.get(rendering.data.node.id, ())

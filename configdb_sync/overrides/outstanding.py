@@ -12,11 +12,9 @@ from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.overrides.states import (
     DeploymentState,
     KeyDeployment,
-    NodeState,
     State,
     compute_key_state,
     compute_removed_states,
-    list_overridden_keys,
 )
 
 
@@ -51,10 +49,7 @@ def iter_outstanding_keys(
         if state.state is State.PENDING or (state.deployment and state.deployment.is_outstanding):
             yield OutstandingKey(data.node.id, key, sources, state.state, state.deployment)
 
-    # Until Nailgun has been asked, a removal may still need a deployment.
-    unknown_keys = {entry.key for entry in deployments if not entry.is_known} - list_overridden_keys(rendering)
-    removals = dict.fromkeys(unknown_keys, NodeState(State.SYNCED, deployment=DeploymentState.UNKNOWN))
-    for key, state in (removals | compute_removed_states(rendering, deployments)).items():
+    for key, state in compute_removed_states(rendering, deployments).items():
         sources = _find_former_sources(data, rule_set, key)
         yield OutstandingKey(data.node.id, key, sources, state.state, state.deployment, is_removed=True)
 

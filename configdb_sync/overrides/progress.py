@@ -21,12 +21,14 @@ def format_progress(states: Collection[NodeState]) -> str:
     if not parts:
         return "no node"
     parts[0] += f" of {len(states)}"
-    reasons = {node_state.deployment for node_state in states if node_state.deployment}
-    if DeploymentState.UNKNOWN in reasons:
+    deployments = Counter(node_state.deployment for node_state in states)
+    if quick_count := deployments[DeploymentState.QUICK]:
+        parts[0] += " (quick)" if quick_count == counts[State.DEPLOYED] else f" (quick on {quick_count})"
+    if deployments[DeploymentState.UNKNOWN]:
         parts.append(DeploymentState.UNKNOWN)
-    elif reasons == {DeploymentState.NO_READER}:
-        parts.insert(1 + bool(counts[State.DEPLOYED]), DeploymentState.NO_READER)
-    elif reasons and not counts[State.DEPLOYED]:
+    elif deployments[DeploymentState.RUNNING]:
+        parts.append(DeploymentState.RUNNING)
+    elif deployments[DeploymentState.WAITING] and not counts[State.DEPLOYED]:
         parts.insert(1, DeploymentState.WAITING)
     if doubtful_count := sum(node_state.may_be_shadowed for node_state in states):
         parts.append(f"may be shadowed on {doubtful_count}")
@@ -36,7 +38,7 @@ def format_progress(states: Collection[NodeState]) -> str:
 class KeyProgress(msgspec.Struct, frozen=True):
     """Numbers of overridden keys, counted once per node. Null means unknown.
 
-    A synced key is in the node's file but not deployed. That includes a removed override until its readers have run.
+    A synced key is in the node's file but not deployed. That includes a removed override until the node is deployed.
     """
 
     pending: int | None
@@ -60,7 +62,7 @@ class DeploymentSummary:
         return ((node_id, entry) for node_id, entries in self.keys.items() for entry in entries)
 
     def group_waiting(self) -> dict[KeyPath, dict[str, KeyDeployment]]:
-        """Return the keys that are known to wait for a reader, each with its entries by node ID."""
+        """Return the keys that are known to wait for a deployment, each with its entries by node ID."""
         groups: dict[KeyPath, dict[str, KeyDeployment]] = defaultdict(dict)
         for node_id, entry in self.iter_keys():
             if entry.state is DeploymentState.WAITING:
@@ -77,10 +79,9 @@ class DeploymentSummary:
     def count(self, pending: Collection[tuple[str, KeyPath]] | None) -> KeyProgress:
         """Count the keys. ``pending`` has the node IDs and keys that a sync has yet to write, or is None if unknown."""
         entries = [entry for node_id, entry in self.iter_keys() if (node_id, entry.key) not in (pending or ())]
-        counts = Counter(entry.state for entry in entries if not entry.is_removed or entry.remaining)
-        is_known = self.unknown_reason is None and all(entry.is_known for entry in entries)
+        is_known = self.unknown_reason is None and all(entry.state is not DeploymentState.UNKNOWN for entry in entries)
         return KeyProgress(
             pending=None if pending is None else len(pending),
-            synced=counts.total() - counts[DeploymentState.DEPLOYED],
-            deployed=counts[DeploymentState.DEPLOYED] if is_known else None,
+            synced=sum(entry.state.is_outstanding and entry.is_listed for entry in entries),
+            deployed=sum(not entry.state.is_outstanding for entry in entries) if is_known else None,
         )

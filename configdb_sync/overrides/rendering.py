@@ -21,6 +21,7 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.keys import NotAMappingError, get_value, is_prefix, replace_value
 from configdb_sync.overrides.derived_values import DERIVED_KEYS, OPTIONAL_INPUTS
+from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData
 from configdb_sync.overrides.rules import Rule, select_active_rules
 from configdb_sync.readers.model import CONFIGURATION_KEY
@@ -56,6 +57,27 @@ class Rendering:
     def applied(self) -> Mapping[str, Sequence[Rule]]:
         """The rules that are not blocked, by top-level key."""
         return _group_by_top_level_key(rule for rule in self.rules if rule not in self.blocked)
+
+    @cached_property
+    def digests(self) -> Mapping[KeyPath, str]:
+        """The digest of what overrides each key. It does not depend on which files exist, or on Fuel's values.
+
+        So it stays the same throughout a deployment, although Fuel adds and rewrites files then (U34).
+        """
+        parts: dict[KeyPath, set[str]] = defaultdict(set)
+        for override in self.data.raw:
+            if override.hidden_by is None:
+                parts[override.key].add(f"{override.address.data_source}:{compute_digest(override.value)}")
+        for rule in self.rules:
+            for source in find_target_sources(self.data, rule):
+                value = get_value(self.effective, (source, *rule.key))
+                # Of the blocked rules, only one that a conflict has left in place is in the files.
+                is_rendered = rule.key[0] in self.overrides.get(source, {})
+                if rule not in self.blocked or (
+                    is_rendered and not is_json_equal(value, get_value(self.data.values, (source, *rule.key)))
+                ):
+                    parts[rule.key].add(f"{rule.data_source or ''}:{compute_digest(value)}")
+        return {key: compute_digest(sorted(key_parts)) for key, key_parts in parts.items()}
 
     def is_changed(self, source: str) -> bool:
         """Return whether a data source's rendered blocks differ from the stored ones."""

@@ -24,7 +24,7 @@ from configdb_sync.overrides.warnings import OverrideWarning
 
 
 class NodeStateRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The nodes on which an override has the same state. For a synced one, deployment says why it is not deployed."""
+    """The nodes on which an override has the same state. For deployment, see NodeState."""
 
     state: State
     cause: str | None
@@ -174,7 +174,7 @@ class ChangeResult:
         covered: The permanent rule that each temporary rule in ``statuses`` covers, if any.
         readers: For each rule that is set or removed, the tasks that may read its key, by ID of the nodes that it
             affects (U33). Empty without manifests.
-        can_deploy: Whether there are such tasks, and a Nailgun that can run them.
+        can_deploy: Whether the change affects any node, and there is a Nailgun that can deploy it.
     """
 
     change: Change | None

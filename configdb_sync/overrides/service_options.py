@@ -8,10 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from difflib import get_close_matches
+from typing import NamedTuple
 
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.keys import iter_leaves
+from configdb_sync.inventory.keys import get_value, iter_leaves
+from configdb_sync.overrides.node_data import Documents
 from configdb_sync.readers.model import CONFIGURATION_KEY
 
 SYNTAX_HINT = (
@@ -44,6 +46,28 @@ _KNOWN_TYPES = frozenset(
 _PARAMETERS = frozenset({"value", "ensure", "secret"})
 _PARAMETER_DEPTH = 4
 _MIN_TYPO_SIMILARITY = 0.9
+
+
+class ServiceOption(NamedTuple):
+    """A Puppet resource that ``configuration`` sets, such as ``nova_config`` with the title ``DEFAULT/debug``."""
+
+    resource_type: str
+    title: str
+
+    def __str__(self) -> str:
+        return f"{self.resource_type}[{self.title}]"
+
+
+def list_options(documents: Documents, key: KeyPath) -> frozenset[ServiceOption]:
+    """Return the options at, above or below a key in a node's documents, with Puppet's names for their types."""
+    types_by_old_name = {old_name: resource_type for resource_type, old_name in FUEL_9_0_NAMES.items()}
+    prefix = key[: _PARAMETER_DEPTH - 1]
+    return frozenset(
+        ServiceOption(types_by_old_name.get(path[1], path[1]), path[2])
+        for document in documents.values()
+        for path, _ in iter_option_leaves(prefix, get_value(document, prefix))
+        if len(path) >= _PARAMETER_DEPTH
+    )
 
 
 def iter_option_leaves(key: KeyPath, value: JsonOrAbsent) -> Iterator[tuple[KeyPath, Json]]:

@@ -14,15 +14,21 @@ from configdb_sync.common.names import format_level_path
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.lookup import deep_merge
 from configdb_sync.inventory.keys import is_overlapping, is_prefix
-from configdb_sync.overrides.derived_values import GLOBALS_TASK
 from configdb_sync.overrides.ledger import KeyDigest, compute_digest
 from configdb_sync.overrides.node_data import Documents, NodeData, RawOverride
 from configdb_sync.overrides.rendering import Blocks, Rendering, apply_rules, get_block_value, get_blocks
 from configdb_sync.overrides.rules import Rule
+from configdb_sync.overrides.service_options import ServiceOption
 from configdb_sync.readers.model import CONFIGURATION_KEY
 
 OWN_LEVEL = "the node's own level"
 """The cause for a raw override that is shadowed by the same key at the node's level."""
+
+NO_OVERRIDE = ""
+"""The digest of a key whose override is gone from the files."""
+
+NOT_WRITTEN = "?"
+"""The digest of a key that a sync could not write to all files. No deployment counts for it."""
 
 
 class State(StrEnum):
@@ -37,46 +43,44 @@ class State(StrEnum):
 
 
 class DeploymentState(StrEnum):
-    """Whether the tasks that read a key have run since it was synced."""
+    """Whether a node has been deployed since a key was synced. ``quick`` means that only some of its tasks ran."""
 
     DEPLOYED = "deployed"
+    QUICK = "quick"
+    RUNNING = "being deployed"
     WAITING = "not deployed"
-    NO_READER = "no reader found"
     UNKNOWN = "deployment unknown"
 
     @property
     def is_outstanding(self) -> bool:
-        """Whether a task may still have to run."""
-        return self in {DeploymentState.WAITING, DeploymentState.UNKNOWN}
+        """Whether the key is not known to be deployed."""
+        return self not in {DeploymentState.DEPLOYED, DeploymentState.QUICK}
 
 
-class KeyDeployment(msgspec.Struct, frozen=True):
+class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     """Whether one key is deployed on one node, as ``deploy.tracking`` has found.
 
     Attributes:
-        digest: The key's values in the files, as in ``Ledger.synced``. The result holds only for them.
+        digest: What the last sync left in the files: one of ``Rendering.digests``, ``NO_OVERRIDE`` or ``NOT_WRITTEN``.
         is_removed: The key's override was removed or has expired.
-        is_known: The tasks below are up to date. That takes Nailgun and the manifests.
-        readers: The tasks that must see the key. Those that Fuel skips even when they are forced are left out.
-        remaining: Those of them that have not seen it.
+        since: The first of Nailgun's transactions that follows the sync, and has not been examined. None until
+            Nailgun has been asked.
+        options: The service options under the key.
+        dropped_options: The service options that it no longer has, but that may still be in a service's file.
     """
 
     key: KeyPath
     digest: str
     is_removed: bool = False
-    is_known: bool = False
-    readers: tuple[str, ...] = ()
-    remaining: tuple[str, ...] = ()
+    state: DeploymentState = DeploymentState.UNKNOWN
+    since: int | None = None
+    options: frozenset[ServiceOption] = frozenset()
+    dropped_options: frozenset[ServiceOption] = frozenset()
 
     @property
-    def state(self) -> DeploymentState:
-        """Whether the key is deployed, or why not."""
-        if not self.is_known:
-            return DeploymentState.UNKNOWN
-        if self.remaining:
-            return DeploymentState.WAITING
-        # `globals` configures nothing, so a key that only it reads has reached no service.
-        return DeploymentState.DEPLOYED if set(self.readers) - {GLOBALS_TASK} else DeploymentState.NO_READER
+    def is_listed(self) -> bool:
+        """False for a removal about which Nailgun has never been asked. Without Nailgun, it would never end."""
+        return not self.is_removed or self.since is not None
 
 
 @dataclass(frozen=True)
@@ -86,7 +90,7 @@ class NodeState:
     Attributes:
         cause: What shadows or blocks the override, as a noun phrase.
         winner: The rule that shadows it, if it is shadowed by a rule.
-        deployment: For a synced override, why it does not count as deployed.
+        deployment: For a synced override, why it does not count as deployed. For a deployed one, ``quick`` or None.
         may_be_shadowed: It seems to have an effect, but a part of the hierarchy that was not read may hide it (U33).
     """
 
@@ -112,7 +116,8 @@ class NodeState:
 
 _PENDING = NodeState(State.PENDING)
 _SYNCED_STATES = {deployment: NodeState(State.SYNCED, deployment=deployment) for deployment in DeploymentState} | {
-    DeploymentState.DEPLOYED: NodeState(State.DEPLOYED)
+    DeploymentState.DEPLOYED: NodeState(State.DEPLOYED),
+    DeploymentState.QUICK: NodeState(State.DEPLOYED, deployment=DeploymentState.QUICK),
 }
 
 
@@ -144,10 +149,8 @@ def compute_key_state(rendering: Rendering, key: KeyPath, deployments: Iterable[
     """Return whether a key's effective values are pending, synced or deployed, even if something shadows them."""
     if not _is_synced(rendering, key):
         return _PENDING
-    # As in _is_synced, the key may be tracked as part of a larger one. The closest one decides.
-    candidates = (entry for entry in deployments if is_prefix(entry.key, key))
-    entry = max(candidates, key=lambda entry: len(entry.key), default=None)
-    if entry is None or entry.digest != digest_key(rendering.effective, entry.key).digest:
+    entry = next((entry for entry in deployments if entry.key == key), None)
+    if entry is None or entry.digest != rendering.digests.get(key):
         return _SYNCED_STATES[DeploymentState.UNKNOWN]
     return _SYNCED_STATES[entry.state]
 
@@ -155,12 +158,12 @@ def compute_key_state(rendering: Rendering, key: KeyPath, deployments: Iterable[
 def compute_removed_states(rendering: Rendering, deployments: Iterable[KeyDeployment]) -> dict[KeyPath, NodeState]:
     """Return the keys whose override was removed or has expired, but whose old value the node still uses.
 
-    They are pending while the files have it, and then synced until their readers have run.
+    They are pending while the files have it, and then synced until the node is deployed.
     """
     states = {
         entry.key: _SYNCED_STATES[entry.state] if _is_synced(rendering, entry.key) else _PENDING
         for entry in deployments
-        if entry.remaining
+        if entry.state.is_outstanding
     }
     states |= {entry.key: _PENDING for entry in rendering.data.ledger.synced if not _is_synced(rendering, entry.key)}
     active_keys = list_overridden_keys(rendering)

@@ -82,7 +82,7 @@ def build_removed_items(removed_keys: Iterable[OutstandingKey]) -> list[RemovedO
         if entry.state is State.PENDING:
             item.pending_nodes.append(entry.node)
         else:
-            (item.undeployed_nodes if entry.deployment is DeploymentState.WAITING else item.unknown_nodes).append(
+            (item.unknown_nodes if entry.deployment is DeploymentState.UNKNOWN else item.undeployed_nodes).append(
                 entry.node
             )
     return [items[key] for key in sorted(items)]

@@ -20,7 +20,7 @@ class DeploymentCounts(NamedTuple):
 
     Attributes:
         synced, deployed: As in ``KeyProgress``.
-        waiting: The synced keys that a reader is known not to have seen.
+        waiting: The synced keys that are known to wait for a deployment.
         removed: The waiting keys whose override was removed or has expired.
         unknown: Keys of which it is unknown whether they are deployed, including those of removed overrides.
     """

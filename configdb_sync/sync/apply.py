@@ -144,28 +144,29 @@ class _NodeApplier:
         if rendering is None:
             return
         documents = self.work.documents
-        before = {**rendering.data.values}
-        before |= {work.data_source: work.document.values if work.document else {} for work in documents}
+        before = {work.data_source: work.document.values if work.document else {} for work in documents}
         after = before | {
             work.data_source: work.decision.target for work in documents if work.data_source in self.written_sources
         }
         self.observation = self._observe_node(rendering, before, after)
+        synced_digests = digest_overridden_keys(rendering, {**rendering.data.values, **after})
         try:
-            self._update_ledger(partial(replace, synced=digest_overridden_keys(rendering, after)))
+            self._update_ledger(partial(replace, synced=synced_digests))
         except ConfigDBSyncError as error:
             self._fail_documents(error, [])
 
     def _observe_node(self, rendering: Rendering, before: Documents, after: Documents) -> NodeObservation:
         """Return what the tracker needs to know about the node's files (U34)."""
-        examined_sources = {work.data_source for work in self.work.documents}
-        failed_sources = {problem.data_source for problem in self.work.plan.problems} - examined_sources
+        failed_sources = {problem.data_source for problem in self.work.plan.problems} - before.keys()
         unknown_keys = {
             key for source, record in self.work.records.items() if source in failed_sources for key in record.overridden
         }
+        unknown_keys.update(key for source in failed_sources for key in rendering.overrides.get(source or "", ()))
+        unknown_keys.update(raw.address.key for raw in rendering.data.raw if raw.address.data_source in failed_sources)
         keys = observe_keys(rendering, before, after, self.context.get_tracked_keys(self.node_id), unknown_keys)
         # Before its first deployment, a node has no globals.yaml.
-        is_new = self.context.options.stage is Stage.PRE and GLOBALS not in {*examined_sources, *failed_sources}
-        return NodeObservation(rendering.data.node, keys, is_new)
+        is_new = self.context.options.stage is Stage.PRE and GLOBALS not in {*before, *failed_sources}
+        return NodeObservation(self.node_id, keys, is_new)
 
     def _record_stale_values(self) -> None:
         """Store in the ledger the values that overrides hold back, or that were copied to ``globals``.
@@ -349,7 +350,7 @@ class _NodeApplier:
             notes=plan.notes,
             required_sources=self.work.data_sources,
             warnings=plan.warnings,
-            keys_digest=hash_key_digests({entry.key: entry.after.files for entry in observed_keys}),
+            keys_digest=hash_key_digests({entry.key: entry.digest for entry in observed_keys}),
         )
 
 

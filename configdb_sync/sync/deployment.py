@@ -132,7 +132,6 @@ def _format_override_progress(report: Report) -> str:
     if summary.unknown_reason:
         return f"{text} ({sanitize_line(summary.unknown_reason, _MAX_DETAIL_CHARS)})"
     if names := summary.list_waiting_names():
-        # Post-deployment tasks may still run after this stage, and `deploy` runs only what is left then.
         return (
             f"{text}; not deployed yet: {sanitize_line(format_names(names), _MAX_DETAIL_CHARS)}; after this deployment,"
             f" run `configdb-sync deploy --env {report.environment}`"

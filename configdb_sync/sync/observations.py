@@ -5,51 +5,37 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple, Protocol
 
-import msgspec
-from msgspec.structs import replace
-
-from configdb_sync.common.jsonvalues import ABSENT, hash_value, is_json_equal
+from configdb_sync.common.jsonvalues import hash_value, is_json_equal
 from configdb_sync.hiera.keys import KeyPath
-from configdb_sync.inventory.keys import get_value, is_overlapping
-from configdb_sync.inventory.nodes import Node
-from configdb_sync.overrides.derived_values import GLOBALS
+from configdb_sync.inventory.keys import get_value
 from configdb_sync.overrides.node_data import Documents
 from configdb_sync.overrides.rendering import Rendering
-from configdb_sync.overrides.states import digest_key, list_overridden_keys
-
-UNKNOWN = "?"
-"""Stands for the digest of an unknown value, which matches nothing."""
+from configdb_sync.overrides.service_options import ServiceOption, list_options
+from configdb_sync.overrides.states import NO_OVERRIDE, NOT_WRITTEN
 
 
-class ValueDigests(NamedTuple):
-    """A key's digest over all files, as in ``Ledger.synced``, and over those that Fuel's ``globals`` task reads."""
-
-    files: str = UNKNOWN
-    inputs: str = UNKNOWN
-
-
-class KeyObservation(msgspec.Struct, frozen=True):
+class KeyObservation(NamedTuple):
     """One key on one node.
 
     Attributes:
-        before, after: The key in the files at the start and at the end of the sync.
-        was_overridden: The files may not have had the node's own values at the start.
-        overridden_sources: The data sources whose files differ from the node's own values at the end.
-        is_removed: No override names the key any more.
+        digest: As in ``KeyDeployment``.
+        changed_sources: The data sources in whose files the sync had to change the key.
+        options: The service options under the key, as the files should have them.
+        former_options: The service options under the key before the sync.
     """
 
     key: KeyPath
-    before: ValueDigests
-    after: ValueDigests
-    was_overridden: bool = False
-    overridden_sources: tuple[str, ...] = ()
+    digest: str
     is_removed: bool = False
+    changed_sources: frozenset[str] = frozenset()
+    options: frozenset[ServiceOption] = frozenset()
+    former_options: frozenset[ServiceOption] = frozenset()
 
 
 class NodeObservation(NamedTuple):
     """The keys of one node. ``is_new`` means that it has just been installed, so no task has read anything."""
 
-    node: Node
+    node_id: str
     keys: tuple[KeyObservation, ...]
     is_new: bool = False
 
@@ -58,7 +44,7 @@ class KeyTracker(Protocol):
     """Receives the observations of syncs. Neither method raises ``ConfigDBSyncError``."""
 
     def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
-        """Return the tracked keys by node ID, each with the ``ValueDigests.files`` that the files should have."""
+        """Return the tracked keys by node ID, each with its ``KeyDeployment.digest``."""
 
     def record(self, observations: Collection[NodeObservation], /) -> None:
         """Take note of the nodes that a sync has examined."""
@@ -76,48 +62,39 @@ def observe_keys(
     tracked_keys: Iterable[KeyPath],
     unknown_keys: Collection[str] = (),
 ) -> tuple[KeyObservation, ...]:
-    """Compare a node's files before and after a sync. ``unknown_keys`` are overridden in unreadable files."""
-    data, active_keys = rendering.data, list_overridden_keys(rendering)
-    keys = {*active_keys, *tracked_keys, *(entry.key for entry in data.ledger.synced)}
+    """Compare the files that a sync has examined, before and after it, with each other and with the effective data.
+
+    ``unknown_keys`` are the top-level keys that are or were overridden in files that it could not examine.
+    """
+    keys = {*rendering.digests, *tracked_keys}
     # A file may have held an override that nothing here remembers, as after a restore or a move between environments.
-    top_keys = {key[0] for key in keys}
-    keys.update(
-        (top_key,)
-        for source, document in after.items()
-        if document is not before[source]
-        for top_key in {*document, *before[source]} - top_keys
-        if not is_json_equal(before[source].get(top_key, ABSENT), document.get(top_key, ABSENT))
-    )
+    known_keys = {*keys, *(entry.key for entry in rendering.data.ledger.synced)}
+    keys.update(key for key in known_keys if _find_differing_sources(before, after, key))
+    top_keys = {key[0] for key in known_keys}
+    for source, document in after.items():
+        if document is not before[source]:
+            other_keys = {(top_key,) for top_key in {*document, *before[source]} - top_keys}
+            keys.update(key for key in other_keys if _find_differing_sources(before, after, key))
     observations = []
     for key in sorted(keys):
-        old_digests, new_digests = _digest_value(before, key), _digest_value(after, key)
-        is_removed = key not in active_keys
-        # If the removal could not be written, readers still get the override.
-        if key[0] in unknown_keys or (is_removed and new_digests != _digest_value(rendering.effective, key)):
-            new_digests = ValueDigests()
-        sources = tuple(
-            source
-            for source, document in sorted(after.items())
-            if not is_json_equal(get_value(document, key), get_value(data.values, (source, *key)))
+        is_written = key[0] not in unknown_keys and not _find_differing_sources(after, rendering.effective, key)
+        observations.append(
+            KeyObservation(
+                key,
+                rendering.digests.get(key, NO_OVERRIDE) if is_written else NOT_WRITTEN,
+                is_removed=key not in rendering.digests,
+                changed_sources=_find_differing_sources(before, after, key),
+                options=list_options(rendering.effective, key),
+                former_options=list_options(before, key),
+            )
         )
-        was_overridden = old_digests != _digest_value(data.values, key)
-        observations.append(KeyObservation(key, old_digests, new_digests, was_overridden, sources, is_removed))
     return tuple(observations)
 
 
-def forecast_keys(rendering: Rendering, synced_values: Mapping[KeyPath, ValueDigests]) -> tuple[KeyObservation, ...]:
-    """Return what a sync would observe now, if the files still have the tracked keys' ``synced_values``."""
-    data = rendering.data
-    observations = []
-    for entry in observe_keys(rendering, rendering.effective, rendering.effective, synced_values):
-        if any(is_overlapping(entry.key, synced.key) for synced in data.ledger.synced):
-            before, was_overridden = ValueDigests(), True
-        else:
-            before, was_overridden = _digest_value(data.values, entry.key), False
-        observations.append(replace(entry, before=synced_values.get(entry.key, before), was_overridden=was_overridden))
-    return tuple(observations)
-
-
-def _digest_value(documents: Documents, key: KeyPath) -> ValueDigests:
-    inputs = {source: document for source, document in documents.items() if source != GLOBALS}
-    return ValueDigests(digest_key(documents, key).digest, digest_key(inputs, key).digest)
+def _find_differing_sources(documents: Documents, other_documents: Documents, key: KeyPath) -> frozenset[str]:
+    """Return the data sources of ``documents`` in which a key has another value than in ``other_documents``."""
+    return frozenset(
+        source
+        for source, document in documents.items()
+        if not is_json_equal(get_value(document, key), get_value(other_documents, (source, *key)))
+    )

@@ -117,7 +117,7 @@ class Report:
             (node.plan.node, entry.key)
             for node in self.nodes
             for entry in (node.observation.keys if node.observation else ())
-            if entry.before != entry.after and node.written_sources
+            if entry.changed_sources
         }
 
     @property

@@ -22,6 +22,14 @@ class Stage(Enum):
     POST = "post"
 
 
+STAGE_TASKS = {
+    Stage.PRE: "upload_data_to_configdb_pre",
+    Stage.MAIN: "upload_data_to_configdb",
+    Stage.POST: "upload_data_to_configdb_post",
+}
+"""The ID of each stage's task in Fuel."""
+
+
 @dataclass(frozen=True)
 class RunOptions:
     """The options of a run.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from configdb_sync.common.names import format_names
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.progress import DeploymentSummary
 from configdb_sync.store.findings import Finding, FindingKind
@@ -10,12 +9,11 @@ from configdb_sync.sync.render.wording import format_node_ids
 
 
 def collect_deployment_findings(environment_id: int, summary: DeploymentSummary) -> list[Finding]:
-    """Return one finding for each key that is known to wait for its readers, however many nodes have it."""
+    """Return one finding for each key that is known to wait for a deployment, however many nodes have it."""
     findings = []
     for key, entries in summary.group_waiting().items():
         name = format_key(key)
         subject = f"the removal of {name}" if all(entry.is_removed for entry in entries.values()) else name
-        tasks = format_names(sorted({task for entry in entries.values() for task in entry.remaining}))
-        text = f"{format_node_ids(list(entries))}: {subject} is synced but not deployed; waiting for {tasks}"
+        text = f"{format_node_ids(list(entries))}: {subject} is synced but not deployed"
         findings.append(Finding(environment_id, FindingKind.NOT_DEPLOYED, text, key=name, count=len(entries)))
     return findings

@@ -16,16 +16,13 @@ def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pyte
     fuel.env.overrides.set_many({"debug": True, "external_ntp": "b"}, role="compute")
     plan_text = fuel.cloud.cli("deploy", "--node", 2, "--dry-run").out
     assert plan_text == (
-        "Deployment plan for environment 5: 3 tasks on 1 node\n"
-        "  changed: debug (node 2)\n"
-        "  1. sync\n"
-        "  2. on node 2: globals\n"
-        "  3. sync\n"
-        "  4. on node 2: logging, top-role-compute\n"
-        "  5. sync\n"
-        "No reader found: external_ntp (node 2)\n"
-        "Not selected: 3 tasks on node 3\n"
-        "These tasks may restart services.\n"
+        "Deployment plan for environment 5: 1 node in 1 batch\n"
+        "  node 2:\n"
+        "    debug: may be read by globals, logging, top-role-compute\n"
+        "    external_ntp: no reader found\n"
+        "  1. redeploy node 2\n"
+        "Not selected: node 3\n"
+        "The tasks may restart services. The first failure stops the rollout.\n"
     )
     result = fuel.cloud.cli("deploy", "--node", 2, stdin="y\n")
     assert (result.code, "--yes" in result.err) == (ExitCode.USAGE, True)
@@ -35,8 +32,8 @@ def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pyte
     assert (fuel.cloud.read(2)["debug"], fuel.engine.starts) == (False, [])
 
     result = fuel.cloud.cli("deploy", "--node", 2, stdin="y\n")
-    assert (result.code, result.out.split("\n")[-2]) == (ExitCode.OK, "The selection is deployed.")
-    assert "2 of 2 tasks done" in result.err
+    assert (result.code, result.out.split("\n")[-2]) == (ExitCode.OK, "Deployed node 2.")
+    assert "Batch 1 of 1: redeploy node 2" in result.err
     result = fuel.cloud.cli("deploy", "--node", 2)
     assert (result.code, result.out.split("\n")[0]) == (ExitCode.OK, "Nothing to deploy in environment 5.")
 
@@ -45,12 +42,11 @@ def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pyte
 def test_failure_is_reported_as_json(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.engine.failing.add(("2", "top-role-compute"))
-    assert fuel.cloud.cli("deploy", "--dry-run", "-f", "json").json["steps"] == [
-        {"2": ["ceilometer-compute", "top-role-compute"]}
-    ]
+    assert fuel.cloud.cli("deploy", "--dry-run", "-f", "json").json["batches"] == [{"nodes": ["2"], "tasks": None}]
     result = fuel.cloud.cli("deploy", "--yes", "-f", "json")
     assert result.code == result.json["exit_code"] == ExitCode.PARTIAL
     assert [problem["kind"] for problem in result.json["problems"]] == ["DeploymentFailed"]
+    assert (result.json["deployed"], result.json["undeployed"]) == ([], {"2": [["workers"]]})
     statuses = {task["task"]: task["status"] for task in result.json["transactions"][0]["tasks"]}
     assert statuses["top-role-compute"] == "error"
 
@@ -65,12 +61,6 @@ def test_noop_output_has_no_secret(fuel: FuelCloud, output_format: str) -> None:
     assert "Neutron-pw" not in result.out + result.err
 
 
-def test_noop_run_does_not_count_as_a_deployment(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set("external_ntp", "b", node=1)
-    fuel.deploy(noop=True)
-    assert (fuel.engine.executed, fuel.list_remaining()) == ([], [("1", "ntp-server")])
-
-
 @pytest.mark.long
 def test_terminal_gets_a_bar_instead_of_lines(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
@@ -78,7 +68,7 @@ def test_terminal_gets_a_bar_instead_of_lines(fuel: FuelCloud, monkeypatch: pyte
     monkeypatch.setenv("FORCE_COLOR", "1")
     monkeypatch.setenv("TERM", "xterm")
     result = fuel.cloud.cli("deploy", "--yes")
-    assert (result.code, "/2" in result.err, result.err.count("tasks done")) == (ExitCode.OK, True, 1)
+    assert (result.code, "/100" in result.err, result.err.count("ready, 100 %")) == (ExitCode.OK, True, 1)
 
 
 def test_status_of_all_environments_finds_nailgun_in_the_plugin_settings(fuel: FuelCloud) -> None:

@@ -1,4 +1,4 @@
-"""U34: which nodes share a transaction, and what a noop run may show."""
+"""U34: which nodes share a batch, how the plan reads, and what a noop run may show."""
 
 from __future__ import annotations
 
@@ -6,52 +6,56 @@ import pytest
 
 from configdb_sync.common.masking import Masker
 from configdb_sync.deploy.noop import extract_changes
-from configdb_sync.deploy.planning import ChangedKey, NodeChanges, UnknownTaskError, build_plan, check_tasks
-from configdb_sync.deploy.report import DeploymentReport, TaskResult, TransactionResult
-from configdb_sync.deploy.text import render_deployment_report
+from configdb_sync.deploy.planning import BatchSize, ChangedKey, NodeChanges, PlanOptions, build_plan
+from configdb_sync.deploy.text import render_deployment_plan
+from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import Node
-from configdb_sync.nailgun.transactions import TaskStatus
-
-TASKS_BY_ROLE = {"primary-controller": "log db", "controller": "log api", "compute": "log nova"}
+from configdb_sync.readers.model import HieraCall, LookupType, ReaderMap, ScannedTask
 
 
-def build_node(node_id: str, role: str, tasks: str) -> NodeChanges:
-    keys = (ChangedKey(("key",), frozenset(tasks.split())),)
-    return NodeChanges(Node(node_id, roles=(role,)), keys, frozenset(TASKS_BY_ROLE[role].split()))
+def build_nodes(*roles: str) -> list[NodeChanges]:
+    keys = (ChangedKey(("key",), ("key",), "digest", tuple(f"a-reader-with-a-long-name-{n}" for n in range(30))),)
+    return [NodeChanges(Node(str(number), roles=(role,)), keys) for number, role in enumerate(roles, start=1)]
 
 
 @pytest.mark.parametrize(
-    ("tasks", "expected_steps"),
-    [
-        (("log nova", "log api", "log db"), [(["1", "2", "3"], ["api", "db", "log", "nova"])]),
-        (("log", "api", "db"), [(["2", "3"], ["api", "db"]), (["1"], ["log"])]),
-        (("nova", "api", "log"), [(["3"], ["log"]), (["1", "2"], ["api", "nova"])]),
-        (("", "", ""), []),
-    ],
+    ("size", "expected_sizes"),
+    [("20%", [3, 1, 3, 3, 3, 1]), ("100%", [3, 1, 10]), (4, [3, 1, 4, 4, 2]), ("1%", [3, *[1] * 11])],
 )
-def test_nodes_share_a_transaction_unless_that_adds_a_task(
-    tasks: tuple[str, ...], expected_steps: list[tuple[list[str], list[str]]]
-) -> None:
-    nodes = list(map(build_node, "123", ("compute", "controller", "primary-controller"), tasks))
-    assert [(list(step.tasks_by_node), step.tasks) for step in build_plan(1, nodes).steps] == expected_steps
+def test_controllers_go_first_then_one_node_then_batches(size: int | str, expected_sizes: list[int]) -> None:
+    nodes = build_nodes(*["compute"] * 11, "controller", "primary-controller", "primary-database")
+    batches = build_plan(1, nodes, None, PlanOptions(BatchSize.parse(size)), None).batches
+    assert [len(batch.node_ids) for batch in batches] == expected_sizes
+    assert [node_id for batch in batches for node_id in batch.node_ids] == list(map(str, (12, 13, 14, *range(1, 12))))
 
 
-def test_selected_task_still_runs_after_globals() -> None:
-    plan = build_plan(1, [build_node("1", "compute", "globals log nova")], tasks=["log"])
-    assert ([step.tasks for step in plan.steps], plan.postponed) == ([["globals"], ["log"]], (("1", "nova"),))
+@pytest.mark.parametrize("size", [0, -1, "0%", "101%", "1.5", "", "five", True])
+def test_invalid_batch_size_is_refused(size: int | str) -> None:
+    with pytest.raises(SettingsError, match="`batch`"):
+        BatchSize.parse(size)
 
 
-def test_confirmed_task_that_was_not_sent_is_reported() -> None:
-    transaction = TransactionResult(1, "ready", (TaskResult("1", "nova", TaskStatus.READY),))
-    report = DeploymentReport(build_plan(1, [build_node("1", "compute", "log nova")]), transactions=(transaction,))
-    assert "Not needed after all, or switched off in Fuel: log (node 1)" in render_deployment_report(report)
+def test_task_that_one_node_needs_brings_its_companions_on_the_others_of_the_batch() -> None:
+    condition = frozenset({"other"})
+    reader_map = ReaderMap(
+        "modules",
+        (
+            ScannedTask(
+                "read", ("controller",), frozenset({HieraCall("key", LookupType.FIRST)}), condition_keys=condition
+            ),
+            ScannedTask("stop", ("controller", "database"), condition_keys=condition | {"more"}),
+            ScannedTask("start", ("database",), condition_keys=condition | {"more"}),
+        ),
+    )
+    options = PlanOptions(BatchSize.parse(1), is_quick=True)
+    (batch,) = build_plan(1, build_nodes("controller", "database"), None, options, reader_map).batches
+    assert batch.tasks == {"1": frozenset({"read", "stop"}), "2": frozenset({"stop", "start"}), "master": frozenset()}
 
 
-def test_task_that_the_selected_nodes_do_not_need_is_refused() -> None:
-    nodes = [build_node("1", "compute", "nova"), build_node("2", "controller", "api")]
-    check_tasks(nodes, None, ["api"])
-    with pytest.raises(UnknownTaskError, match="the tasks to run are nova"):
-        check_tasks(nodes, ["1"], ["api"])
+def test_plan_for_a_large_cloud_is_short_and_fits_80_columns() -> None:
+    nodes = build_nodes(*["controller"] * 3, *["compute"] * 997)
+    lines = list(render_deployment_plan(build_plan(1, nodes, None, PlanOptions(BatchSize.parse(10)), None)))
+    assert (len(lines) < 25, max(map(len, lines)) <= 80) == (True, True)
 
 
 @pytest.mark.parametrize(

@@ -12,11 +12,9 @@ from werkzeug.wrappers import Response
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.deploy.tracker import DeploymentTracker
-from configdb_sync.overrides.states import DeploymentState, KeyDeployment
 from configdb_sync.store.gauges import render_gauges
 from configdb_sync.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.sync.deployment import DeploymentResult, format_stage_log
-from configdb_sync.sync.run_options import Stage
 from tests.deploy.conftest import FuelCloud
 from tests.support.transactions import STAGE_TASKS
 
@@ -49,21 +47,9 @@ def set_and_sync(fuel: FuelCloud, key: str = "workers", value: Any = 9) -> str:
     return str(fuel.cloud.sync())
 
 
-@pytest.fixture
-def post_lines(fuel: FuelCloud) -> list[str]:
-    """The last line of each ``post`` stage. Fuel's deployments also rewrite ``astute`` and run ``pre``."""
-    lines: list[str] = []
-
-    def run_post(_: str) -> None:
-        last_line = list(format_stage_log(fuel.cloud.sync(stage=Stage.POST), DeploymentResult(ExitCode.OK)))[-1]
-        lines.append(last_line)
-
-    fuel.engine.actions |= {
-        "upload_configuration": lambda node_id: node_id == "master" or fuel.cloud.rewrite(int(node_id)),
-        STAGE_TASKS["pre"]: lambda _: fuel.cloud.sync(stage=Stage.PRE),
-        STAGE_TASKS["post"]: run_post,
-    }
-    return lines
+def read_post_line(fuel: FuelCloud) -> str:
+    """Return the last line of the last ``post`` stage."""
+    return list(format_stage_log(fuel.stage_reports[-1], DeploymentResult(ExitCode.OK)))[-1]
 
 
 def test_override_and_its_expiry_pass_through_all_states(fuel: FuelCloud) -> None:
@@ -94,62 +80,57 @@ def test_override_and_its_expiry_pass_through_all_states(fuel: FuelCloud) -> Non
 
 
 @pytest.mark.parametrize("release", ["9.0.1", pytest.param("9.2", marks=pytest.mark.long)])
-def test_fuels_deployments_count_when_the_readers_ran(fuel: FuelCloud, post_lines: list[str]) -> None:
+def test_only_a_complete_deployment_by_fuel_counts(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", value=True, node="2")
     fuel.engine.deploy_changes()
-    assert "0 pending, 1 synced, 0 deployed; not deployed yet: debug" in post_lines[-1]
+    assert "0 pending, 1 synced, 0 deployed; not deployed yet: debug" in read_post_line(fuel)
+    fuel.run_by_hand("2", "pre_hiera_config", "logging", "top-role-compute", "update_hosts", force=True)
+    assert list_progress(fuel) == [WAITING]
     fuel.engine.deploy_changes(force=True)
-    assert post_lines[-1] == "ok: all in sync; overridden keys: 0 pending, 0 synced, 1 deployed"
+    assert list_progress(fuel) == [DEPLOYED]
     fuel.engine.deploy_changes()
     assert list_progress(fuel) == [DEPLOYED]
 
 
-@pytest.mark.long
-def test_reader_after_the_post_stage_counts(fuel: FuelCloud, post_lines: list[str]) -> None:
-    fuel.engine.tasks.sort(key=lambda task: task["id"] == "top-role-compute")
+@pytest.mark.parametrize("key", ["debug", "neutron_config.database.passwd"])
+def test_new_node_is_deployed_after_its_first_deployment(fuel: FuelCloud, key: str) -> None:
+    fuel.env.overrides.set(key, "a-value", role="compute", change_type=True)
+    fuel.deploy()
+    fuel.nailgun.nodes.append(fuel.nailgun.get_node("3") | {"id": 4, "fqdn": "node-4.example.com"})
+    fuel.nailgun.get_node("4")["status"] = "provisioned"
+    fuel.add_node(4)
+    fuel.cloud.path(4, "globals").unlink()
+    fuel.engine.deploy_changes()
+    assert "not deployed" not in read_post_line(fuel)
+    assert (list_progress(fuel), fuel.list_remaining()) == (["deployed on 3 of 3"], [])
+
+
+def test_post_stage_of_a_batch_does_not_advise_to_deploy_its_nodes(fuel: FuelCloud) -> None:
     set_and_sync(fuel)
+    fuel.deploy(quick=True)
+    assert read_post_line(fuel) == "ok: all in sync; overridden keys: 0 pending, 1 synced, 0 deployed"
+
+
+def test_failed_deployment_does_not_count(fuel: FuelCloud) -> None:
+    set_and_sync(fuel)
+    fuel.engine.failing.add(("3", "update_hosts"))
     fuel.engine.deploy_changes(force=True)
-    assert "not deployed yet: workers" in post_lines[-1]
-    assert list_progress(fuel) == [DEPLOYED]
+    assert list_progress(fuel) == [WAITING]
 
 
-@pytest.mark.usefixtures("post_lines")
-def test_reader_of_a_wiped_override_loses_its_credit(fuel: FuelCloud) -> None:
+def test_key_is_no_longer_deployed_once_tasks_have_run_without_it(fuel: FuelCloud) -> None:
     set_and_sync(fuel)
     fuel.deploy()
     del fuel.engine.actions[STAGE_TASKS["pre"]], fuel.engine.actions[STAGE_TASKS["main"]]  # tolerated failures
     fuel.engine.deploy_changes(force=True)
-    assert fuel.services["2", "top-role-compute"]["workers"] == 2
-    assert list_progress(fuel) == [WAITING]
-
-
-def test_key_that_only_globals_reads_is_never_deployed() -> None:
-    deployment = KeyDeployment(("mirror_type",), "digest", is_known=True, readers=("globals",))
-    assert deployment.state is DeploymentState.NO_READER
-
-
-def test_reader_that_a_full_deployment_skipped_is_not_waited_for(fuel: FuelCloud) -> None:
-    for task in ("pre_hiera_config", "update_hosts"):
-        fuel.engine.add_task(task, ["/.*/"])
-    fuel.engine.disabled.add("ceilometer-compute")
-    fuel.engine.deploy_changes(force=True)
-    set_and_sync(fuel)
-    fuel.engine.deploy_changes()
-    assert list_progress(fuel) == [WAITING]
-    fuel.engine.due.add(("2", "top-role-compute"))
-    fuel.engine.deploy_changes()
-    assert list_progress(fuel) == [DEPLOYED]
+    assert (fuel.read_nova(2)["DEFAULT/workers"], list_progress(fuel)) == (2, [WAITING])
 
 
 @pytest.mark.long
-def test_raw_override_its_adoption_and_undo_are_tracked(fuel: FuelCloud) -> None:
+def test_raw_override_and_undo_are_tracked(fuel: FuelCloud) -> None:
     fuel.cloud.put_overrides(2, "astute", {"quantum_settings": {"database": {"passwd": "raw-password"}}})
     fuel.cloud.sync()
     assert list_progress(fuel) == [WAITING]
-    fuel.deploy()
-    assert fuel.cloud.cli("override", "adopt", "--yes").code == 0
-    fuel.cloud.sync()
-    assert list_progress(fuel) == [DEPLOYED]
     set_and_sync(fuel)
     fuel.deploy()
     assert fuel.cloud.cli("history", "undo", "last").code == 0
@@ -157,15 +138,10 @@ def test_raw_override_its_adoption_and_undo_are_tracked(fuel: FuelCloud) -> None
     assert list_progress(fuel) == [DEPLOYED, WAITING]
 
 
-def test_key_without_a_reader_needs_no_deployment(fuel: FuelCloud) -> None:
-    assert "deploy" not in set_and_sync(fuel, "external_ntp", "b").replace(str(fuel.cloud.root), "")
-    assert (list_progress(fuel), watch(fuel)) == (["synced on 1 of 1, no reader found"], [])
-
-
 @pytest.mark.parametrize("missing", [pytest.param("nailgun", marks=pytest.mark.long), "response"])
 def test_deployed_is_unknown_without_nailgun(fuel: FuelCloud, missing: str) -> None:
     set_and_sync(fuel)
-    fuel.deploy()
+    fuel.engine.deploy_changes()
     settings = dict(fuel.cloud.settings)
     if not fuel.cloud.settings.pop(missing, None):
         fuel.nailgun.handlers["/transactions"] = lambda _: Response("down", 503)
@@ -176,7 +152,7 @@ def test_deployed_is_unknown_without_nailgun(fuel: FuelCloud, missing: str) -> N
     assert "configdb-sync deploy" in set_and_sync(fuel, "debug", value=True)
     fuel.cloud.settings |= settings
     fuel.nailgun.handlers.clear()
-    assert sorted(list_progress(fuel)) == [DEPLOYED, WAITING]
+    assert list_progress(fuel) == [WAITING, WAITING]
 
 
 def test_watch_notifies_after_an_hour_and_never_deploys(fuel: FuelCloud) -> None:
@@ -185,9 +161,9 @@ def test_watch_notifies_after_an_hour_and_never_deploys(fuel: FuelCloud) -> None
     assert read_gauges(fuel)["keys_pending"] == 2
     fuel.nailgun.notifications.clear()
     assert fuel.cloud.cli("watch", "--apply", "--no-notify").code == ExitCode.DRIFT
-    fuel.cloud.settings["manifests"], manifests = None, fuel.cloud.settings["manifests"]
+    fuel.nailgun.handlers["/transactions"] = lambda _: Response("down", 503)
     assert watch(fuel) == [("not-deployed", "workers")], "not knowing resolves nothing"
-    fuel.cloud.settings["manifests"] = manifests
+    fuel.nailgun.handlers.clear()
     for hours in (0, 1, 1):
         fuel.cloud.clock.sleep(hours * 3600)
         watch(fuel)
@@ -230,9 +206,11 @@ def test_reinstalled_and_removed_nodes(fuel: FuelCloud) -> None:
     assert count_keys(fuel) == {"pending": 0, "synced": 1, "deployed": 0}
 
 
-@pytest.mark.long
-def test_tasks_that_ran_since_a_restored_backup_do_not_count(fuel: FuelCloud, tmp_path: Path) -> None:
+def test_deployment_from_before_a_restored_backup_does_not_count_if_fuel_has_run_since(
+    fuel: FuelCloud, tmp_path: Path
+) -> None:
     set_and_sync(fuel)
+    fuel.deploy()
     assert fuel.cloud.cli("admin", "backup", tmp_path / "backup.tgz").code == 0
     set_and_sync(fuel, value=10)
     fuel.deploy()
@@ -245,38 +223,21 @@ def test_tasks_that_ran_since_a_restored_backup_do_not_count(fuel: FuelCloud, tm
 
 def test_tracking_never_fails_a_sync(fuel: FuelCloud, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as patch:
-        patch.setattr(DeploymentTracker, "record", None)
+        patch.setattr(DeploymentTracker, "record_sync", None)
         set_and_sync(fuel)
         fuel.cloud.sync()
     fuel.cloud.sync()
     assert list_progress(fuel) == [WAITING]
 
 
-def test_stage_counts_after_a_plain_sync_in_the_same_transaction(fuel: FuelCloud) -> None:
+def test_override_that_arrives_after_globals_waits_for_the_next_deployment(fuel: FuelCloud) -> None:
     def run_globals(node_id: str) -> None:
-        fuel.run_globals(node_id)
-        if node_id == "3":
-            fuel.cloud.sync()  # as `watch --apply` does
-            fuel.env.overrides.set("workers", 9, node=2)
+        fuel.run_task("globals", node_id)
+        fuel.env.overrides.set("debug", value=True, node=2)
 
-    fuel.env.overrides.set("external_ntp", "b", node=2)
     fuel.engine.actions["globals"] = run_globals
     fuel.engine.deploy_changes(force=True)
-    assert fuel.services["2", "top-role-compute"]["workers"] == 9
-    fuel.env.overrides.unset("workers", node=2)
-    assert ("2", "top-role-compute") in fuel.list_remaining()
-
-
-def test_removal_is_remembered_while_its_readers_manifest_is_missing(fuel: FuelCloud, tmp_path: Path) -> None:
-    fuel.env.overrides.set("external_ntp", "b", node=1)
-    fuel.deploy()
-    fuel.env.overrides.unset("external_ntp", node=1)
-    fuel.cloud.sync()
-    (manifest,) = (tmp_path / "modules").rglob("ntp-server.pp")
-    moved_manifest = manifest.rename(tmp_path / "moved.pp")
-    assert count_keys(fuel)["deployed"] == 0
-    moved_manifest.rename(manifest)
-    assert fuel.list_remaining() == [("1", "ntp-server")]
+    assert list_progress(fuel) == [WAITING]
 
 
 def test_sync_without_nailgun_reminds_to_deploy_a_removal(fuel: FuelCloud) -> None:
@@ -284,24 +245,3 @@ def test_sync_without_nailgun_reminds_to_deploy_a_removal(fuel: FuelCloud) -> No
     set_and_sync(fuel)
     fuel.env.overrides.unset("workers", node=2)
     assert "Services do not get the change of workers" in str(fuel.cloud.sync())
-
-
-def test_run_of_a_reader_counts_while_its_manifest_is_missing(fuel: FuelCloud, tmp_path: Path) -> None:
-    set_and_sync(fuel)
-    fuel.engine.deploy_changes(force=True)
-    (manifest,) = (tmp_path / "modules").rglob("top-role-compute.pp")
-    moved_manifest = manifest.rename(tmp_path / "moved.pp")
-    assert count_keys(fuel)["deployed"] == 1
-    moved_manifest.rename(manifest)
-    fuel.env.overrides.unset("workers", node=2)
-    assert ("2", "top-role-compute") in fuel.list_remaining()
-
-
-def test_removal_ends_when_its_reader_no_longer_reads_the_key(fuel: FuelCloud, tmp_path: Path) -> None:
-    fuel.env.overrides.set("external_ntp", "b", node=1)
-    fuel.deploy()
-    (manifest,) = (tmp_path / "modules").rglob("ntp-server.pp")
-    manifest.write_text("notice('updated')\n")
-    fuel.env.overrides.unset("external_ntp", node=1)
-    fuel.deploy()
-    assert fuel.env.plan_deployment().keys == {}

@@ -17,9 +17,10 @@ import pytest
 
 from configdb_sync.api import session
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.deploy.journal import DeploymentJournal, FailedAttempt, JournalEntry, OpenTransaction
-from configdb_sync.deploy.planning import DeploymentStep
+from configdb_sync.deploy.journal import DeploymentJournal, JournalEntry, OpenBatch
+from configdb_sync.deploy.planning import Batch, ChangedKey
 from configdb_sync.http.transport import HttpResponse
+from configdb_sync.overrides.service_options import ServiceOption
 from configdb_sync.store.bootstrap import open_store
 from configdb_sync.tenants.usage import UsageRecord
 from tests.formats.frozen import NODES_PLACEHOLDER, dump_database, hash_files, thaw
@@ -132,8 +133,10 @@ def _add_tenants(run: Master) -> None:
 
 def _add_interrupted_deployment(run: Master) -> None:
     """Write the journal directly, because ``deploy`` needs a Nailgun."""
-    tasks = frozenset({"logging"})
-    entry = JournalEntry(OpenTransaction(DeploymentStep({"2": tasks}), False, 7, 8), {"1": FailedAttempt(7, tasks)})
+    path, options = ("configuration", "nova_config"), frozenset({ServiceOption("nova_config", "DEFAULT/workers")})
+    key = ChangedKey(path, path, "", ("top-role-compute",), is_removed=True, dropped_options=options)
+    batch, services = Batch({"2": (key,)}, {"2": frozenset({"top-role-compute"})}), frozenset({"nova-compute"})
+    entry = JournalEntry(OpenBatch(batch, {"2": services}, is_noop=False, previous_id=7, id=8), {"1": services})
     with closing(open_store(f"sqlite:///{run.cli.state}/configdb-sync.sqlite")) as database:
         DeploymentJournal(database, 1).save(entry)
 

@@ -26,7 +26,7 @@ from configdb_sync.common import formats
 from configdb_sync.configdb.dump import DumpEntry, Manifest
 from configdb_sync.configdb_server.schema import SCHEMA
 from configdb_sync.deploy.journal import JournalEntry
-from configdb_sync.deploy.tracking import TrackedNode
+from configdb_sync.deploy.tracker import _TrackedNode
 from configdb_sync.hiera.hierarchy import Hierarchy
 from configdb_sync.inventory.storage import _Index
 from configdb_sync.overrides.file import FileContent
@@ -91,7 +91,7 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
                 fingerprints=NodeFingerprint,
                 changes=_StoredChanges,
                 reports=ReportOutput,
-                tracked=TrackedNode,
+                tracked=_TrackedNode,
                 deployments=JournalEntry,
             ),
         ],

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from typing import Any
 
 import pytest
@@ -121,8 +120,7 @@ def test_client_reads_a_recorded_noop_report(server: Nailgun, create_client: Cli
 
     assert f"PUT {server.requests[2][0]}" in load_recording("9.2", "noop")
     assert transaction == Transaction(36, 1, "deploy", "running", is_dry_run=True)
-    started_at, ended_at = (datetime(2026, 12, 25, 2, 33, 22, microsecond, UTC) for microsecond in (968323, 970462))
-    assert run == TaskRun("2", TASK, "ready", started_at, ended_at, run.summary)
+    assert run == TaskRun("2", TASK, "ready", run.summary)
     assert run.summary is not None
     assert (run.summary.out_of_sync, run.summary.failed, len(run.summary.messages)) == (1, 0, 4)
     assert run.summary.messages[0].source == "/Stage[main]/Main/File[/etc/nova.conf]/content"

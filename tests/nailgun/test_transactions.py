@@ -15,7 +15,6 @@ from configdb_sync.errors import (
     NailgunResponseError,
     RunOutcomeUnknownError,
     RunRefusedError,
-    UnsafeError,
 )
 from configdb_sync.nailgun import model, transactions
 from configdb_sync.nailgun.client import NailgunClient
@@ -73,8 +72,9 @@ def get_statuses(client: NailgunClient, transaction: Transaction, *tasks: str) -
         *((version, False) for version in ("9.0", "9.0.1", "8.0", "9.10", "12.0", "9", "master", "9.2-custom")),
     ],
 )
-def test_only_known_releases_support_noop(version: str, is_supported: bool) -> None:
+def test_only_known_releases_support_noop_and_a_forced_graph(version: str, is_supported: bool) -> None:
     assert NailgunVersion(version).supports_noop == is_supported
+    assert NailgunVersion(version).can_force_graph == is_supported
 
 
 @ALL_RELEASES
@@ -82,6 +82,27 @@ def test_only_the_named_tasks_run_on_the_named_nodes(server: Nailgun, client: Na
     transaction = follow(client, client.run_tasks(ENV, ["2"], [TASK]))
     assert server.engine.executed == [("2", TASK)]
     assert get_statuses(client, transaction, TASK, "logging") == {("2", TASK): "ready", ("2", "logging"): "skipped"}
+
+
+@ALL_RELEASES
+def test_whole_graph_is_forced_on_the_named_nodes(server: Nailgun, client: NailgunClient, release: str) -> None:
+    follow(client, client.run_tasks(ENV, ["2", "1"], None))
+    tasks_by_node = {uid: [task for node, task in server.engine.executed if node == uid] for uid in (*"123", MASTER)}
+    assert tasks_by_node == {
+        "1": ["upload_configuration", "globals", "logging"],
+        "2": ["upload_configuration", "globals", "logging", TASK],
+        "3": [],
+        MASTER: ["upload_configuration", *STAGE_TASKS.values()],
+    }
+    # Fuel 9.0 forces only the tasks that are named.
+    named_tasks = sorted(task["id"] for task in server.engine.tasks) if release == "9.0.1" else None
+    assert server.engine.starts == [("nodes=1,2&force=1", named_tasks)]
+
+
+def test_whole_graph_can_run_in_noop_mode(server: Nailgun, client: NailgunClient) -> None:
+    transaction = follow(client, client.run_tasks(ENV, ["2"], None, noop=True))
+    assert (transaction.is_dry_run, server.engine.executed) == (True, [])
+    assert get_statuses(client, transaction, TASK) == {("2", TASK): "ready"}
 
 
 @ALL_RELEASES
@@ -100,10 +121,11 @@ def test_history_is_found_after_later_transactions(server: Nailgun, client: Nail
 
 
 @pytest.mark.parametrize(
-    ("nodes", "tasks"), [([], [TASK]), (["2"], []), ([""], [TASK]), ([MASTER], [TASK]), (["2&nodes="], [TASK])]
+    ("nodes", "tasks"),
+    [(["2"], []), *((nodes, tasks) for nodes in ([], [""], [MASTER], ["2&nodes="]) for tasks in ([TASK], None))],
 )
 def test_selection_that_could_mean_all_nodes_is_never_sent(
-    server: Nailgun, client: NailgunClient, nodes: list[str], tasks: list[str]
+    server: Nailgun, client: NailgunClient, nodes: list[str], tasks: list[str] | None
 ) -> None:
     with pytest.raises(ValueError, match="at least one"):
         client.run_tasks(ENV, nodes, tasks)
@@ -111,9 +133,12 @@ def test_selection_that_could_mean_all_nodes_is_never_sent(
 
 
 @pytest.mark.parametrize("release", ["9.0.1"])
-def test_noop_is_never_sent_to_a_release_that_would_run_the_tasks(server: Nailgun, client: NailgunClient) -> None:
+@pytest.mark.parametrize("tasks", [[TASK], None])
+def test_noop_is_never_sent_to_a_release_that_would_run_the_tasks(
+    server: Nailgun, client: NailgunClient, tasks: list[str] | None
+) -> None:
     with pytest.raises(RunRefusedError):
-        client.run_tasks(ENV, ["2"], [TASK], noop=True)
+        client.run_tasks(ENV, ["2"], tasks, noop=True)
     assert server.engine.starts == []
 
 
@@ -151,10 +176,13 @@ def test_transaction_that_ends_and_is_superseded_during_a_poll_has_not_failed(
     assert polled.status == "ready"
 
 
-def test_start_is_not_repeated_if_the_response_is_lost(server: Nailgun, client: NailgunClient) -> None:
+@pytest.mark.parametrize("tasks", [[TASK], None])
+def test_start_is_not_repeated_if_the_response_is_lost(
+    server: Nailgun, client: NailgunClient, tasks: list[str] | None
+) -> None:
     server.engine.lost_responses = 1
     with pytest.raises(RunOutcomeUnknownError):
-        client.run_tasks(ENV, ["2"], [TASK])
+        client.run_tasks(ENV, ["2"], tasks)
     assert len(server.engine.starts) == 1
     assert client.list_running_transactions(ENV)
 
@@ -239,32 +267,82 @@ def test_changes_saved_in_fuel_are_listed_until_they_are_deployed(server: Nailgu
     ]
 
 
-@ALL_RELEASES
-def test_edited_node_data_is_listed_until_that_node_has_received_it(server: Nailgun, client: NailgunClient) -> None:
-    server.deployment += [{"uid": uid, "nova": {}, "configuration": {"nova_config": {}}} for uid in "123"]
+def deploy_common_data(server: Nailgun) -> dict[str, Any]:
+    """Give all nodes the same ``network_metadata``, deploy it, and return it for editing."""
+    metadata = {"nodes": {"node-2": {"user_node_name": "old"}}}
+    server.deployment += [
+        {"uid": str(node["id"]), "network_metadata": metadata, "nodes": [], "nova": {"node": node["id"]}}
+        for node in server.nodes
+    ]
     server.engine.deploy_changes()
-    server.get_deployment_data("1")["status"] = "error"
-    server.get_deployment_data("2")["nova"]["cpu_pinning"] = [0, 1]
-    server.get_deployment_data("3")["configuration"] = {}
-    pinning = UndeployedChange("deployment data (nova)", "2")
-    config = UndeployedChange("deployment data (configuration)", "3")
-    assert client.list_undeployed_changes(ENV, ["1", "99"]) == ()
-    assert client.list_undeployed_changes(ENV, ["1", "2", "3"]) == (pinning, config)
+    return metadata
 
-    follow(client, client.run_tasks(ENV, ["2"], [TASK]))
+
+def count_data_requests(server: Nailgun) -> int:
+    return sum("deployment_info" in path or "/orchestrator/" in path for path, _ in server.requests)
+
+
+@pytest.mark.parametrize("release", ["9.2", "newton"])
+def test_edited_common_data_is_listed_until_every_node_has_received_it(server: Nailgun, client: NailgunClient) -> None:
+    metadata = deploy_common_data(server)
+    assert client.list_undeployed_changes(ENV) == ()
+    metadata["nodes"]["node-2"]["user_node_name"] = "new"
+    renamed = (UndeployedChange("deployment data (network_metadata)"),)
+    assert client.list_undeployed_changes(ENV) == renamed
+
+    follow(client, client.run_tasks(ENV, ["1", "2"], None))
+    follow(client, client.run_tasks(ENV, ["3"], [TASK]))
+    follow(client, client.run_tasks(ENV, ["3"], None, noop=True))
+    assert client.list_undeployed_changes(ENV) == renamed
     follow(client, client.run_tasks(ENV, ["3"], ["upload_configuration"]))
-    assert client.list_undeployed_changes(ENV, ["1", "2", "3"]) == (pinning,)
-    server.engine.deploy_changes()
-    assert client.list_undeployed_changes(ENV, ["1", "2", "3"]) == ()
+    assert client.list_undeployed_changes(ENV) == ()
+
+
+@pytest.mark.parametrize("condition", [{"online": False}, {"status": "error"}])
+def test_node_that_is_offline_or_has_failed_is_not_compared(
+    server: Nailgun, client: NailgunClient, condition: dict[str, Any]
+) -> None:
+    deploy_common_data(server)["nodes"].clear()
+    follow(client, client.run_tasks(ENV, ["1", "2"], None))
+    server.get_node("3").update(condition)
+    assert client.list_undeployed_changes(ENV) == ()
+
+
+def test_data_of_single_nodes_and_statuses_are_not_compared(server: Nailgun, client: NailgunClient) -> None:
+    deploy_common_data(server)
+    for node_id in "123":
+        server.get_deployment_data(node_id).update(nova={"cpu_pinning": [node_id]}, status="error")
+    assert client.list_undeployed_changes(ENV) == ()
+
+
+@pytest.mark.parametrize("release", ["9.0.1"])
+def test_deployment_data_is_not_fetched_from_fuel_9_0(server: Nailgun, client: NailgunClient) -> None:
+    """It has no common data, and its response for a large cloud would exceed the limit."""
+    deploy_common_data(server)["nodes"].clear()
+    assert client.list_undeployed_changes(ENV) == ()
+    assert count_data_requests(server) == 0
+
+
+def test_comparison_of_many_nodes_needs_few_requests(create_client: ClientFactory) -> None:
+    server = create_nailgun("9.2", ENV, {node_id: ["compute"] for node_id in range(1, 201)})
+    deploy_common_data(server)["nodes"].clear()
+    with serve_nailgun(server):
+        client = create_client(server.url)
+        for _ in range(2):
+            assert client.list_undeployed_changes(ENV) == (UndeployedChange("deployment data (network_metadata)"),)
+    paths = [path for path, _ in server.requests]
+    assert sum("deployment_info" in path for path in paths) == 1
+    assert [path.rpartition("nodes=")[2] for path in paths if "/defaults" in path] == ["1", "1"]
 
 
 def test_unusable_data_of_a_transaction_is_an_error(server: Nailgun, client: NailgunClient) -> None:
-    server.engine.deploy_changes()
-    server.deployment_info = {transaction_id: {"common": 1} for transaction_id in server.deployment_info}
-    with pytest.raises(UnsafeError, match="cannot check"):
-        client.list_undeployed_changes(ENV, ["2"])
+    deploy_common_data(server)
+    server.deployment_info = {transaction_id: {"common": "CANARY"} for transaction_id in server.deployment_info}
+    with pytest.raises(NailgunResponseError) as raised:
+        client.list_undeployed_changes(ENV)
+    assert "CANARY" not in str(raised.value)
     server.engine.save_setting(TASK)
-    assert client.list_undeployed_changes(ENV, ["2"]) == (UndeployedChange("attributes"),)
+    assert client.list_undeployed_changes(ENV) == (UndeployedChange("attributes"),)
 
 
 @pytest.mark.parametrize(("release", "version"), [("9.0.1", "mitaka-9.0"), ("newton", "newton-10.0")])
@@ -289,7 +367,7 @@ def test_release_version_cannot_leave_its_directory(version: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "change", [{"status": "ready\x1b"}, {"time_end": "CANARY"}, {"node_id": ["CANARY"]}, {"task_name": "CANARY\n"}]
+    "change", [{"status": "ready\x1b"}, {"status": ["CANARY"]}, {"node_id": ["CANARY"]}, {"task_name": "CANARY\n"}]
 )
 def test_invalid_history_is_an_error_that_quotes_nothing(
     server: Nailgun, client: NailgunClient, change: dict[str, Any]

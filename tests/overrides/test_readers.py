@@ -98,13 +98,15 @@ def test_list_in_a_higher_file_is_shadowed_because_merging_keeps_the_lower_items
     assert not status.is_ineffective
 
 
-def test_commands_print_readers_and_suggest_deploy_only_if_it_can_run_a_task(cloud: Cloud, tmp_path: Path) -> None:
+def test_commands_print_readers_and_suggest_deploy_only_with_nailgun(cloud: Cloud, tmp_path: Path) -> None:
     output = cloud.cli("override", "set", "workers=4", "--all").out
     assert "  node 1: may be read by api\n  node 2: no reader found\n" in output
     assert "configdb-sync sync" in output
+    assert "configdb-sync deploy" not in output
     cloud.settings["nailgun"] = "http://127.0.0.1:1"
     assert "configdb-sync deploy" in cloud.cli("override", "unset", "workers", "--all").out
-    assert "configdb-sync deploy" not in cloud.cli("override", "set", "workers=4", "--node", "2").out
+    # The scan may have missed a reader, so a node without one is deployed too.
+    assert "configdb-sync deploy" in cloud.cli("override", "set", "workers=4", "--node", "2").out
 
     file = tmp_path / "time.yaml"
     file.write_text(

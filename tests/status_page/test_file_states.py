@@ -17,9 +17,9 @@ from msgspec import structs
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.session import Session
 from configdb_sync.deploy.tracker import DeploymentTracker, _decode_nodes, _encode_node
-from configdb_sync.deploy.tracking import TrackedNode
 from configdb_sync.errors import ConfigDBError
 from configdb_sync.overrides.outstanding import OutstandingKey
+from configdb_sync.overrides.states import DeploymentState
 from configdb_sync.settings.loader import read_settings
 from configdb_sync.status import file_states
 from configdb_sync.status.history import StatusHistory
@@ -120,17 +120,18 @@ def test_files_of_a_missing_node_are_not_current(cloud: WatchedCloud) -> None:
     assert cloud.list_unfinished_files().get("3/globals") == "unknown"
 
 
-def test_file_is_current_once_the_readers_have_run(cloud: WatchedCloud) -> None:
+@pytest.mark.parametrize("deployed_state", [DeploymentState.DEPLOYED, DeploymentState.QUICK])
+def test_file_is_current_once_its_node_is_deployed(cloud: WatchedCloud, deployed_state: DeploymentState) -> None:
     cloud.run("override", "set", "max_overflow=40", "--role", "compute")
     cloud.run("sync")
     assert cloud.list_unfinished_files() == {"2/globals": "synced", "3/globals": "synced"}
 
     def store_verdicts(bodies: Mapping[str, bytes]) -> dict[str, TrackedRow | None]:
-        nodes = _decode_nodes(bodies, TrackedNode)
+        nodes = _decode_nodes(bodies)
         rows = {}
-        for node_id, remaining in (("2", ()), ("3", ("nova",))):
-            verdict = structs.replace(nodes[node_id].results[0], is_known=True, readers=("nova",), remaining=remaining)
-            rows[node_id] = _encode_node(structs.replace(nodes[node_id], results=(verdict,)))
+        for node_id, state in (("2", deployed_state), ("3", DeploymentState.WAITING)):
+            verdict = structs.replace(nodes[node_id].keys[0], state=state, since=1)
+            rows[node_id] = _encode_node(structs.replace(nodes[node_id], keys=(verdict,)))
         return rows
 
     tracker = DeploymentTracker(cloud.reader.history.database, 1)

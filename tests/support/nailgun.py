@@ -42,6 +42,7 @@ _ROUTES = {
     r"/clusters/(?P<env>\d+)/?": ("GET", "PUT", "DELETE"),
     r"/clusters/(?P<env>\d+)/attributes/?": ("GET", "PUT", "PATCH"),
     r"/clusters/(?P<env>\d+)/changes/?": ("PUT",),
+    r"/clusters/(?P<env>\d+)/deploy/?": ("PUT",),
     r"/clusters/(?P<env>\d+)/deploy_tasks/?": ("PUT",),
     r"/clusters/(?P<env>\d+)/deployment_tasks/?": ("GET", "PUT"),
     r"/clusters/(?P<env>\d+)/network_configuration/deployed": ("GET",),
@@ -68,7 +69,7 @@ _ROUTES = {
 }
 """The Nailgun routes that concern us, and their methods, from Nailgun's ``api/v1/urls.py`` and handlers."""
 _PUBLIC_ROUTES = {r"/nodes/?": "POST", r"/nodes/agent/?": "PUT", r"/clusters/(?P<env>\d+)/plugin_links/?": "POST"}
-_WRITABLE_RESOURCES = ("plugin_links", "notifications", "deploy_tasks", "changes")
+_WRITABLE_RESOURCES = ("plugin_links", "notifications", "deploy", "deploy_tasks", "changes")
 _MAX_REQUEST_LINE = 8192
 _API_PATH = re.compile(r"/api(?:/v1)?(?P<path>/.*)")
 _TOPICS = ("discover", "done", "error", "warning", "release")
@@ -253,6 +254,7 @@ class Nailgun:
         engine = self.engine
         return {
             "changes": lambda request, _: _convert_reply(engine.start_deployment(request)),
+            "deploy": lambda request, _: _convert_reply(engine.start_tasks(request)),
             "deploy_tasks": lambda request, _: _convert_reply(engine.start_tasks(request)),
             "deployment_tasks": lambda *_: _build_response(engine.tasks),
             "deployment_history": lambda request, _: _convert_reply(engine.get_history(request, object_id or 0)),

@@ -76,7 +76,7 @@ class TransactionEngine:
         due: The (node, task) pairs whose data has changed in Fuel, so that they run without being forced.
         noop_reports: The (source, message) pairs that Puppet reports for a task in a noop run.
         executed: The (node, task) pairs that have really run, in order, including those that failed.
-        starts: The query string and the body of each request to run tasks, even if it was refused.
+        starts: The query string and the body of each request to run tasks, even if it was refused. None stands for all.
         hold_at: A task ID. Transactions stay running when they reach it, if it is to run. See also ``hold``.
         serialization_error: If set, a transaction fails with this message before it gets a history.
         lost_responses: How many of the next requests to run tasks take effect but end in a gateway timeout.
@@ -178,16 +178,18 @@ class TransactionEngine:
     # The API
 
     def start_tasks(self, request: Request) -> Reply:
-        """``PUT /clusters/ID/deploy_tasks``"""
-        task_ids = request.get_json(force=True, silent=True)
+        """``PUT /clusters/ID/deploy_tasks``, and ``PUT /clusters/ID/deploy``, which runs all tasks."""
+        is_whole_graph = request.path.rstrip("/").endswith("/deploy")
+        task_ids = None if is_whole_graph else request.get_json(force=True, silent=True)
         self.starts.append((request.query_string.decode(), task_ids))
         flags = {name: request.args.get(name, "0").lower() for name in ("force", "dry_run", "noop_run")}
         if not {*flags.values()} <= {"1", "t", "true", "0", "f", "false"}:
             return 500, "Unexpected exception, please check logs"
         force, is_dry_run, is_noop = (value in {"1", "t", "true"} for value in flags.values())
-        if not task_ids:
+        force = force and not (is_whole_graph and self._is_9_0)  # 9.0.1 ignores it there.
+        if not (task_ids or is_whole_graph):
             return _build_error(400, "Tasks list must be specified.")
-        if unknown_ids := {*task_ids} - {task["id"] for task in self.tasks}:
+        if unknown_ids := {*(task_ids or ())} - {task["id"] for task in self.tasks}:
             return _build_error(400, f"Tasks {','.join(sorted(unknown_ids))} are not present in deployment graph")
         nodes = self._select_nodes(request.args.get("nodes"))
         if nodes is None:

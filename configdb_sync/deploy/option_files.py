@@ -1,0 +1,63 @@
+"""The files that service options are written to, and the programs that read them when they start (U34). No I/O."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from configdb_sync.overrides.service_options import ServiceOption
+
+
+class OptionFile(NamedTuple):
+    """A configuration file, and the names of the daemons that read it, as ``ps`` shows them."""
+
+    path: str
+    programs: tuple[str, ...]
+
+
+def _name_programs(project: str, *suffixes: str) -> tuple[str, ...]:
+    return tuple(f"{project}-{suffix}" for suffix in suffixes)
+
+
+_NOVA = _name_programs("nova", "api", "cert", "compute", "conductor", "consoleauth", "novncproxy", "scheduler")
+_NEUTRON = _name_programs(
+    "neutron", "server", "dhcp-agent", "l3-agent", "metadata-agent", "openvswitch-agent", "sriov-nic-agent"
+)
+_CEILOMETER = _name_programs("ceilometer", "api", "agent-notification", "collector", "polling")
+
+OPTION_FILES: Mapping[str, OptionFile] = {
+    "ceilometer_config": OptionFile("/etc/ceilometer/ceilometer.conf", _CEILOMETER),
+    "cinder_config": OptionFile(
+        "/etc/cinder/cinder.conf", _name_programs("cinder", "api", "backup", "scheduler", "volume")
+    ),
+    "glance_api_config": OptionFile("/etc/glance/glance-api.conf", ("glance-api",)),
+    "glance_glare_config": OptionFile("/etc/glance/glance-glare.conf", ("glance-glare",)),
+    "glance_registry_config": OptionFile("/etc/glance/glance-registry.conf", ("glance-registry",)),
+    "heat_config": OptionFile(
+        "/etc/heat/heat.conf", _name_programs("heat", "api", "api-cfn", "api-cloudwatch", "engine")
+    ),
+    "ironic_config": OptionFile("/etc/ironic/ironic.conf", _name_programs("ironic", "api", "conductor")),
+    "keystone_config": OptionFile("/etc/keystone/keystone.conf", _name_programs("keystone", "admin", "main")),
+    "murano_config": OptionFile("/etc/murano/murano.conf", _name_programs("murano", "api", "engine")),
+    "neutron_agent_ovs": OptionFile("/etc/neutron/plugins/ml2/openvswitch_agent.ini", ("neutron-openvswitch-agent",)),
+    "neutron_api_config": OptionFile("/etc/neutron/api-paste.ini", ("neutron-server",)),
+    "neutron_config": OptionFile("/etc/neutron/neutron.conf", _NEUTRON),
+    "neutron_dhcp_agent_config": OptionFile("/etc/neutron/dhcp_agent.ini", ("neutron-dhcp-agent",)),
+    "neutron_l3_agent_config": OptionFile("/etc/neutron/l3_agent.ini", ("neutron-l3-agent",)),
+    "neutron_metadata_agent_config": OptionFile("/etc/neutron/metadata_agent.ini", ("neutron-metadata-agent",)),
+    "neutron_plugin_ml2": OptionFile("/etc/neutron/plugins/ml2/ml2_conf.ini", ("neutron-server",)),
+    "neutron_sriov_agent_config": OptionFile("/etc/neutron/plugins/ml2/sriov_agent.ini", ("neutron-sriov-nic-agent",)),
+    "nova_config": OptionFile("/etc/nova/nova.conf", _NOVA),
+    "nova_paste_api_ini": OptionFile("/etc/nova/api-paste.ini", ("nova-api",)),
+    "sahara_config": OptionFile("/etc/sahara/sahara.conf", _name_programs("sahara", "api", "engine")),
+}
+"""By Puppet resource type."""
+
+
+def is_file_option(option: ServiceOption) -> bool:
+    """Return whether a resource is a line in a configuration file, unlike a package, a service or a whole file."""
+    is_option_type = option.resource_type in OPTION_FILES or re.fullmatch(
+        r"[a-z]\w*_(config|ini)", option.resource_type
+    )
+    return bool(is_option_type and re.fullmatch(r"[^/]+/.+", option.title) and option.title.isprintable())
