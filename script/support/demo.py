@@ -53,8 +53,8 @@ end
 
 INTRODUCTION = """
 Fuel installs OpenStack clouds. It writes the settings of each server ("node") to YAML files in /etc/hiera, where
-Puppet's tasks read them. configdb-sync stores these settings in ConfigDB, lets you override them, and has Fuel run the
-tasks that read what you changed. This demo needs no Fuel: it works on a copy of {source}.
+Puppet's tasks read them. configdb-sync stores these settings in ConfigDB, lets you override them, and has Fuel redeploy
+the nodes that this affects. This demo needs no Fuel: it works on a copy of {source}.
 """
 
 
@@ -66,7 +66,6 @@ class Session:
     """Runs and prints commands in a temporary directory."""
 
     def __init__(self, directory: Path, console: Console, manifests: Path | None) -> None:
-        self.has_manifests = manifests is not None
         self.nodes = directory / NODES
         self._directory = directory
         self._console = console
@@ -228,11 +227,11 @@ def run_demo(session: Session, source: Path) -> None:
     session.run_command("configdb-sync", "override", "set", *assignments, "--role", role, "--for", "8h")
 
     session.print_heading("3. Plan the deployment")
-    if session.has_manifests:
-        session.print_paragraph("Fuel would not notice the change. On a master, `deploy` runs just these tasks:")
-        session.run_command("configdb-sync", "deploy", "--dry-run")
-    else:
-        session.print_paragraph("This needs the nodes' Puppet modules: add --manifests DIR.")
+    session.print_paragraph(
+        "Fuel would not notice the change. On a master, `deploy` redeploys the affected nodes completely, in batches,"
+        " and checks after each batch that their services still run:"
+    )
+    session.run_command("configdb-sync", "deploy", "--dry-run")
 
     session.print_heading(f"4. Write the files, and read them as Puppet does on node {node_id}")
     session.run_command("configdb-sync", "sync", summary_only=True)
@@ -262,7 +261,7 @@ def main() -> int:
         "directory", nargs="?", type=Path, default=EXAMPLE, help="node trees: DIRECTORY/node-<id>/etc/hiera/..."
     )
     parser.add_argument("--keep", action="store_true", help="keep the copy, so that you can try more commands")
-    parser.add_argument("--manifests", type=Path, metavar="DIR", help="the Puppet modules of your own nodes")
+    parser.add_argument("--manifests", type=Path, metavar="DIR", help="your Puppet modules, to show who reads a key")
     arguments = parser.parse_args()
     source = arguments.directory.resolve()
     manifests = arguments.manifests or (EXAMPLE_MANIFESTS if source == EXAMPLE else None)

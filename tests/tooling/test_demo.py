@@ -61,6 +61,7 @@ def assert_demo_is_accurate(source: Path, temp_dir: Path, *options: str | Path) 
     assert find_values("debug") == ["true"]
     assert find_values("syslog.syslog_port") == ["1514", "1514"]
     assert sorted(find_values("syslog.syslog_transport")) == ["tcp", "udp"]
+    assert find_lines(r"  1\. redeploy nodes? .*")
     assert "byte for byte as Fuel last wrote them" in result.stdout
     return result.stdout
 
@@ -87,7 +88,12 @@ def test_demo_resolves_absolute_links_and_uses_the_hierarchy_of_the_node(tmp_pat
     (source / "node-2/etc/hiera/plugins").mkdir()
     (source / "node-2/etc/hiera/plugins/disabled.yaml").write_text("syslog: {syslog_transport: x}\n", encoding="utf-8")
     output = assert_demo_is_accurate(source, tmp_path / "scratch", "--manifests", ROOT / "examples/modules")
-    assert "Deployment plan" in output
+    assert "may be read by" in output
+
+
+def test_demo_plans_without_manifests(tmp_path: Path) -> None:
+    source = shutil.copytree(ROOT / "examples/small-cloud", tmp_path / "cloud", symlinks=True)
+    assert "may be read by" not in assert_demo_is_accurate(source, tmp_path / "scratch")
 
 
 def test_demo_runs_without_hiera_fits_its_limit_and_keeps_a_usable_copy(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-# Configures nova-compute.
+# Configures nova-compute and leaves it stopped, so that it gets no instances before the rest of the node is ready.
 class cloud::compute {
   class { '::cloud::nova':
     options => {
@@ -7,4 +7,6 @@ class cloud::compute {
       'libvirt/virt_type'                     => hiera('libvirt_type'),
     },
   }
+
+  cloud::service { 'nova-compute': state => 'stopped' }
 }

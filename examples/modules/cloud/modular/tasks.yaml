@@ -50,6 +50,17 @@
   parameters:
     puppet_manifest: /etc/puppet/modules/cloud/modular/compute.pp
 
+# It reads no key. Only its condition, the same as that of top-role-compute, ties the two together.
+- id: enable_nova_compute_service
+  type: puppet
+  version: 2.2.0
+  tags: [compute]
+  requires: [top-role-compute]
+  condition:
+    yaql_exp: changedAny($.configuration, $.debug, $.libvirt_type, $.nova, $.rabbit)
+  parameters:
+    puppet_manifest: /etc/puppet/modules/cloud/modular/enable_compute.pp
+
 - id: ntp-server
   type: puppet
   version: 2.1.0
@@ -76,6 +87,6 @@
   type: puppet
   version: 2.1.0
   role: ['/.*/']
-  requires: [primary-openstack-controller, top-role-compute]
+  requires: [primary-openstack-controller, enable_nova_compute_service]
   parameters:
     puppet_manifest: /etc/puppet/modules/cloud/modular/create_resources.pp
