@@ -9,14 +9,16 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import re
 import secrets
 import shlex
 import ssl
 import subprocess
 import time
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -31,7 +33,10 @@ OVERRIDE_KEY = f"configdb_acceptance_{secrets.token_hex(4)}"
 """No manifest reads this key, so the override changes no service. It is random so that no existing rule has it."""
 ROLE, DEBUG_KEY, READER = "compute", "debug", "top-role-compute"
 """On this role, this task copies this key to ``NOVA_CONFIG``."""
-NOVA_CONFIG = "/etc/nova/nova.conf"
+NEW_OPTION, NEW_OPTION_VALUE = "instance_build_timeout", "86400"
+"""No manifest manages this option of Nova. Fuel writes it after it has started the service, and never removes it."""
+NEW_OPTION_KEY = f"configuration.nova_config.DEFAULT/{NEW_OPTION}.value"
+SERVICE, NOVA_CONFIG = "nova-compute", "/etc/nova/nova.conf"
 CERTIFICATE = "/var/lib/fuel/keys/master/nginx/nginx.crt"
 SETTINGS_FILE = "/etc/configdb-sync/settings.yaml"
 POLL_SECONDS = 5
@@ -44,6 +49,21 @@ loader = YAML.respond_to?(:unsafe_load_file) ? :unsafe_load_file : :load_file
 Dir.chdir("/etc/hiera")
 paths = Dir["**/*.yaml"].select { |path| File.file?(path) }
 puts JSON.generate(Hash[paths.map { |path| [path, YAML.send(loader, path) || {}] }], :ascii_only => true)
+"""
+
+# Arguments: SERVICE FILE. Prints NAME=VALUE lines. Upstart disables a job with the stanza "manual".
+_DESCRIBE_SERVICE = r"""
+if [ -d /run/systemd/system ]
+then pid=$(systemctl show --property=MainPID -- "$1.service" | sed -n 's/^MainPID=//p')
+echo "boot=$(systemctl is-enabled "$1.service")"
+else pid=$(initctl status "$1" | sed -n 's|.* start/running, process ||p')
+grep -qs '^[[:space:]]*manual' "/etc/init/$1.conf" "/etc/init/$1.override" || echo boot=enabled
+fi
+echo "start_ticks=$(sed 's/.*) //' "/proc/${pid:-0}/stat" | cut -d ' ' -f 20)"
+echo "ticks_per_second=$(getconf CLK_TCK)"
+echo "changed_at=$(date -r "$2" +%s.%N)"
+echo "now=$(date +%s.%N)"
+echo "uptime=$(cut -d ' ' -f 1 /proc/uptime)"
 """
 
 JSONObject = dict[str, Any]
@@ -83,9 +103,9 @@ class Master:
             )
         return process.stdout
 
-    def query(self, *arguments: str) -> JSONObject:
+    def query(self, *arguments: str, seconds: int = COMMAND_SECONDS) -> JSONObject:
         """Run a ``configdb-sync`` command and return its JSON output."""
-        return dict(json.loads(self.run(PLUGIN, *arguments, "--format", "json")))
+        return dict(json.loads(self.run(PLUGIN, *arguments, "--format", "json", seconds=seconds)))
 
     def run_on_node(self, node: JSONObject, *arguments: str) -> str:
         """Run a command on a node and return its output, whatever its exit code."""
@@ -107,9 +127,28 @@ class Master:
         except (ValueError, TypeError):
             raise CheckError(f"cannot read /etc/hiera on node {node['id']}; check its files") from None
 
-    def has_nova_debug(self, node: JSONObject, *, value: bool) -> bool:
-        """Return whether Nova's configuration on a node sets ``debug`` to ``value``."""
-        return bool(self.run_on_node(node, "grep", "-ix", f"debug *= *{value}", NOVA_CONFIG))
+    def read_nova_option(self, node: JSONObject, option: str) -> list[str]:
+        """Return the values, in lowercase, that the section ``DEFAULT`` of a node's ``NOVA_CONFIG`` gives an option."""
+        program = rf"/^\[DEFAULT\]/,/^\[/ s/^{option} *= *//p"
+        return self.run_on_node(node, "sed", "-n", program, NOVA_CONFIG).lower().splitlines()
+
+    def find_service_problems(self, node: JSONObject) -> Iterator[str]:
+        """Yield why Nova on a node is not running with its current configuration, or would not after a reboot."""
+        script = "; ".join(_DESCRIBE_SERVICE.strip().splitlines())
+        output = self.run_on_node(node, "sh", "-c", script, "sh", SERVICE, NOVA_CONFIG)
+        facts = dict(re.findall(r"^(\w+)=(.+)$", output, re.MULTILINE))
+        if facts.get("boot") != "enabled":
+            yield f"{SERVICE} is not enabled at boot"
+        if "start_ticks" not in facts:
+            yield f"{SERVICE} is not running"
+            return
+        try:
+            booted_at = float(facts["now"]) - float(facts["uptime"])
+            started_at = booted_at + int(facts["start_ticks"]) / int(facts["ticks_per_second"])
+            if started_at < float(facts["changed_at"]):
+                yield f"{SERVICE} was started before {NOVA_CONFIG} last changed"
+        except (KeyError, ValueError):
+            yield f"cannot tell whether {SERVICE} was started after {NOVA_CONFIG} last changed"
 
     def read_effective_data(self, node: JSONObject, data_source: str) -> JSONObject:
         """Return the effective data of one of a node's data sources in ConfigDB."""
@@ -301,10 +340,10 @@ def temporary_override(
             error.show()
 
 
-def list_debug_overrides(master: Master, env: int) -> list[JSONObject]:
-    """Return the overrides of ``DEBUG_KEY``, including a removed one whose value some service still has."""
+def list_overrides(master: Master, env: int, key: str) -> list[JSONObject]:
+    """Return the overrides of a dotted key, including a removed one whose value some service still has."""
     overrides = master.query("override", "list", "--env", str(env))["overrides"]
-    return [override for override in overrides if override["key"] == [DEBUG_KEY]]
+    return [override for override in overrides if override["key"] == key.split(".")]
 
 
 def check_nothing_to_deploy(master: Master, env: int) -> None:
@@ -312,58 +351,88 @@ def check_nothing_to_deploy(master: Master, env: int) -> None:
     plan = master.query("deploy", "--env", str(env), "--dry-run")
     if not plan["deployed_known"]:
         raise CheckError(f"{PLUGIN} has no login for Nailgun; add it to {SETTINGS_FILE}, and run this check again")
-    if plan["steps"]:
+    if plan["batches"]:
         raise CheckError(f"some overrides are not deployed; see `{PLUGIN} deploy --env {env} --dry-run`")
 
 
 def check_deploy_command(
-    master: Master, nailgun: Nailgun, computes: Sequence[JSONObject], minutes: int, *, debug: bool
+    master: Master, nailgun: Nailgun, computes: Sequence[JSONObject], value: str | None, *, option: str, minutes: int
 ) -> None:
-    """Run ``configdb-sync deploy``. Raises ``CheckError`` unless Nova gets ``debug``, and other nodes run nothing."""
+    """Run ``configdb-sync deploy``. Raises ``CheckError`` unless Nova runs with a value, and other nodes run nothing.
+
+    A ``value`` of None means that the option must not be in Nova's file.
+    """
     env = computes[0]["cluster"]
     earlier_ids = nailgun.list_deployment_ids(env)
     click.echo(f"Running `{PLUGIN} deploy` ...")
-    master.run(PLUGIN, "deploy", "--env", str(env), "--yes", seconds=60 * minutes)
+    report = master.query("deploy", "--env", str(env), "--yes", seconds=60 * minutes)
     executed_tasks = nailgun.list_executed_tasks(nailgun.list_deployment_ids(env) - earlier_ids)
     compute_ids = {str(node["id"]) for node in computes}
+    setting = f"no {option}" if value is None else f"{option} = {value}"
     problems = [
         f"node {node_id}: {task} ran, although the node has no override"
         for node_id, task in sorted(executed_tasks)
         if node_id not in compute_ids
     ]
     for node in computes:
+        if str(node["id"]) not in report["deployed"]:
+            problems.append(f"node {node['id']}: `deploy` does not report it as deployed")
         if (str(node["id"]), READER) not in executed_tasks:
             problems.append(f"node {node['id']}: {READER} did not run")
-        elif not master.has_nova_debug(node, value=debug):
-            problems.append(f"node {node['id']}: {NOVA_CONFIG} did not get debug = {debug}")
+        elif master.read_nova_option(node, option) != ([] if value is None else [value]):
+            problems.append(f"node {node['id']}: {NOVA_CONFIG} should have {setting}")
+        problems += [f"node {node['id']}: {problem}" for problem in master.find_service_problems(node)]
     if problems:
         raise CheckError("\n".join(problems))
     check_nothing_to_deploy(master, env)
     click.echo(
-        f"ok: Nova has debug = {debug} after {len(executed_tasks)} tasks on {len(computes)} nodes, none elsewhere"
+        f"ok: Nova runs with {setting} after {len(executed_tasks)} tasks on {len(computes)} nodes, none elsewhere"
     )
 
 
-def check_override_reaches_nova(master: Master, nailgun: Nailgun, nodes: Sequence[JSONObject], minutes: int) -> None:
-    """Invert ``debug`` on the computes and deploy it. Then remove the override, and deploy that (U33, U34)."""
-    env, computes = nodes[0]["cluster"], [node for node in nodes if ROLE in node["roles"]]
-    if list_debug_overrides(master, env):
-        raise CheckError(f"{DEBUG_KEY} has an override, which this check would replace; remove it and deploy first")
+def check_override_reaches_nova(
+    master: Master, env: int, key: str, deploy: Callable[[str | None], None], *, value: str, original: str | None
+) -> None:
+    """Override a key on the computes and deploy it. Then remove the override, and deploy that (U34).
+
+    ``deploy`` runs a deployment and checks that Nova has the value that it is given.
+    """
+    if list_overrides(master, env, key):
+        raise CheckError(f"{key} has an override, which this check would replace; remove it and deploy first")
+    with temporary_override(master, key, value, ("--env", str(env), "--role", ROLE)):
+        deploy(value)
+        states = [group["state"] for override in list_overrides(master, env, key) for group in override["states"]]
+        if states != ["deployed"]:
+            raise CheckError(f"the override of {key} is {' and '.join(states) or 'missing'}, not deployed")
+    deploy(original)
+    if list_overrides(master, env, key):
+        raise CheckError(f"the override of {key} is still listed after its removal was deployed")
+
+
+def check_debug_reaches_nova(master: Master, nailgun: Nailgun, computes: Sequence[JSONObject], minutes: int) -> None:
+    """Check that the readers of ``debug`` are known (U33). Then invert it, and change it back."""
+    env = computes[0]["cluster"]
     explanation = master.query("lookup", DEBUG_KEY, "--env", str(env), "--node", str(computes[0]["id"]), "--explain")
     readers = sorted({reader["task"] for reader in explanation["readers"] or ()})
     if READER not in readers:
         raise CheckError(f"{READER} is not among the readers of {DEBUG_KEY}; run `{PLUGIN} doctor` on the master")
     click.echo(f"ok: {DEBUG_KEY} may be read by {', '.join(readers)}")
 
-    original = explanation["value"] is True
-    with temporary_override(master, DEBUG_KEY, json.dumps(not original), ("--env", str(env), "--role", ROLE)):
-        check_deploy_command(master, nailgun, computes, minutes, debug=not original)
-        states = [group["state"] for override in list_debug_overrides(master, env) for group in override["states"]]
-        if states != ["deployed"]:
-            raise CheckError(f"the override of {DEBUG_KEY} is {' and '.join(states) or 'missing'}, not deployed")
-    check_deploy_command(master, nailgun, computes, minutes, debug=original)
-    if list_debug_overrides(master, env):
-        raise CheckError(f"the override of {DEBUG_KEY} is still listed after its removal was deployed")
+    original, value = ("true", "false") if explanation["value"] is True else ("false", "true")
+    deploy = partial(check_deploy_command, master, nailgun, computes, option=DEBUG_KEY, minutes=minutes)
+    check_override_reaches_nova(master, env, DEBUG_KEY, deploy, value=value, original=original)
+
+
+def check_new_option_reaches_nova(
+    master: Master, nailgun: Nailgun, computes: Sequence[JSONObject], minutes: int
+) -> None:
+    """Add an option to Nova's file, and take it out again."""
+    for node in computes:
+        if master.read_nova_option(node, NEW_OPTION):
+            raise CheckError(f"node {node['id']}: {NOVA_CONFIG} has {NEW_OPTION}, which this check would remove")
+    deploy = partial(check_deploy_command, master, nailgun, computes, option=NEW_OPTION, minutes=minutes)
+    env = computes[0]["cluster"]
+    check_override_reaches_nova(master, env, NEW_OPTION_KEY, deploy, value=NEW_OPTION_VALUE, original=None)
 
 
 @click.command()
@@ -376,7 +445,8 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
     """Check the plugin on the test master at URL, such as https://10.20.0.2:8443.
 
     Enables the plugin, deploys, sets an override, deploys again, and compares ConfigDB with the nodes' files. Then
-    checks that `configdb-sync deploy` brings an override of debug, and its removal, to Nova on the computes.
+    checks that `configdb-sync deploy` brings an override of debug, a new service option, and their removal to the
+    running Nova on the computes.
 
     The plugin must be installed and have a login for Nailgun, and the environment must have a compute. If the plugin is
     already enabled, its settings are kept. You need an SSH key for root on the master, and the password of Fuel's
@@ -399,7 +469,8 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
         click.echo("- enable the plugin with the embedded ConfigDB, and leave it enabled")
     click.echo("- run Deploy Changes twice; Fuel ERASES THE DISKS of nodes that are being added or removed")
     click.echo(f"- override {OVERRIDE_KEY} on one node, and remove the override again")
-    click.echo(f"- change {DEBUG_KEY} on the role {ROLE} and change it back, which restarts Nova there twice")
+    click.echo(f"- change {DEBUG_KEY} and Nova's {NEW_OPTION} on the role {ROLE}, and change them back")
+    click.echo("- redeploy those nodes after each of these four changes, which restarts Nova there")
     if not yes:
         click.confirm("Continue?", abort=True)
 
@@ -408,10 +479,13 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
     nodes = nailgun.deploy(env, timeout)
     check_nodes_match_configdb(master, nodes, {})
     check_nothing_to_deploy(master, env)
-    value, scope_options = f"check-{secrets.token_hex(4)}", ("--env", str(env), "--node", str(nodes[-1]["id"]))
+    # The removal of this override makes the next `deploy` redeploy the node, which it may do only to a compute.
+    computes = [node for node in nodes if ROLE in node["roles"]]
+    value, scope_options = f"check-{secrets.token_hex(4)}", ("--env", str(env), "--node", str(computes[-1]["id"]))
     with temporary_override(master, OVERRIDE_KEY, value, scope_options, "--data-source", "globals", "--new-key"):
-        check_nodes_match_configdb(master, nailgun.deploy(env, timeout), {nodes[-1]["id"]: value})
-    check_override_reaches_nova(master, nailgun, nodes, timeout)
+        check_nodes_match_configdb(master, nailgun.deploy(env, timeout), {computes[-1]["id"]: value})
+    check_debug_reaches_nova(master, nailgun, computes, timeout)
+    check_new_option_reaches_nova(master, nailgun, computes, timeout)
     check_nodes_match_configdb(master, nodes, {})
     click.echo("PASSED")
 

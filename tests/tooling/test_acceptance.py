@@ -1,17 +1,23 @@
 """F6: ``script/acceptance`` passes on a master where the plugin works, and only there.
 
-The nodes, the bus, ``mco`` and ``configdb-sync`` are real. Nailgun is the fake, and its tasks are stand-ins.
+The nodes, the bus, ``mco`` and ``configdb-sync`` are real. Nailgun is the fake. Its tasks, Nova and the init
+systems are stand-ins.
 """
 
 from __future__ import annotations
 
 import json
 import os
+import re
+import shlex
 import shutil
+import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 import acceptance
 import pytest
@@ -23,12 +29,83 @@ from tests.lab import nodes as lab_nodes
 from tests.lab.certificates import create_master_certificate
 from tests.lab.laboratory import Laboratory
 from tests.nailgun.conftest import create_small_nailgun
+from tests.nodes.shell import PATH, run_command
 from tests.support.command_line import CommandLine
 from tests.support.keystone import PASSWORD
-from tests.support.manifests import write_modules
+from tests.support.manifests import write_files, write_modules
 from tests.support.nailgun import Nailgun, serve_nailgun
-from tests.support.transactions import MASTER, STAGE_TASKS
+from tests.support.transactions import MASTER, STAGE_TASKS, define_task
 from tests.support.trees import create_node_trees
+
+STARTER = "enable_nova_compute_service"
+
+
+@dataclass
+class FakeNova:
+    """A real process, and stubs of the programs that manage it, below a node's ``root``.
+
+    Writing the file dates it an hour ahead and starting the process an hour back, so that no delay decides their order.
+    """
+
+    root: Path
+
+    @property
+    def config(self) -> Path:
+        return self.root / "etc/nova/nova.conf"
+
+    @property
+    def bin(self) -> Path:
+        return self.root / "usr/local/bin"
+
+    @property
+    def disabling_file(self) -> Path:
+        return self.root / "etc/init/nova-compute.override"
+
+    def install(self) -> None:
+        pid_file = self.config.with_name("pid")
+        job = '[ "$pid" ] && echo "nova-compute start/running, process $pid" || echo nova-compute stop/waiting'
+        scripts = {
+            "initctl": f"[ $1 = version ] && echo 'init (upstart 1.12.1)' && exit\n{job}",
+            "systemctl": f"""case $1 in
+                list-units) [ -z "$pid" ] || echo nova-compute.service loaded active running Nova ;;
+                show) echo "MainPID=${{pid:-0}}" ;;
+                is-enabled) [ -e {self.disabling_file} ] && echo disabled || echo enabled ;;
+                esac""",
+            "service": f"""[ -z "$pid" ] || kill "$pid"
+                : >{pid_file}
+                [ $2 = stop ] && exit
+                touch -d '1 hour ago' {self.config}
+                setsid sleep 3600 </dev/null >/dev/null 2>&1 &
+                echo $! >{pid_file}""",
+            # Nodes share the processes of this machine, where another Nova may run.
+            "pgrep": 'case $pid:$* in [0-9]*nova-compute*) echo "$pid" ;; *) exit 1 ;; esac',
+            "puppet": f"""for manifest do :; done
+                option=$(echo "$manifest" | sed -n "s|^nova_config {{ 'DEFAULT/\\(.*\\)': ensure => absent }}$|\\1|p")
+                sed -i "/^$option = /d" {self.config}""",
+        }
+        write_files(self.config.parent, {"nova.conf": "[DEFAULT]\n", "pid": ""})
+        write_files(self.disabling_file.parent, {"nova-compute.conf": "start on runlevel [2345]\n"})
+        for name, script in scripts.items():
+            write_files(self.bin, {name: f"#!/bin/sh\npid=$(cat {pid_file})\n{script}\n"})
+            (self.bin / name).chmod(0o755)
+
+    def start(self) -> None:
+        self.disabling_file.unlink(missing_ok=True)
+        subprocess.run([self.bin / "service", "nova-compute", "start"], check=True)
+
+    def stop(self) -> None:
+        """Stop and disable the service, as Fuel's task does."""
+        self.disabling_file.write_text("manual\n")
+        subprocess.run([self.bin / "service", "nova-compute", "stop"], check=True)
+
+    def write_options(self, options: dict[str, Any]) -> None:
+        """Set options in the section ``DEFAULT``. Like Puppet, leave other lines and an unchanged file alone."""
+        old_options = dict(line.split(" = ") for line in self.config.read_text().splitlines()[1:])
+        new_options = old_options | {name: str(value) for name, value in options.items()}
+        if new_options != old_options:
+            lines = [f"{name} = {value}\n" for name, value in new_options.items()]
+            self.config.write_text("".join(["[DEFAULT]\n", *lines]))
+            os.utime(self.config, (time.time() + 3600,) * 2)
 
 
 @dataclass
@@ -81,8 +158,23 @@ def install_mco(laboratory: Laboratory, directory: Path) -> None:
 
 
 @pytest.fixture
+def nova(laboratory: Laboratory) -> Iterator[FakeNova]:
+    """Nova, running on the first node."""
+    fake = FakeNova(next(iter(laboratory.nodes.values())).root)
+    fake.install()
+    fake.start()
+    yield fake
+    fake.stop()
+
+
+@pytest.fixture
 def run_task(
-    master: FakeMaster, cli: CommandLine, laboratory: Laboratory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    master: FakeMaster,
+    nova: FakeNova,
+    cli: CommandLine,
+    laboratory: Laboratory,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> Callable[[], object]:
     """Give the master a real compute, ``mco`` and ``configdb-sync``. Returns a function that runs the main stage."""
     node_id, node = next(iter(laboratory.nodes.items()))
@@ -94,7 +186,8 @@ def run_task(
     install_mco(laboratory, tmp_path)
     monkeypatch.setenv("PATH", f"{tmp_path}:{Path(sys.executable).parent}:{os.environ['PATH']}")
     monkeypatch.setenv("CONFIGDB_SYNC_MCO_CONFIG", str(laboratory.config))
-    modules = write_modules(tmp_path / "modules", {acceptance.READER: "$debug = hiera('debug')"})
+    manifests = {acceptance.READER: "hiera('debug')", STARTER: "", "create_resources": "hiera_hash('configuration')"}
+    modules = write_modules(tmp_path / "modules", manifests)
     login = {name.removeprefix("OS_").lower(): value for name, value in nailgun.login.items()}
     settings = {"manifests": str(modules), "nailgun": nailgun.url, "nailgun_ca": acceptance.CERTIFICATE, "login": login}
     (tmp_path / "settings.yaml").touch(0o600)
@@ -104,15 +197,29 @@ def run_task(
     def run_stage(_node_id: str = MASTER) -> object:
         return cli("sync", "--env", 5, "--from", "mcollective", "--node", node_id, "--stage", "main")
 
-    def configure_nova(_node_id: str) -> None:
-        values = yaml.safe_load((node.hiera / "astute.yaml").read_text())
-        for path in node.hiera.glob("override/node/*.yaml"):
+    def read_values() -> dict[str, Any]:
+        values: dict[str, Any] = yaml.safe_load((node.hiera / "astute.yaml").read_text())
+        for path in node.hiera.glob("override/**/*.yaml"):
             values |= yaml.safe_load(path.read_text()) or {}
-        (node.etc / "nova").mkdir(exist_ok=True)
-        (node.etc / "nova/nova.conf").write_text(f"[DEFAULT]\ndebug = {values['debug']}\n")
+        return values
 
+    def configure_nova(_node_id: str) -> None:
+        nova.write_options({"debug": read_values()["debug"]})
+        nova.stop()
+
+    def create_resources(_node_id: str) -> None:
+        resources = read_values().get("configuration", {}).get("nova_config", {})
+        nova.write_options({title.removeprefix("DEFAULT/"): fields["value"] for title, fields in resources.items()})
+
+    nailgun.engine.tasks.insert(0, define_task("pre_hiera_config", ["/.*/"]))
     nailgun.engine.load_tasks(modules)
-    nailgun.engine.actions = {STAGE_TASKS["main"]: run_stage, acceptance.READER: configure_nova}
+    nailgun.engine.add_task("update_hosts", ["/.*/"])
+    nailgun.engine.actions = {
+        STAGE_TASKS["main"]: run_stage,
+        acceptance.READER: configure_nova,
+        STARTER: lambda _: nova.start(),
+        "create_resources": create_resources,
+    }
     return run_stage
 
 
@@ -126,14 +233,66 @@ def test_acceptance_passes_with_a_working_plugin_and_keeps_existing_rules(
     run_task()
     cli("override", "set", "configdb_acceptance=mine", "--node", master.nailgun.nodes[0]["id"], "--new-key")
     run_task()
+    master.nailgun.engine.deploy_changes(force=True)
     (rule,) = list_overrides(cli)
     result = master.run_acceptance()
     assert result.exit_code == 0, result.output
     assert list_overrides(cli) == [rule]
     assert master.changes == ["PATCH attributes"]
-    assert [tasks for _, tasks in master.nailgun.engine.starts] == [[acceptance.READER]] * 2
+    assert len(master.nailgun.engine.starts) == 4
+    settings = ["debug = true", "debug = false", "instance_build_timeout = 86400", "no instance_build_timeout"]
+    assert re.findall("Nova runs with (.*) after", result.output) == settings
     metadata = master.nailgun.attributes["editable"]["configdb-sync"]["metadata"]
     assert (metadata["enabled"], metadata["versions"][0]["configdb"]["value"]) == (True, "embedded")
+
+
+def test_acceptance_fails_if_the_service_is_left_stopped(
+    master: FakeMaster, run_task: Callable[[], object], nova: FakeNova
+) -> None:
+    """``deploy`` misses only a service that ran before, so here it reports success."""
+    del run_task, master.nailgun.engine.actions[STARTER]
+    nova.stop()
+    result = master.run_acceptance()
+    assert result.exit_code == 1
+    node_id = master.nailgun.nodes[0]["id"]
+    assert re.findall(f"node {node_id}: (.*)", result.output) == [
+        "nova-compute is not enabled at boot",
+        "nova-compute is not running",
+    ]
+
+
+@pytest.mark.parametrize("init_system", ["upstart", "systemd"])
+def test_service_must_run_be_enabled_and_have_started_after_its_file_changed(
+    init_system: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    master, nova = acceptance.Master([]), FakeNova(tmp_path)
+
+    def run_on_node(_master: object, _node: object, *arguments: str) -> str:
+        command = re.sub(r"/run/systemd/|/etc/", lambda match: f"{tmp_path}{match[0]}", shlex.join(arguments))
+        assert "\n" not in command
+        return run_command(command, f"{nova.bin}:{PATH}").stdout.decode()
+
+    def list_problems() -> list[str]:
+        return [problem.removeprefix("nova-compute ") for problem in master.find_service_problems({})]
+
+    monkeypatch.setattr(acceptance.Master, "run_on_node", run_on_node)
+    nova.install()
+    (nova.bin / ("systemctl" if init_system == "upstart" else "initctl")).write_text("#!/bin/sh\nexit 1\n")
+    if init_system == "systemd":
+        (tmp_path / "run/systemd/system").mkdir(parents=True)
+    nova.start()
+    try:
+        assert list_problems() == []
+        nova.disabling_file.write_text("manual\n")
+        assert list_problems() == ["is not enabled at boot"]
+        nova.disabling_file.unlink()
+        nova.config.write_text("[a]\ndebug = 1\n[DEFAULT]\n#debug = 2\ndebug=True\ndebug_x = 3\n[b]\ndebug = 4\n")
+        assert master.read_nova_option({}, "debug") == ["true"]
+        os.utime(nova.config, (time.time() + 3600,) * 2)
+        assert list_problems() == ["was started before /etc/nova/nova.conf last changed"]
+    finally:
+        nova.stop()
+    assert list_problems() == ["is not enabled at boot", "is not running"]
 
 
 def test_acceptance_fails_if_the_deployment_skips_the_sync_task(
@@ -164,14 +323,18 @@ def test_deploy_check_fails_unless_only_the_computes_ran_and_nova_has_the_value(
     engine = master.nailgun.engine
     engine.add_task(acceptance.READER, ["compute"])
     engine.due = {("1", acceptance.READER)}
-    monkeypatch.setattr(acceptance.Master, "run", lambda *_, **__: engine.deploy_changes())
+    monkeypatch.setattr(acceptance.Master, "query", lambda *_, **__: engine.deploy_changes() and {"deployed": ["1"]})
     monkeypatch.setattr(acceptance.Master, "run_on_node", lambda *_: "")
     monkeypatch.setenv("OS_PASSWORD", PASSWORD)
     nailgun = acceptance.Nailgun(master.nailgun.url, Path(acceptance.CERTIFICATE).read_text())
     with pytest.raises(acceptance.CheckError) as raised:
-        acceptance.check_deploy_command(acceptance.Master([]), nailgun, master.nailgun.nodes[:2], 1, debug=True)
+        acceptance.check_deploy_command(
+            acceptance.Master([]), nailgun, master.nailgun.nodes[:2], "true", option="debug", minutes=1
+        )
     for problem in (
-        "node 1: /etc/nova/nova.conf did not get",
+        "node 1: /etc/nova/nova.conf should have debug = true",
+        "node 1: nova-compute is not running",
+        "node 2: `deploy` does not report",
         "node 2: top-role-compute did not",
         "node 3: globals ran",
     ):
