@@ -32,6 +32,7 @@ OPTIONS_BY_METAVAR = {
         "--node",
         "--role",
         "--task",
+        "--allow-stop",
         "--data-sources",
         "--writable",
         "--failure-policy",
