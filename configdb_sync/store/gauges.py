@@ -35,9 +35,9 @@ GAUGES = {
     "overrides_expiring": "Rules that expire soon",
     "keys_pending": "Overridden keys that a sync has yet to write, once per node",
     "keys_synced": "Overridden keys that are in the files and not known to be deployed, once per node",
-    "deployment_known": "Whether Nailgun and the manifests tell which keys are deployed",
-    "keys_deployed": "Overridden keys whose readers have run, once per node",
-    "keys_undeployed": "Synced keys whose readers have yet to run, once per node",
+    "deployment_known": "Whether it is known which keys are deployed",
+    "keys_deployed": "Overridden keys that were deployed after their sync, once per node",
+    "keys_undeployed": "Synced keys that wait for a deployment, once per node",
     "removals_undeployed": "Undeployed keys whose override was removed or has expired, once per node",
 }
 """The help text of each gauge, by name without the prefix ``configdb_sync_``."""

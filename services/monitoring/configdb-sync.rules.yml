@@ -101,4 +101,4 @@ groups:
         labels: {severity: info}
         annotations:
           summary: It is unknown whether the overrides of environment {{ $labels.environment }} are deployed
-          description: That takes Nailgun and Fuel's manifests. Run `configdb-sync status` to see what is missing.
+          description: That takes Nailgun. Run `configdb-sync status` to see what is missing.

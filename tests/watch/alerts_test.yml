@@ -120,4 +120,4 @@ tests:
           - exp_labels: {severity: info, environment: "2"}
             exp_annotations:
               summary: It is unknown whether the overrides of environment 2 are deployed
-              description: That takes Nailgun and Fuel's manifests. Run `configdb-sync status` to see what is missing.
+              description: That takes Nailgun. Run `configdb-sync status` to see what is missing.
