@@ -64,9 +64,11 @@ class FakeNova:
     def install(self) -> None:
         pid_file = self.config.with_name("pid")
         job = '[ "$pid" ] && echo "nova-compute start/running, process $pid" || echo nova-compute stop/waiting'
+        restart = f'[ $1 = restart ] && exec {self.bin}/service "$2" restart'
         scripts = {
-            "initctl": f"[ $1 = version ] && echo 'init (upstart 1.12.1)' && exit\n{job}",
-            "systemctl": f"""case $1 in
+            "initctl": f"{restart}\n[ $1 = version ] && echo 'init (upstart 1.12.1)' && exit\n{job}",
+            "systemctl": f"""{restart}
+                case $1 in
                 list-units) [ -z "$pid" ] || echo nova-compute.service loaded active running Nova ;;
                 show) echo "MainPID=${{pid:-0}}" ;;
                 is-enabled) [ -e {self.disabling_file} ] && echo disabled || echo enabled ;;
