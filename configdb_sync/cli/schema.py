@@ -1,6 +1,6 @@
 """Generate the JSON schema of the commands' output from the types that they declare.
 
-``python -m configdb_sync.cli.schema`` prints it. The package ships the result as ``outputs.schema.json``.
+``python -m configdb_sync.cli.schema`` prints it.
 """
 
 from __future__ import annotations

@@ -45,7 +45,7 @@ JsonOrAbsent: TypeAlias = Json
 """A value or ``ABSENT``."""
 
 OUTPUT_VERSION = 1
-"""The version of the JSON and YAML output of commands (``cli/outputs.schema.json``)."""
+"""The version of the JSON and YAML output of commands."""
 
 MAX_DEPTH = 200
 """The deepest nesting that is accepted from a server or file. Fuel's settings have fewer than 20 levels."""

@@ -5,14 +5,14 @@ from __future__ import annotations
 import csv
 import json
 import shlex
+import subprocess
+import sys
 from collections.abc import Iterator
-from importlib import resources
 
 import click
 import pytest
 from jsonschema import Draft202012Validator  # type: ignore[import-untyped]
 
-from configdb_sync.cli.schema import build_schema
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.common.yaml_input import load_yaml
@@ -101,18 +101,16 @@ def run_ok(synced_cli: CommandLine, command: str, *options: str) -> Result:
     return result
 
 
-def test_shipped_schema_is_current() -> None:
-    shipped_schema = json.loads(resources.files("configdb_sync.cli").joinpath("outputs.schema.json").read_text("utf-8"))
-    is_current = shipped_schema == json.loads(json.dumps(build_schema()))
-    assert is_current, "run: python -m configdb_sync.cli.schema > configdb_sync/cli/outputs.schema.json"
-    Draft202012Validator.check_schema(shipped_schema)
+def test_schema_is_printed_on_request() -> None:
+    schema = json.loads(subprocess.check_output([sys.executable, "-m", "configdb_sync.cli.schema"]))
+    Draft202012Validator.check_schema(schema)
+    assert FORMATS.keys() <= schema["$defs"].keys()
 
 
-def test_every_command_with_a_format_has_a_schema_and_is_tested() -> None:
+def test_every_command_with_a_format_is_tested() -> None:
     def get_tested_names(commands: list[str]) -> set[str]:
         return {outputs.get_command_name(command.split()) for command in commands} | TESTED_ELSEWHERE
 
-    assert FORMATS.keys() <= outputs.get_schema()["$defs"].keys()
     assert FORMATS.keys() == get_tested_names(VALUE_COMMANDS + OBJECT_COMMANDS + LIST_COMMANDS)
     assert {name for name, formats in FORMATS.items() if "csv" in formats} == get_tested_names(LIST_COMMANDS)
 

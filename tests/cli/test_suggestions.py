@@ -109,8 +109,7 @@ def collect_suggestions() -> dict[str, str]:
     """Map each distinct suggested command line to the path of a file that contains it."""
     suggestions: dict[str, str] = {}
     for path in sorted(path for pattern in SOURCE_PATTERNS for path in ROOT.glob(pattern)):
-        # The descriptions in the generated schema are docstrings.
-        if not path.is_file() or path.suffix == ".pyc" or path.name == "outputs.schema.json":
+        if not path.is_file() or path.suffix == ".pyc":
             continue
         source = path.read_text("utf-8", errors="replace")
         for text in iter_strings(ast.parse(source)) if path.suffix == ".py" else [source]:
