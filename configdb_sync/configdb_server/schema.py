@@ -131,7 +131,7 @@ def _update_content_references(connection: Connection, old_address: str, new_add
 
 SCHEMA = TableSet(
     migrations_directory=Path(__file__).parent / "migrations",
-    head="v0002",
+    head="v0001",
     version_table="configdb_schema",
     encrypted_tables=(
         EncryptedTable(

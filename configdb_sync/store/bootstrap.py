@@ -47,7 +47,7 @@ class TableSet:
         return StoredFormat("the database", int(self.head.removeprefix("v")))
 
 
-STORE_TABLES = TableSet(_MIGRATIONS, "v0007", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
+STORE_TABLES = TableSet(_MIGRATIONS, "v0001", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
 """The tables of the state database."""
 
 
@@ -220,6 +220,5 @@ def _run_alembic_upgrade(connection: Connection, tables: TableSet, description: 
     except util.CommandError as error:
         raise StateError(
             f"{description} was created by another version of configdb-sync: {error}",
-            hint="use that version or a newer one; a database from before 0.1.0 cannot be upgraded, so dump it with"
-            " the old version and load the dump into a new database",
+            hint="use that version or a newer one",
         ) from error

@@ -18,9 +18,8 @@ from configdb_sync.store.sqlite_files import JOURNAL_SUFFIXES
 from tests.backup import damages
 from tests.backup.damages import DAMAGES, DATABASES, KEY_FILE
 from tests.backup.installation import Installation
-from tests.formats.frozen import GENERATIONS_DIRECTORY, thaw
 from tests.peers import postgresql
-from tests.support.command_line import CommandLine, Result, snapshot_contents
+from tests.support.command_line import Result, snapshot_contents
 from tests.support.service import run_configdb_server
 
 Install = Callable[..., Installation]
@@ -236,21 +235,6 @@ def test_state_can_be_rebuilt_without_a_backup(installation: Installation, file:
     assert snapshot_contents(installation.root / "nodes") == nodes
     installation.run_ok("override unset nova.debug --node 2 --sync")
     assert installation.run_ok("lookup nova.debug --node 2") == "false"
-
-
-def test_older_state_is_backed_up_unchanged_and_can_be_restored(cli: CommandLine, tmp_path: Path) -> None:
-    thaw(GENERATIONS_DIRECTORY / "1/state", cli.state)
-    version_query = "SELECT version_num FROM configdb_sync_schema"
-    old_version = damages.execute(cli.state / STATE_DATABASE_NAME, version_query)
-    installation = Installation(tmp_path, cli)
-    installation.run_ok("admin backup ROOT/good.tgz")
-    archive.unpack(tmp_path / "good.tgz", tmp_path)
-    for directory in (cli.state, tmp_path):
-        assert damages.execute(directory / STATE_DATABASE_NAME, version_query) == old_version
-    for command in ("admin encryption list-keys", RESTORE, "doctor", "admin dump ROOT/dump --env 5"):
-        installation.run_ok(command)
-    assert damages.execute(cli.state / STATE_DATABASE_NAME, version_query) != old_version
-    assert not list(cli.state.glob("replaced-*"))
 
 
 DUMP_DAMAGES: dict[str, Callable[[Path], object]] = {

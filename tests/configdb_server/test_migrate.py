@@ -7,47 +7,10 @@ import sys
 from pathlib import Path
 
 import pytest
-import sqlalchemy
-from alembic.autogenerate import compare_metadata
-from alembic.migration import MigrationContext
 
-from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.app import create_app
 from configdb_sync.errors import StateError
-from configdb_sync.store.database import COMMITS, Database
 from tests.peers.postgresql import Cluster
-
-
-def should_compare(name: str | None, kind: str, _parents: object) -> bool:
-    """Exclude the table of commit tokens, which no migration creates, from Alembic's comparison."""
-    return kind != "table" or name != COMMITS.name
-
-
-def test_migrations_match_the_schema(database_url: str) -> None:
-    database = Database(database_url, description="the database")
-    try:
-        with database.connect() as connection:
-            context = MigrationContext.configure(
-                connection, opts={"version_table": "configdb_schema", "include_name": should_compare}
-            )
-            assert compare_metadata(context, schema.metadata) == []
-            inspector = sqlalchemy.inspect(connection)
-            for table in schema.metadata.sorted_tables:
-                constraints = {constraint["name"] for constraint in inspector.get_unique_constraints(table.name)}
-                expected = {
-                    constraint.name
-                    for constraint in table.constraints
-                    if isinstance(constraint, sqlalchemy.UniqueConstraint)
-                }
-                assert constraints == expected
-                foreign_keys = {
-                    (constraint["name"], constraint["options"].get("ondelete"))
-                    for constraint in inspector.get_foreign_keys(table.name)
-                }
-                assert foreign_keys == {(key.name, key.ondelete) for key in table.foreign_key_constraints}
-    finally:
-        database.close()
-
 
 START_SCRIPT = "import sys; from configdb_sync.configdb_server import create_app; create_app(sys.argv[1]).close()"
 

@@ -25,8 +25,8 @@ def main() -> int:
         generation = scratch / "generation"
         build_generation(generation, scratch)
         descriptions = describe_formats(generation, scratch)
-        previous = [path for path in list_generations() if path != target][-1]
-        if changes := find_unversioned_changes(read_frozen_formats(previous), descriptions):
+        earlier = [path for path in list_generations() if path != target]
+        if earlier and (changes := find_unversioned_changes(read_frozen_formats(earlier[-1]), descriptions)):
             print(*changes, sep="\n", file=sys.stderr)
             return 1
         (generation / "formats.json").write_text(json.dumps(descriptions, indent=1) + "\n")

@@ -8,8 +8,6 @@ It contains only text, and its keys and passwords protect nothing:
 - ``nodes``: the nodes with their overrides. ``originals.json`` has the SHA-256 of each file before the first sync.
 - ``backup.tgz.base64``, ``dump``, ``overrides.yaml`` and ``usage.log``: files that the commands wrote.
 - ``formats.json``: the version and the shape of each format.
-
-Generation 1 predates rules and has only ``state`` and ``nodes``.
 """
 
 from __future__ import annotations

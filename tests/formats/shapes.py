@@ -57,9 +57,9 @@ class Description(TypedDict):
 
 
 def read_frozen_formats(generation: Path) -> dict[str, Description]:
-    """Return the formats of a generation. Those from before formats had versions describe none."""
-    path = generation / "formats.json"
-    return json.loads(path.read_text()) if path.exists() else {}
+    """Return the formats of a generation."""
+    descriptions: dict[str, Description] = json.loads((generation / "formats.json").read_text())
+    return descriptions
 
 
 def find_unversioned_changes(old: dict[str, Description], new: dict[str, Description]) -> list[str]:

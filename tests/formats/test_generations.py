@@ -20,7 +20,7 @@ from tests.formats.scenario import DAY_SECONDS, SECRET, Master, build_generation
 from tests.formats.shapes import ALL_FORMATS, describe_formats, find_unversioned_changes, read_frozen_formats
 from tests.support.clocks import ManualClock
 
-GENERATIONS = list_generations()[1:]  # tests/overrides/test_upgrade.py has the first, which predates rules
+GENERATIONS = list_generations()
 RULES = (
     "debug --node 2",
     "public_ssl.horizon --all",

@@ -58,7 +58,7 @@ def test_unknown_revision_is_rejected(
 ) -> None:
     with closing(open_database(url)) as database, database.transaction() as connection:
         connection.exec_driver_sql(f"UPDATE {schema.version_table} SET version_num = '{revision}'")
-    with pytest.raises(StateError, match=rf"another version.*'{revision}'.*dump"):
+    with pytest.raises(StateError, match=rf"another version.*'{revision}'"):
         open_database(url)
 
 

@@ -1,7 +1,6 @@
-"""Create the tables for runs, records, leases and tenants.
+"""Create the tables of the state database.
 
-Times are seconds since the epoch for runs, and microseconds for tenants. Before 0.1.0, the sync tables and the tenant
-tables had separate migration histories. If either group exists, it is adopted with its data.
+Times are seconds since the epoch, except in the tenant tables, which use microseconds.
 """
 
 from __future__ import annotations
@@ -10,7 +9,6 @@ from typing import Any
 
 import sqlalchemy as sa
 from alembic import op
-from alembic.util import CommandError
 from sqlalchemy.dialects import postgresql
 
 revision = "v0001"
@@ -18,56 +16,23 @@ down_revision = None
 branch_labels = None
 depends_on = None
 
-_SYNC_VERSION_TABLE, _TENANTS_VERSION_TABLE = "sync_schema", "tenants_schema"
-"""The version tables of the two earlier histories."""
 _STATUSES = ("active", "build", "error")
 
 
 def upgrade() -> None:
-    """Create or adopt all tables."""
-    existing_tables = set(sa.inspect(op.get_bind()).get_table_names())
-    if not _adopt_history(_SYNC_VERSION_TABLE, existing_tables):
-        _create_node_tables()
-        _create_run_tables()
-        _create_lease_table()
-        _create_version_tables()
-    else:
-        _convert_sync_tables(existing_tables)
-    _create_override_notes_table()
-    if not _adopt_history(_TENANTS_VERSION_TABLE, existing_tables):
-        _create_tenant_table()
-        _create_holding_tables()
-        _create_former_owner_tables()
-        _create_outbox_and_audit_tables()
-        _create_status_page_tables()
-    else:
-        op.drop_table("tenant_leases")
-
-
-def _convert_sync_tables(existing_tables: set[str]) -> None:
-    """Generalize the leases from environments to named resources, and rename the encryption state's table set."""
-    bind = op.get_bind()
-    old_leases = bind.execute(sa.text("SELECT 'environment ' || environment AS name, run, host, until FROM leases"))
-    rows = [dict(row) for row in old_leases.mappings()]
-    op.drop_table("leases")
+    """Create all tables."""
+    _create_node_tables()
+    _create_run_tables()
     _create_lease_table()
-    if rows:
-        bind.execute(
-            sa.text("INSERT INTO leases (name, holder, host, until) VALUES (:name, :run, :host, :until)"), rows
-        )
-    if "configdb_sync_keys" in existing_tables:
-        op.execute("UPDATE configdb_sync_keys SET tables = 'configdb_sync_schema' WHERE tables = 'sync_schema'")
-
-
-def _adopt_history(table: str, existing_tables: set[str]) -> bool:
-    """Drop an earlier version table, and return whether it existed. Raises ``CommandError`` for an unknown revision."""
-    if table not in existing_tables:
-        return False
-    old_revision = op.get_bind().execute(sa.text(f"SELECT version_num FROM {table}")).scalar()  # noqa: S608
-    if old_revision != revision:
-        raise CommandError(f"{table} is at revision {old_revision!r}")
-    op.drop_table(table)
-    return True
+    _create_version_tables()
+    _create_override_notes_table()
+    _create_watch_tables()
+    _create_deployment_tables()
+    _create_tenant_table()
+    _create_holding_tables()
+    _create_former_owner_tables()
+    _create_outbox_and_audit_tables()
+    _create_status_page_tables()
 
 
 def _build_required_columns(**columns: Any) -> list[sa.Column[Any]]:
@@ -79,38 +44,38 @@ def _build_optional_columns(**columns: Any) -> list[sa.Column[Any]]:
 
 
 def _create_node_tables() -> None:
-    node_key = {"place": sa.Text, "environment": sa.Integer, "node": sa.Text}
+    node_key = {"source": sa.Text, "environment": sa.Integer, "node": sa.Text}
     op.create_table(
         "records",
         *_build_required_columns(**node_key, data_source=sa.Text, body=sa.LargeBinary, run=sa.Text),
         sa.Column("number", sa.BigInteger, nullable=False, server_default="0"),
-        sa.PrimaryKeyConstraint("place", "environment", "node", "data_source"),
+        sa.PrimaryKeyConstraint("source", "environment", "node", "data_source"),
     )
     op.create_index("records_by_number", "records", ["number"])
     op.create_index("records_by_node", "records", ["node"])
     op.create_table(
         "nodes",
         *_build_required_columns(**node_key, fqdn=sa.Text, run=sa.Text),
-        sa.PrimaryKeyConstraint("place", "environment", "node"),
+        sa.PrimaryKeyConstraint("source", "environment", "node"),
     )
     op.create_table(
-        "quiet",
+        "fingerprints",
         *_build_required_columns(**node_key, body=sa.LargeBinary),
-        sa.PrimaryKeyConstraint("place", "environment", "node"),
+        sa.PrimaryKeyConstraint("source", "environment", "node"),
     )
 
 
 def _create_run_tables() -> None:
     op.create_table(
         "runs",
-        *_build_required_columns(identity=sa.Text, environment=sa.Integer, place=sa.Text, author=sa.Text, host=sa.Text),
+        *_build_required_columns(id=sa.Text, environment=sa.Integer, source=sa.Text, author=sa.Text, host=sa.Text),
         *_build_required_columns(pid=sa.Integer, kind=sa.Text, started=sa.Double),
         *_build_optional_columns(stage=sa.Text, finished=sa.Double, outcome=sa.Text, exit=sa.Integer, nodes=sa.Integer),
         *_build_optional_columns(
             uploads=sa.Integer, writes=sa.Integer, problems=sa.Integer, digest=sa.Text, bytes=sa.BigInteger
         ),
         sa.Column("number", sa.BigInteger, nullable=False, server_default="0"),
-        sa.PrimaryKeyConstraint("identity"),
+        sa.PrimaryKeyConstraint("id"),
     )
     op.create_index("runs_by_environment", "runs", ["environment", "number"])
     op.create_index("runs_by_number", "runs", ["number"])
@@ -125,18 +90,19 @@ def _create_run_tables() -> None:
     )
     op.create_table(
         "open_problems",
-        *_build_required_columns(environment=sa.Integer, place=sa.Text, node=sa.Text, number=sa.Integer),
-        *_build_required_columns(what=sa.Text, run=sa.Text),
+        *_build_required_columns(environment=sa.Integer, source=sa.Text, node=sa.Text, number=sa.Integer),
+        *_build_required_columns(message=sa.Text, run=sa.Text),
         *_build_optional_columns(data_source=sa.Text),
-        sa.PrimaryKeyConstraint("environment", "place", "node", "number"),
+        sa.PrimaryKeyConstraint("environment", "source", "node", "number"),
     )
     op.create_table(
         "withheld",
-        *_build_required_columns(digest=sa.Text, noted=sa.Double),
-        *_build_optional_columns(environment=sa.Integer, run=sa.Text, changes=sa.LargeBinary, author=sa.Text),
-        *_build_optional_columns(approved=sa.Double, spent=sa.Text),
+        sa.Column("id", sa.Integer, primary_key=True),
+        *_build_required_columns(digest=sa.Text),
+        *_build_optional_columns(environment=sa.Integer, run=sa.Text),
+        *_build_required_columns(recorded_at=sa.Double),
+        *_build_optional_columns(changes=sa.LargeBinary, author=sa.Text, approved_at=sa.Double, consumed_by=sa.Text),
         sa.Column("runs", sa.Integer, nullable=False, server_default="0"),
-        sa.PrimaryKeyConstraint("digest"),
     )
 
 
@@ -175,6 +141,46 @@ def _create_override_notes_table() -> None:
     )
 
 
+def _create_watch_tables() -> None:
+    op.create_table(
+        "findings",
+        *_build_required_columns(id=sa.String(32), environment=sa.Integer, kind=sa.Text, node=sa.Text),
+        *_build_required_columns(data_source=sa.Text, level=sa.Text, key=sa.Text, text=sa.Text, count=sa.Integer),
+        *_build_required_columns(first_seen=sa.Double, last_seen=sa.Double),
+        *_build_optional_columns(resolved_at=sa.Double, notification=sa.Integer),
+        sa.PrimaryKeyConstraint("id"),
+    )
+    op.create_index("findings_by_environment", "findings", ["environment", "resolved_at"])
+    op.create_table(
+        "finding_changes",
+        *_build_required_columns(finding=sa.String(32), body=sa.LargeBinary),
+        sa.PrimaryKeyConstraint("finding"),
+    )
+    op.create_table(
+        "watch_rounds",
+        *_build_required_columns(environment=sa.Integer, started=sa.Double, finished=sa.Double),
+        *_build_required_columns(outcome=sa.Text, text=sa.Text),
+        *_build_optional_columns(last_completed=sa.Double, nodes=sa.Integer, overrides=sa.Integer),
+        *_build_optional_columns(expiring=sa.Integer, pending=sa.Integer),
+        sa.PrimaryKeyConstraint("environment"),
+    )
+
+
+def _create_deployment_tables() -> None:
+    op.create_table(
+        "tracked_nodes",
+        *_build_required_columns(environment=sa.Integer, node=sa.Text, body=sa.LargeBinary, stamp=sa.Integer),
+        *_build_required_columns(synced=sa.Integer, deployed=sa.Integer, waiting=sa.Integer),
+        *_build_required_columns(removed=sa.Integer, unknown=sa.Integer),
+        sa.PrimaryKeyConstraint("environment", "node"),
+    )
+    op.create_table(
+        "deployments",
+        *_build_required_columns(environment=sa.Integer, body=sa.LargeBinary),
+        sa.PrimaryKeyConstraint("environment"),
+    )
+
+
 def _build_primary_key_column() -> sa.Column[int]:
     return sa.Column("number", _build_id_type(), primary_key=True)
 
@@ -205,10 +211,8 @@ def _build_count_columns() -> list[sa.Column[Any]]:
     ]
 
 
-def _build_foreign_key(table: str, column: str, target: str) -> sa.ForeignKeyConstraint:
-    return sa.ForeignKeyConstraint(
-        [column], [f"{target}.number"], name=f"fk_{table}_{column}_{target}"[:63], ondelete="CASCADE"
-    )
+def _build_foreign_key(column: str, target: str) -> sa.ForeignKeyConstraint:
+    return sa.ForeignKeyConstraint([column], [f"{target}.number"], ondelete="CASCADE")
 
 
 def _create_tenant_table() -> None:
@@ -238,7 +242,7 @@ def _create_holding_tables() -> None:
         *_build_count_columns(),
         *_build_status_columns(),
         sa.UniqueConstraint("tenant", "environment"),
-        _build_foreign_key("tenant_holdings", "tenant", "tenants"),
+        _build_foreign_key("tenant", "tenants"),
         sqlite_autoincrement=True,
     )
     op.create_index("ix_tenant_holdings_environment", "tenant_holdings", ["environment"])
@@ -259,7 +263,7 @@ def _create_holding_tables() -> None:
         *_build_optional_columns(run=sa.Text),
         *_build_status_columns(),
         sa.UniqueConstraint("environment", "name"),
-        _build_foreign_key("tenant_resources", "holding", "tenant_holdings"),
+        _build_foreign_key("holding", "tenant_holdings"),
         sqlite_autoincrement=True,
     )
     op.create_index("ix_tenant_resources_holding_name", "tenant_resources", ["holding", "name"])
@@ -275,9 +279,9 @@ def _create_former_owner_tables() -> None:
         "tenant_former_holders",
         sa.Column("tenant", _build_id_type(), primary_key=True),
         sa.Column("holding", _build_id_type(), primary_key=True, index=True),
-        *_build_required_columns(cut=sa.BigInteger, moved=sa.BigInteger),
-        _build_foreign_key("tenant_former_holders", "tenant", "tenants"),
-        _build_foreign_key("tenant_former_holders", "holding", "tenant_holdings"),
+        *_build_required_columns(cutoff_version=sa.BigInteger, moved_at=sa.BigInteger),
+        _build_foreign_key("tenant", "tenants"),
+        _build_foreign_key("holding", "tenant_holdings"),
     )
 
 
@@ -285,7 +289,7 @@ def _create_outbox_and_audit_tables() -> None:
     op.create_table(
         "tenant_outbox",
         _build_primary_key_column(),
-        *_build_required_columns(kind=sa.String(16), environment=sa.BigInteger, body=sa.Text, noted=sa.BigInteger),
+        *_build_required_columns(kind=sa.String(16), environment=sa.BigInteger, body=sa.Text, created_at=sa.BigInteger),
         sa.Column("tries", sa.Integer, nullable=False, server_default="0"),
         *_build_optional_columns(failure=sa.Text),
         sqlite_autoincrement=True,
@@ -306,8 +310,8 @@ def _create_outbox_and_audit_tables() -> None:
 def _create_status_page_tables() -> None:
     op.create_table(
         "tenant_status_turns",
-        sa.Column("place", sa.String(64), primary_key=True),
-        sa.Column("asked", sa.BigInteger, nullable=False, index=True),
+        sa.Column("path_digest", sa.String(64), primary_key=True),
+        sa.Column("polled_at", sa.BigInteger, nullable=False, index=True),
         sa.Column("fresh", sa.Boolean, nullable=False, server_default=sa.true()),
     )
     op.create_table(

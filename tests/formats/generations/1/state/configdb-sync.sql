@@ -1,291 +1,363 @@
 BEGIN TRANSACTION;
 CREATE TABLE configdb_sync_schema (
-  version_num VARCHAR(32) NOT NULL,
-  CONSTRAINT configdb_sync_schema_pkc PRIMARY KEY (version_num)
+	version_num VARCHAR(32) NOT NULL, 
+	CONSTRAINT configdb_sync_schema_pkc PRIMARY KEY (version_num)
 );
-INSERT INTO "configdb_sync_schema" VALUES('v0003');
+INSERT INTO "configdb_sync_schema" VALUES('v0001');
+CREATE TABLE deployments (
+	environment INTEGER NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_deployments PRIMARY KEY (environment)
+);
+INSERT INTO "deployments" VALUES(1,X'7B226F70656E5F6261746368223A7B226261746368223A7B226B657973223A7B2232223A5B7B226B6579223A5B22636F6E66696775726174696F6E222C226E6F76615F636F6E666967225D2C2270617468223A5B22636F6E66696775726174696F6E222C226E6F76615F636F6E666967225D2C22646967657374223A22222C2272656164657273223A5B22746F702D726F6C652D636F6D70757465225D2C2269735F72656D6F766564223A747275652C2269735F70656E64696E67223A66616C73652C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5B226E6F76615F636F6E666967222C2244454641554C542F776F726B657273225D5D7D5D7D2C227461736B73223A7B2232223A5B22746F702D726F6C652D636F6D70757465225D7D2C2269735F636F6E74726F6C5F706C616E65223A66616C73657D2C227365727669636573223A7B2232223A5B226E6F76612D636F6D70757465225D7D2C2269735F6E6F6F70223A66616C73652C2270726576696F75735F6964223A372C226964223A387D2C2273746F707065645F7365727669636573223A7B2231223A5B226E6F76612D636F6D70757465225D7D7D');
 CREATE TABLE document_blobs (
-  address TEXT NOT NULL,
-  body BLOB NOT NULL,
-  CONSTRAINT pk_document_blobs PRIMARY KEY (address)
+	address TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_document_blobs PRIMARY KEY (address)
 );
+INSERT INTO "document_blobs" VALUES('6d9ac0520aa1cccc3104d4c9b77a61f59dabddcd2779bbf65612893fabaf76eb',deflate('{"backup":{"enabled":true,"hour":4,"keep_days":14,"target":"rsync://backup.example.com/small-cloud"}}'));
 CREATE TABLE document_versions (
-  server TEXT NOT NULL,
-  environment BIGINT NOT NULL,
-  level TEXT NOT NULL,
-  data_source TEXT NOT NULL,
-  kind TEXT NOT NULL,
-  number INTEGER NOT NULL,
-  time DOUBLE NOT NULL,
-  digest TEXT NOT NULL,
-  content TEXT NOT NULL,
-  author TEXT,
-  run TEXT,
-  comment TEXT,
-  CONSTRAINT pk_document_versions PRIMARY KEY (server, environment, level, data_source, kind, number),
-  CONSTRAINT fk_document_versions_content FOREIGN KEY(content) REFERENCES document_blobs (address)
+	server TEXT NOT NULL, 
+	environment BIGINT NOT NULL, 
+	level TEXT NOT NULL, 
+	data_source TEXT NOT NULL, 
+	kind TEXT NOT NULL, 
+	number INTEGER NOT NULL, 
+	time DOUBLE NOT NULL, 
+	digest TEXT NOT NULL, 
+	content TEXT NOT NULL, 
+	author TEXT, 
+	run TEXT, 
+	comment TEXT, 
+	CONSTRAINT pk_document_versions PRIMARY KEY (server, environment, level, data_source, kind, number), 
+	CONSTRAINT fk_document_versions_content FOREIGN KEY(content) REFERENCES document_blobs (address)
 );
+INSERT INTO "document_versions" VALUES('embedded:',1,'/nodes/1/','plugins/backup','overrides',1,1767225600.0,'5fc7ff08fcea05e6462ffa2bc2657141a22733830108607ecd533aa1964cc169','6d9ac0520aa1cccc3104d4c9b77a61f59dabddcd2779bbf65612893fabaf76eb','olga','req-d85b4b22-bdf0-4f2f-9aa5-2e019cdbe180',NULL);
 CREATE TABLE finding_changes (
-  finding VARCHAR(32) NOT NULL,
-  body BLOB NOT NULL,
-  CONSTRAINT pk_finding_changes PRIMARY KEY (finding)
+	finding VARCHAR(32) NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_finding_changes PRIMARY KEY (finding)
 );
+INSERT INTO "finding_changes" VALUES('ccf4cf4332bd35b9d1ec3b71275f6acb',deflate('{"changes":["to be written: ~ libvirt_type: \"qemu\" -> \"kvm\""]}'));
 CREATE TABLE findings (
-  identity VARCHAR(32) NOT NULL,
-  environment INTEGER NOT NULL,
-  kind TEXT NOT NULL,
-  node TEXT NOT NULL,
-  data_source TEXT NOT NULL,
-  level TEXT NOT NULL,
-  "key" TEXT NOT NULL,
-  text TEXT NOT NULL,
-  count INTEGER NOT NULL,
-  first_seen DOUBLE NOT NULL,
-  last_seen DOUBLE NOT NULL,
-  settled DOUBLE,
-  notification INTEGER,
-  CONSTRAINT pk_findings PRIMARY KEY (identity)
+	id VARCHAR(32) NOT NULL, 
+	environment INTEGER NOT NULL, 
+	kind TEXT NOT NULL, 
+	node TEXT NOT NULL, 
+	data_source TEXT NOT NULL, 
+	level TEXT NOT NULL, 
+	"key" TEXT NOT NULL, 
+	text TEXT NOT NULL, 
+	count INTEGER NOT NULL, 
+	first_seen DOUBLE NOT NULL, 
+	last_seen DOUBLE NOT NULL, 
+	resolved_at DOUBLE, 
+	notification INTEGER, 
+	CONSTRAINT pk_findings PRIMARY KEY (id)
 );
+INSERT INTO "findings" VALUES('ccf4cf4332bd35b9d1ec3b71275f6acb',1,'drift','2','astute','','','to be written to the node: libvirt_type',1,1767312000.0,1767312000.0,1767312000.0,NULL);
+INSERT INTO "findings" VALUES('45f647af644667b333625b40e25f3efd',1,'override-expired','','','role compute','libvirt_type','node 2: the temporary rule on libvirt_type for role compute expired at 2026-01-01 01:00 UTC',1,1767312000.0,1767312000.0,1767312000.0,NULL);
+CREATE TABLE fingerprints (
+	source TEXT NOT NULL, 
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_fingerprints PRIMARY KEY (source, environment, node)
+);
+INSERT INTO "fingerprints" VALUES('directory:@NODES@',1,'1',deflate('{"state":"c0fe18642f1849192a01870a0c35f389a2ddd0576991086393ced21de6eff665","node":{"id":"1","levels":[["nodes","1"]],"fqdn":"node-1.cloud.example.com","name":"The controller node","roles":["primary-controller","primary-database","primary-keystone","primary-neutron","primary-rabbitmq"]},"rules_digest":"f96e809e577335ac484cd5cebe720f152d25f802d36d0589b11384e2922fe147","unchanged_sources":["plugins/backup","override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute"],"undeclared_files":[],"notes":[],"required_sources":["plugins/backup","override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute"],"warnings":[],"keys_digest":"917f2661d9ac04fda6227be8184ac810ee71bacc137117d8099eaf047ede198e"}'));
+INSERT INTO "fingerprints" VALUES('directory:@NODES@',1,'2',deflate('{"state":"1f98c4b73f8cbf4cfb00afb83d67ece80657da19dc6e20c8ace2f764a14449ab","node":{"id":"2","levels":[["nodes","2"]],"fqdn":"node-2.cloud.example.com","name":"The compute node","roles":["compute"]},"rules_digest":"256a061879ac97198d2b4c1df6c4b62fc02d68d2a8c540f0fe600dc4eec37196","unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute","plugins/backup"],"undeclared_files":[],"notes":[],"required_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute"],"warnings":[],"keys_digest":"e45e452b9edb18b3ceae775875e6a1801457b0ba72d9adeb3f494f078ed71c48"}'));
 CREATE TABLE leases (
-  name TEXT NOT NULL,
-  holder TEXT NOT NULL,
-  host TEXT NOT NULL,
-  until DOUBLE NOT NULL,
-  CONSTRAINT pk_leases PRIMARY KEY (name)
+	name TEXT NOT NULL, 
+	holder TEXT NOT NULL, 
+	host TEXT NOT NULL, 
+	until DOUBLE NOT NULL, 
+	CONSTRAINT pk_leases PRIMARY KEY (name)
 );
 CREATE TABLE nodes (
-  place TEXT NOT NULL,
-  environment INTEGER NOT NULL,
-  node TEXT NOT NULL,
-  fqdn TEXT NOT NULL,
-  run TEXT NOT NULL,
-  CONSTRAINT pk_nodes PRIMARY KEY (place, environment, node)
+	source TEXT NOT NULL, 
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	fqdn TEXT NOT NULL, 
+	run TEXT NOT NULL, 
+	CONSTRAINT pk_nodes PRIMARY KEY (source, environment, node)
 );
-INSERT INTO "nodes" VALUES('directory:@NODES@',5,'1','node-1.example.com','req-877baa3a-fa75-4cc9-87c3-a361b445ec71');
-INSERT INTO "nodes" VALUES('directory:@NODES@',5,'2','node-2.example.com','req-877baa3a-fa75-4cc9-87c3-a361b445ec71');
+INSERT INTO "nodes" VALUES('directory:@NODES@',1,'1','node-1.cloud.example.com','req-e01eb690-987e-4835-8c3a-07b2f932574d');
+INSERT INTO "nodes" VALUES('directory:@NODES@',1,'2','node-2.cloud.example.com','req-e01eb690-987e-4835-8c3a-07b2f932574d');
 CREATE TABLE open_problems (
-  environment INTEGER NOT NULL,
-  place TEXT NOT NULL,
-  node TEXT NOT NULL,
-  number INTEGER NOT NULL,
-  what TEXT NOT NULL,
-  run TEXT NOT NULL,
-  data_source TEXT,
-  CONSTRAINT pk_open_problems PRIMARY KEY (environment, place, node, number)
+	environment INTEGER NOT NULL, 
+	source TEXT NOT NULL, 
+	node TEXT NOT NULL, 
+	number INTEGER NOT NULL, 
+	message TEXT NOT NULL, 
+	run TEXT NOT NULL, 
+	data_source TEXT, 
+	CONSTRAINT pk_open_problems PRIMARY KEY (environment, source, node, number)
 );
 CREATE TABLE override_notes (
-  server TEXT NOT NULL,
-  environment BIGINT NOT NULL,
-  body BLOB NOT NULL,
-  CONSTRAINT pk_override_notes PRIMARY KEY (server, environment)
+	server TEXT NOT NULL, 
+	environment BIGINT NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_override_notes PRIMARY KEY (server, environment)
 );
-CREATE TABLE quiet (
-  place TEXT NOT NULL,
-  environment INTEGER NOT NULL,
-  node TEXT NOT NULL,
-  body BLOB NOT NULL,
-  CONSTRAINT pk_quiet PRIMARY KEY (place, environment, node)
-);
-INSERT INTO "quiet" VALUES('directory:@NODES@',5,'1',X'789C8D8E5D1283200C84EF92E7FEA8808A57717C8090D8CE20B4427F663ABD7BB1BD40DF92CD7EBB7941CA26130C2005F64E31B3B0AC5527594959B58CAA61C1A2B6A652B6C156CA5E6B5452771A3BE5AA5E752DD65608D881A73BF904C33842888E52916A98A61DF0D58552B189FBFA404FB35C3C1D302EC5710B78326126573888775AD7B3A3E3662DC7D9476BFC166452BE953FA70D7084DEAC5FA2EC21664ABFF16142FE37E8FD013CE74F51');
-INSERT INTO "quiet" VALUES('directory:@NODES@',5,'2',X'789C8D8E5112C2200C44EF926FAD4095B45EC5E90726419D41D042AB338E7797EA05FCCB6EF66DF2825C5C11D88330211BDF91F54736BDEEB5AF02151A6B105177C69045C50A19B7ADB25B529E103BDF52BF23A7610541660919F68703C4C492AB65601856E0EF1CEB89C55C9B469EEE7A0BD250BAD6C414E9ECE249B872906619C70BCB6689D6E529A4A30B4B91CB65AA7F0E0BC042C18D5FA2EA988AE4DFF870B1FC5BF4FE005C924F7C');
 CREATE TABLE records (
-  place TEXT NOT NULL,
-  environment INTEGER NOT NULL,
-  node TEXT NOT NULL,
-  data_source TEXT NOT NULL,
-  body BLOB NOT NULL,
-  run TEXT NOT NULL,
-  number BIGINT DEFAULT '0' NOT NULL,
-  CONSTRAINT pk_records PRIMARY KEY (place, environment, node, data_source)
+	source TEXT NOT NULL, 
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	data_source TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	run TEXT NOT NULL, 
+	number BIGINT DEFAULT '0' NOT NULL, 
+	CONSTRAINT pk_records PRIMARY KEY (source, environment, node, data_source)
 );
-INSERT INTO "records" VALUES('directory:@NODES@',5,'2','astute',X'789C5592CD8E22310C845F05E5CC21B1F3DBAFD2CBC1896D0D82855177337340BCFB2668190D37CBFA52EEAAEABBF9A2F34D563319B5006C336A0DD88A36F52191722CAE1628C82E64049B7394EC42A324929B8B543BE5586C307BA3C7F3909A0D2039EF2D47B69A4225449B2B316A2CCD517FDC14B0142E8E6344150DE82CB5A42AB6227A73D89B8F23B35CCC7437DFD7E524CB3AC6D7D7CED089EB6D2CE7391F0E8FBDF992A55E5779A394CEABFC22B7E5264F78A15A8FDB1B7B379FB4AEFD16F7302EF2DDFD7C082D5B15EA60B48F5F3A6FECF5CCEF2C76F6F0E8574EF2B9BD19985FE3B4839117A32FDE1206CE0D838BEC62A49E7A71C9A906118CE089526A1150926D96A93A5F7D188DF088E9C7F6FC1AA7DDD376D72F90452D45025B46A51222DAC6ADB95E63E21AB86AB3891AB6543192A4D2809D77097C2F9E86FE2BA9F9FF34FDB9EC762FF7D3AE0735163FEEA75DB4FD3200A492156A0E98836DD23DC694045A45224FE072FF33448202C7CE824AA1921B55A895359951D25F5A4EA3F53EB6A56B4B4FFB696D6F6E9755B6ED3C36F3E1F10F6C34DBB5','req-c79103c1-e3ac-4f7b-b515-cb5fa5a48e08',11);
-INSERT INTO "records" VALUES('directory:@NODES@',5,'1','astute',X'789C6591CD6EDC300C845FC5D0790F12F543C9AFE22E0AD2A290455C7B617B93C362DFBD74D0A469F7448118CD371ADDCD1B4D37D94C6F42E0543C6474202ED6E8A4C480987D134AE41DDBC839570C184ACA8550D04B70900BD4C609CDC9B4CB74580D868AF302AA610E0C23FA503C49A186B6D5D8C2181B0B27EB63418A0A5553DB4A6E4EC6667D31E79379B9D42AB3E9EF665EDEE8989F5187BBA9FCF34ADBF6BEAC55A3CFF2AEF4EBB2EEA6770FBDBBDCD643F7245CA6FA2584C7F9FC389995982FFB7FF64FDE2F42EBCE422A4CF65FC293FD37ADB7074429AF72DDFF3E65F898FD8FB9EBBEE5EB3B651DBB235FDF39B59284906A2ACD412D8D9CE31CB8C4449503D4CACEA31BADA4549862432D981C901B4BAA16B0D2D1E3E703873FA70FEC13F32B74DF25AB640040FD0FE01C7D8E7614F231210A8CEC890281CBB6A1486C50936AA1E9F7963C1203736D688E6E7FD1FAAA2DDDF538AEEA2D5A52A3699393B9CD9BECFB746C86F3E33761CDC868','req-c79103c1-e3ac-4f7b-b515-cb5fa5a48e08',12);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'2','override/configuration/cluster',deflate('{"values":"071eb07a1c14c1dbc2c3f6eefd9f3780fdbe26f4087f36fc7f65e26f6ac607b0","files":["fce7dfc5c0674adf9e43f9db52c6899d61aa4334a0a29e7d0b0ead19f271ee97"],"hidden":{},"kept":{},"marks":{},"created":false,"unsettled":[],"checksum":"9ea0120ae2191bf3"}'),'req-e01eb690-987e-4835-8c3a-07b2f932574d',4);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'1','plugins/backup',deflate('{"values":"382b3e8039614129d184aaa8042fecaa95b20d8c61419656af6993d886024a13","files":["a2324d3bd2a0e87950e35ae25f971d470e1bec7c8df47b5ee6e7bfef6fef107a"],"hidden":{"backup":{"values":[{"enabled":true,"hour":2,"keep_days":14,"target":"rsync://backup.example.com/small-cloud"}],"ours":[[{"enabled":true,"hour":4,"keep_days":14,"target":"rsync://backup.example.com/small-cloud"}]]}},"kept":{"backup":["backup:\n  enabled: true\n  hour: 2\n  keep_days: 14\n  target: ''rsync://backup.example.com/small-cloud''","f90b2c28ba541bdc40f18d6defc9d2aadbad1566b1a8c7aa9080a11ab803d335"]},"marks":{},"created":false,"unsettled":[],"checksum":"268b00a4940d12ad"}'),'req-a443570a-e8d5-4e3a-9ace-4142714cfcd7',6);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'1','override/node',deflate('{"values":"e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855","files":["d0f0aebd107f9e18f165bdfc735e82a1157499a8e80f5fb39892fb77bc19a10d"],"hidden":{"in_a_new_file":{"values":[],"ours":[[1]]}},"kept":{},"marks":{},"created":true,"unsettled":[],"checksum":"232f3f1b5e0128ff"}'),'req-a443570a-e8d5-4e3a-9ace-4142714cfcd7',6);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'1','globals',deflate('{"values":"dd37de4a754bc5581ddaf0ea3dd315641ed64b1899d90f12402d8c430580a665","files":["c5723c179dbf2caff145c6c3f55bc44f84a327470498ba064c2fcafa296ff7f4"],"hidden":{"mysql":{"values":[{"root_password":"not-real-mysql-root"}],"ours":[[{"root_password":"not-a-real-override"}]]}},"kept":{"mysql":["  mysql: \n    root_password: not-real-mysql-root","b75f834cbbed61adfd3a7199fb5870c339c5ebf46d73036488c9eafab2cb2685"]},"marks":{},"created":false,"unsettled":[],"checksum":"e8c281288c5afe93"}'),'req-a443570a-e8d5-4e3a-9ace-4142714cfcd7',6);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'1','astute',deflate('{"values":"9937451513afcaddd7052062a62d5f02d74cc323f9587e913c4b5e3a77f5c670","files":["6c8312fcea45326ae860522da05ba2b2c04f998ebed62749359c26872f3dcb8e"],"hidden":{"mysql":{"values":[{"root_password":"not-real-mysql-root"}],"ours":[[{"root_password":"not-a-real-override"}]]},"public_ssl":{"values":[{"horizon":false,"hostname":"cloud.example.com","services":false}],"ours":[[{"horizon":true,"hostname":"cloud.example.com","services":false}]]}},"kept":{"mysql":["mysql:\n  root_password: not-real-mysql-root","99014a57647c75020a5a97d3ae13e2cd434f965b73d274f9de124066af894f7b"],"public_ssl":["public_ssl:\n  horizon: false\n  hostname: cloud.example.com\n  services: false","7a395f8d10366343dde370c8865d9271b863e5d1f6f7e2d477e9aa30ab56203a"]},"marks":{},"created":false,"unsettled":[],"checksum":"18625bfd254d2a32"}'),'req-a443570a-e8d5-4e3a-9ace-4142714cfcd7',6);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'2','globals',deflate('{"values":"71087711588345a91e547ad73846290b06c109e635814e86a812ccde3c07ab48","files":["870bc99502b3ff7615cadeca0324ce8a7906e46ad73820fdd35426173097d633"],"hidden":{"debug":{"values":[false],"ours":[[true]]}},"kept":{"debug":["  debug: false","106b519c03a4f7c9ecbc1eb460c50b46f25102b961a99a76fafc817817cfc0f8"]},"marks":{},"created":false,"unsettled":[],"checksum":"5bd8c9f53f87ad68"}'),'req-a443570a-e8d5-4e3a-9ace-4142714cfcd7',8);
+INSERT INTO "records" VALUES('directory:@NODES@',1,'2','astute',deflate('{"values":"9400a79159f8a66242ad4b221d9096bc77a68f0e59be3310bb9a23746a0a3c56","files":["0b78d59e1d7c9ec5a45bca32471d3af5ceace7c1ce535587f63240230ed50c2e"],"hidden":{"debug":{"values":[false],"ours":[[true]]},"public_ssl":{"values":[{"horizon":false,"hostname":"cloud.example.com","services":false}],"ours":[[{"horizon":true,"hostname":"cloud.example.com","services":false}]]}},"kept":{"debug":["debug: false","a86a7b056c254a96fa63ecd1f4373f93c39beb2d33701e6d2db5b0bf727478df"],"public_ssl":["public_ssl:\n  horizon: false\n  hostname: cloud.example.com\n  services: false","7a395f8d10366343dde370c8865d9271b863e5d1f6f7e2d477e9aa30ab56203a"]},"marks":{},"created":false,"unsettled":[],"checksum":"7c31406c6493250a"}'),'req-e5fe91dc-c060-40d7-9184-31131f0b8d52',10);
 CREATE TABLE run_nodes (
-  run TEXT NOT NULL,
-  node TEXT NOT NULL,
-  outcome TEXT NOT NULL,
-  uploads INTEGER NOT NULL,
-  writes INTEGER NOT NULL,
-  problems INTEGER NOT NULL,
-  CONSTRAINT pk_run_nodes PRIMARY KEY (run, node)
+	run TEXT NOT NULL, 
+	node TEXT NOT NULL, 
+	outcome TEXT NOT NULL, 
+	uploads INTEGER NOT NULL, 
+	writes INTEGER NOT NULL, 
+	problems INTEGER NOT NULL, 
+	CONSTRAINT pk_run_nodes PRIMARY KEY (run, node)
 );
-INSERT INTO "run_nodes" VALUES('req-877baa3a-fa75-4cc9-87c3-a361b445ec71','1','done',1,0,0);
-INSERT INTO "run_nodes" VALUES('req-877baa3a-fa75-4cc9-87c3-a361b445ec71','2','done',1,0,0);
-INSERT INTO "run_nodes" VALUES('req-141d2e32-7242-41b1-bd44-013becb980be','1','done',0,1,0);
-INSERT INTO "run_nodes" VALUES('req-141d2e32-7242-41b1-bd44-013becb980be','2','done',0,1,0);
-INSERT INTO "run_nodes" VALUES('req-c79103c1-e3ac-4f7b-b515-cb5fa5a48e08','2','done',1,1,0);
-INSERT INTO "run_nodes" VALUES('req-c79103c1-e3ac-4f7b-b515-cb5fa5a48e08','1','done',1,1,0);
+INSERT INTO "run_nodes" VALUES('req-e01eb690-987e-4835-8c3a-07b2f932574d','1','done',3,0,0);
+INSERT INTO "run_nodes" VALUES('req-e01eb690-987e-4835-8c3a-07b2f932574d','2','done',3,0,0);
+INSERT INTO "run_nodes" VALUES('req-9bfc2564-6ba0-4d7d-a7c3-0d26009957d9','1','failed',0,0,1);
+INSERT INTO "run_nodes" VALUES('req-9bfc2564-6ba0-4d7d-a7c3-0d26009957d9','2','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-a443570a-e8d5-4e3a-9ace-4142714cfcd7','1','done',0,4,0);
+INSERT INTO "run_nodes" VALUES('req-a443570a-e8d5-4e3a-9ace-4142714cfcd7','2','done',0,2,0);
+INSERT INTO "run_nodes" VALUES('req-e5fe91dc-c060-40d7-9184-31131f0b8d52','1','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-e5fe91dc-c060-40d7-9184-31131f0b8d52','2','done',0,1,0);
+INSERT INTO "run_nodes" VALUES('req-4abcc74c-71ac-48f5-b2ff-8358769fbf21','1','done',0,0,0);
+INSERT INTO "run_nodes" VALUES('req-4abcc74c-71ac-48f5-b2ff-8358769fbf21','2','done',0,0,0);
 CREATE TABLE run_reports (
-  run TEXT NOT NULL,
-  body BLOB NOT NULL,
-  CONSTRAINT pk_run_reports PRIMARY KEY (run)
+	run TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	CONSTRAINT pk_run_reports PRIMARY KEY (run)
 );
-INSERT INTO "run_reports" VALUES('req-877baa3a-fa75-4cc9-87c3-a361b445ec71',X'789CED564B6FDB480CFE2BC4E4D2A2B22B4DEC3CB4B7EEDE16DB02BBBDA58635D2508E1A69461D8DF24090FF5E52926529418DA0BDECA1F0C1F3203F7E24BF01F528BE36D688F851DCA26B0A5E4681702DFD0B87DF1617E7E7A952A76A91ABF3F56295659774949D2ED4E95994AE566BCCCE23110834B785B3A642E345BC0E44E395F3A8094486F26C11C9855C7F8EA2F87415AF56EFC2300E43D159ED50C4A62D4BDA60668D6E441C2ED784D0D6A555BC9581B8738547BE09842E76D8500C91A2BC44FAA51767F2525E28826B4DA372DCEE4D7A5802CD8B9D4E39C5CCA122A0ED8CAD772DB259555BD31D08A5ABC2BC5F13A2D2BAD96AE5D5B6B1ADCB98C395508D6F3DD2EDAEB4A92A1B5A592A9E2B34BE3756A3D83C5141EEEBC27101AE3681E053767DEC5614814B967FD35C643E59444BBC57555DE29278D09DB659CBEC7AA7090166B70F9F17E561BF7C5055D91DBA664C6AACE174DB41DEE003A7D2165A10BF1473EBC646A8DCA323E02F22FA22C453305A778C8F98BF4C65EEAF91083C705EDB6371D7531F6729C92331B96F94FE3CD09D7537A4E61FFBC9A935F52EB5CD9128393519A71EC6DEAA1F9B3F4A20BBE66996864AD3C2BFC66733C8BD9386E13EF3D6A3E9A5649DC641576CDA9AEC5A995D77F04C85077D76761AB3524D14D93D285ED6CEA62556C3AE7F43FDFAAEF0D7B6F55BCC73CC7C7F565190C1F41ACB01AD17564F6290E766C69B2B31485F3E93BEFC7F4A5FFE84F4E56FE9FF96FE0BE96F78CED9BA669B3E7362B055745FD57E4F0AEFA944714883C3E33DC713FF3D507E34A48A06354C0616AC6390D04D948016E373813D930042E0F7D1C0C0020A03E1F20C7850FDD94DC3BF3EC4D0CFC2197400E31484610606C02F1086E9077D86010CE50DE079DD453FEC2082372FA7C15BBA8501231EF9C245D7FF00FC3542F786C117D5144C0E60F217C1FE6D0DBCF69B260655965CB9C663BDE49E56CADD687BC74D152727C060C96BD112B066DEC49ED14F36F20F487147F10FDF5630FFB65AC2A7D6539110924F7F273124D364923EF63FEA86A0B94E53626474D0C8ACF7495FEB248064683F2F670248D8FDA0A16410D110F084AAF691FB99503DDE242FF591BCED0D1763AC7D638FB6F5802B475CF96BB89BA7EF1599A14F');
-INSERT INTO "run_reports" VALUES('req-141d2e32-7242-41b1-bd44-013becb980be',X'789CE5555D4FDB3014FD2B9679012D298EDB32C8A4FD814943DAF686AAC68E6FDA8CC40E8E034588FDF65D3B699B02933A9E26AD2F8D7DBFCE3DE7E6E689FE6C8DA6E913BD07DB96FE3189A8EDF09F5AB88B9359A2384C79FC91CF783C4B64124B359BC52C994AC8E5D5259340230AFABEB446D7A01D4DE7116D9DB00E1426E18C5FC4098FF9FC4792A4D3593A671F184B19A3C16B0534D55D55E10172A3554B5336E11C31744D65443847F4C1960EF0914754952B689D4F2C78014C8A82CB2B99F302F375BA15052CB72E7D5ECC5A942B257D8FB90581899607700B51B5E0FDEAC6E8704385AA4B7D3EC79442A976A98413CBD67436F7206E16CFD8F0A629AD6FF06611516D54303C85278C4F30B2B8539E447F132713D888BAA9608255D0A64CDEF9E27DD028BDAFDDBACE794E8BB2DA9F278FA2AEC2A56DF798771C1D9C7B5081B3A0625389DC27F4370E74A8790B8FF88FE8EE055A1A631DC5180985B1DB0644E1C07AA2E973B40BB042CAD2A1750DA8B0443A0FE22ED82870CAE8331A8D553050E58F9DCED742AFC205353875B654701E888BE8AA32125BA1C14F415E8911C9AE671FE15A232BA88753AFFAD074E9D6A6734B280AC85D7F576391C1750DD590AD670A465CF5CC6CE95FF89E0735F90B35F9BFAAE683B1B7F8161F28C247825C8E9544E6A569E1C039141E0538DBC1FFA9FEC26F27D334DEA7DF23886029D0AF6EDC3610364846CA701D38D8F87AF4FB23F6879BA56C4191D19621F3947012F6444418D94D0CD92289D0EC47A425031A526A829B90B4C80BED570C49C8E9EB7572865642467395620A13668EE0EF17F1EFF8C4BFE12926883F13BEB3F4724E7662A6E482798F291B15E54351FE57458751F45D63C2CBDDFD30752909A3E66D61C68E45F4ADD3E4D8CF524A4455791A5B07CDC40F552DECAD320F41E99313E29365C766CB88D1878AF688DEA9EA27226185F5F79F4772F8799C90EBCE21D340B2EB2F594AB27133595FFB049BF8EA35CA928C9C66AF67233BEB1D630CDF6B95A5A45F279E7534BD3122D9DEF667495EA1E03B14FC3D285ECCCC08C3DB537324C8C5F36FAE92CBF1');
-INSERT INTO "run_reports" VALUES('req-c79103c1-e3ac-4f7b-b515-cb5fa5a48e08',X'789CED56DB729C3810FD1595FC92D4C284CBE0C1EC567E60AB3655C9BE2553838066CC1A1091842FE5F27E7B5A12C6C2762A133BC943922774699DBE9DEEE69AFE27794FB36B7A0E42367A197A548CF8A5023EFAE5E6240CE232F42166A5BFAE37855F2461E2974552B384AD530852EA51E8CF1BC1FB0E7A45B3C4A35231A1A0429028888EFD30F2A3E4DF30CCE27596847F04411604D448ED8166FDD8B6B88192F795A459B08A83D8A3E3D072A6F791472F44A3C02EAB660F12955056401AC46844B08674731223DED84B56C3EE56C4E2226ADDECAB42FB580A6008B45B985BB3568296EB06DE9B13CAAAAEE95F2508C9AA4AEE2AA6D84EF25194DA88F7DB1B74F872688476F0FDD6A33DAFCCC5B559E1FB105FD61F2B1D447DE2872BB864DDD0C20AB5E05DC5CB512BB78F1C78AD5BAA51810668DABBFDEA8A75AD3914F2CEE639464A8CF3D6609EC1157E51FB39D3FA8ADDC0A4BCE0A2A2686F0135171AFB03FDAB63F20C2A92A655B166E9E6F507AABDAE1588C5FD491A6F367150E8FB1B6FC617AC281A852FBE25FC764AB8A1E0D0B25247439F28E89FE49C8BFE9876D73AC7B9097FE0422D804307247A4A349E68CF0C7F0A585D055279817F1C38607160E28836C04453BD1DFBF294F57B73403956BC682A786548EBD17DCB0BA415357215942D7308AE2CF3D135C18B16BA69672BCEAE2F1A75CA47B583BA8652D9B30E954CA2A7D04E6896A6D68889ED5B37C1F3A1F67DAAA8E85E4545BF2BEA3B5414EA3BC331B0501939F0A96B29D2A7E01216C2268ACE031DC5DF15F21D2B64ABA7281F062D6BE71D5AB26328D70DEAD638B8C4A064018E2D05975A2F7D77857EE2046C2406D3998624C94844CC3CF370315715B9B5489FEA329264B286343DC1894D24C687DA514842F2E2E1D87B89B78458C3B3190FE16CC0A5B926E47FA22B6CE5D457461ECD3BF15F93CF11C6025936AC9E85E3F48A0C5DE6A68F7CD94E076689BF2C5B07484F990C2387D2D1211E7C95860967AE8A8C1C07FA551C38598BA6AC453F75D6A616A7698E10E97C3E75B38C9816A6EF4CEFFAD199783BF6E4D0FFEE8CB0B6D5F527150C2BDD213A26CE2A7E615AC4D111D160F9A16839E1FDB215588B9ED80EFE2405EC51FFDDFF3F59FEFFAFC89B5121C380E46FFECE3392BBCEE456F7113AF18FE6661EE6E445FEB0A9E42FADA08FCF4DCEF35B92DEA3280A3C9FA3F91DD433599ABB361B9EE619B123FA206B0FE15C7E0FCAED308779F2955A3ECFED07E98CE67446BF4A3AEF351E47F9E3ADE787A7687BF309A259F0EC');
+INSERT INTO "run_reports" VALUES('req-e01eb690-987e-4835-8c3a-07b2f932574d',deflate('{"json":{"run":"req-e01eb690-987e-4835-8c3a-07b2f932574d","environment":1,"started_at":"2026-01-01T00:00:00+00:00","stage":null,"duration_seconds":0.0,"uploads":6,"writes":0,"digest":"bfe32c157fc65ac6","unsafe_digest":null,"environment_change":{"creates_environment":true,"component":"admin/1","data_sources":["astute","deleted_nodes","globals","nodes","old_admin_user","override/common","override/configuration","override/configuration/cluster","override/configuration/default_route","override/configuration/node","override/configuration/remove_ovs_usage","override/configuration/role","override/hostname","override/node","override/plugins","plugins/backup"]},"nodes":[{"node":"1","fqdn":"node-1.cloud.example.com","documents":[{"data_source":"plugins/backup","file":"plugins/backup.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["backup"],"before":null,"after":"{4 keys}"}],"file_action":"none","file_changes":[],"updates_overrides":false},{"data_source":"globals","file":"globals.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["access"],"before":null,"after":"{4 keys}"},{"key":["amqp_hosts"],"before":null,"after":"\"192.168.0.11:5673\""},{"key":["amqp_port"],"before":null,"after":"\"5673\""},{"key":["apache_ports"],"before":null,"after":"[\"192.168.0.11:80\", \"192.168.0.11:5000\", \"192.168.0.11:35357\"]"},{"key":["base_mac"],"before":null,"after":"\"fa:16:3e:00:00:00\""},{"key":["cinder"],"before":null,"after":"{3 keys}"},{"key":["cinder_rate_limits"],"before":null,"after":"{3 keys}"},{"key":["database_vip"],"before":null,"after":"\"192.168.0.2\""},{"key":["debug"],"before":null,"after":"false"},{"key":["default_log_levels"],"before":null,"after":"{2 keys}"},{"key":["deployment_mode"],"before":null,"after":"\"ha_compact\""},{"key":["dns_nameservers"],"before":null,"after":"[]"},{"key":["idle_timeout"],"before":null,"after":"\"3600\""},{"key":["keystone"],"before":null,"after":"{3 keys}"},{"key":["kombu_compression"],"before":null,"after":"\"\""},{"key":["manage_volumes"],"before":null,"after":"\"iscsi\""},{"key":["management_vip"],"before":null,"after":"\"192.168.0.2\""},{"key":["master_ip"],"before":null,"after":"\"10.20.0.2\""},{"key":["max_overflow"],"before":null,"after":"20"},{"key":["max_pool_size"],"before":null,"after":"20"},{"key":["max_retries"],"before":null,"after":"\"-1\""},{"key":["multi_host"],"before":null,"after":"true"},{"key":["mysql"],"before":null,"after":"{1 key}"},{"key":["node"],"before":null,"after":"{9 keys}"},{"key":["node_name"],"before":null,"after":"\"node-1\""},{"key":["nova"],"before":null,"after":"{7 keys}"},{"key":["nova::logging::default_log_levels"],"before":null,"after":"{2 keys}"},{"key":["nova_db_password"],"before":null,"after":"\"<masked f409dbd3>\""},{"key":["openstack_version"],"before":null,"after":"\"mitaka-9.0\""},{"key":["primary_controller"],"before":null,"after":"true"},{"key":["public_vip"],"before":null,"after":"\"172.16.0.2\""},{"key":["rabbit"],"before":null,"after":"{2 keys}"},{"key":["roles"],"before":null,"after":"[\"primary-controller\", \"primary-database\", \"primary-keystone\", \"primary-neutron\", \"primary-rabbitmq\u2026"},{"key":["sql_connection"],"before":null,"after":"\"<masked 8906993d>\""},{"key":["storage"],"before":null,"after":"{4 keys}"},{"key":["syslog"],"before":null,"after":"{4 keys}"},{"key":["use_neutron"],"before":null,"after":"true"},{"key":["use_syslog"],"before":null,"after":"true"},{"key":["verbose"],"before":null,"after":"true"}],"file_action":"none","file_changes":[],"updates_overrides":false},{"data_source":"astute","file":"astute.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["access"],"before":null,"after":"{4 keys}"},{"key":["auto_assign_floating_ip"],"before":null,"after":"false"},{"key":["cinder"],"before":null,"after":"{2 keys}"},{"key":["cluster"],"before":null,"after":"{5 keys}"},{"key":["configuration"],"before":null,"after":"{}"},{"key":["debug"],"before":null,"after":"false"},{"key":["deployment_id"],"before":null,"after":"1"},{"key":["deployment_mode"],"before":null,"after":"\"ha_compact\""},{"key":["external_ntp"],"before":null,"after":"{1 key}"},{"key":["fqdn"],"before":null,"after":"\"node-1.cloud.example.com\""},{"key":["fuel_version"],"before":null,"after":"\"9.0\""},{"key":["keystone"],"before":null,"after":"{2 keys}"},{"key":["libvirt_type"],"before":null,"after":"\"kvm\""},{"key":["master_ip"],"before":null,"after":"\"10.20.0.2\""},{"key":["mysql"],"before":null,"after":"{1 key}"},{"key":["network_metadata"],"before":null,"after":"{2 keys}"},{"key":["nodes"],"before":null,"after":"[{\"fqdn\": \"node-1.cloud.example.com\", \"internal_address\": \"192.168.0.11\", \"internal_netmask\": \"255.\u2026"},{"key":["nova"],"before":null,"after":"{3 keys}"},{"key":["online"],"before":null,"after":"true"},{"key":["openstack_version"],"before":null,"after":"\"mitaka-9.0\""},{"key":["plugins"],"before":null,"after":"[{\"name\": \"backup\", \"repositories\": [], \"scripts\": [{\"local_path\": \"/etc/fuel/plugins/backup-1.0/\",\u2026"},{"key":["public_ssl"],"before":null,"after":"{3 keys}"},{"key":["puppet_debug"],"before":null,"after":"true"},{"key":["quantum"],"before":null,"after":"true"},{"key":["rabbit"],"before":null,"after":"{1 key}"},{"key":["roles"],"before":null,"after":"[\"primary-controller\", \"primary-database\", \"primary-keystone\", \"primary-neutron\", \"primary-rabbitmq\u2026"},{"key":["status"],"before":null,"after":"\"ready\""},{"key":["storage"],"before":null,"after":"{4 keys}"},{"key":["syslog"],"before":null,"after":"{4 keys}"},{"key":["uid"],"before":null,"after":"\"1\""},{"key":["use_cow_images"],"before":null,"after":"true"},{"key":["user_node_name"],"before":null,"after":"\"The controller node\""},{"key":["vms_conf"],"before":null,"after":"[]"},{"key":["workloads_collector"],"before":null,"after":"{4 keys}"}],"file_action":"none","file_changes":[],"updates_overrides":false}],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":["plugins/backup","globals","astute"],"written_sources":[]},{"node":"2","fqdn":"node-2.cloud.example.com","documents":[{"data_source":"override/configuration/cluster","file":"override/configuration/cluster.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["configuration"],"before":null,"after":"{1 key}"}],"file_action":"none","file_changes":[],"updates_overrides":false},{"data_source":"globals","file":"globals.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["access"],"before":null,"after":"{4 keys}"},{"key":["amqp_hosts"],"before":null,"after":"\"192.168.0.11:5673\""},{"key":["amqp_port"],"before":null,"after":"\"5673\""},{"key":["apache_ports"],"before":null,"after":"[\"192.168.0.12:80\", \"192.168.0.12:5000\", \"192.168.0.12:35357\"]"},{"key":["base_mac"],"before":null,"after":"\"fa:16:3e:00:00:00\""},{"key":["cinder"],"before":null,"after":"{3 keys}"},{"key":["cinder_rate_limits"],"before":null,"after":"{3 keys}"},{"key":["database_vip"],"before":null,"after":"\"192.168.0.2\""},{"key":["debug"],"before":null,"after":"false"},{"key":["default_log_levels"],"before":null,"after":"{2 keys}"},{"key":["deployment_mode"],"before":null,"after":"\"ha_compact\""},{"key":["dns_nameservers"],"before":null,"after":"[]"},{"key":["idle_timeout"],"before":null,"after":"\"3600\""},{"key":["keystone"],"before":null,"after":"{3 keys}"},{"key":["kombu_compression"],"before":null,"after":"\"\""},{"key":["manage_volumes"],"before":null,"after":"\"iscsi\""},{"key":["management_vip"],"before":null,"after":"\"192.168.0.2\""},{"key":["master_ip"],"before":null,"after":"\"10.20.0.2\""},{"key":["max_overflow"],"before":null,"after":"20"},{"key":["max_pool_size"],"before":null,"after":"20"},{"key":["max_retries"],"before":null,"after":"\"-1\""},{"key":["multi_host"],"before":null,"after":"true"},{"key":["mysql"],"before":null,"after":"{1 key}"},{"key":["node"],"before":null,"after":"{9 keys}"},{"key":["node_name"],"before":null,"after":"\"node-2\""},{"key":["nova"],"before":null,"after":"{7 keys}"},{"key":["nova::logging::default_log_levels"],"before":null,"after":"{2 keys}"},{"key":["nova_db_password"],"before":null,"after":"\"<masked f409dbd3>\""},{"key":["openstack_version"],"before":null,"after":"\"mitaka-9.0\""},{"key":["primary_controller"],"before":null,"after":"false"},{"key":["public_vip"],"before":null,"after":"\"172.16.0.2\""},{"key":["rabbit"],"before":null,"after":"{2 keys}"},{"key":["roles"],"before":null,"after":"[\"compute\"]"},{"key":["sql_connection"],"before":null,"after":"\"<masked 8906993d>\""},{"key":["storage"],"before":null,"after":"{4 keys}"},{"key":["syslog"],"before":null,"after":"{4 keys}"},{"key":["use_neutron"],"before":null,"after":"true"},{"key":["use_syslog"],"before":null,"after":"true"},{"key":["verbose"],"before":null,"after":"true"}],"file_action":"none","file_changes":[],"updates_overrides":false},{"data_source":"astute","file":"astute.yaml","is_first_upload":true,"uploads_values":true,"value_changes":[{"key":["access"],"before":null,"after":"{4 keys}"},{"key":["auto_assign_floating_ip"],"before":null,"after":"false"},{"key":["cinder"],"before":null,"after":"{2 keys}"},{"key":["cluster"],"before":null,"after":"{5 keys}"},{"key":["configuration"],"before":null,"after":"{}"},{"key":["debug"],"before":null,"after":"false"},{"key":["deployment_id"],"before":null,"after":"1"},{"key":["deployment_mode"],"before":null,"after":"\"ha_compact\""},{"key":["external_ntp"],"before":null,"after":"{1 key}"},{"key":["fqdn"],"before":null,"after":"\"node-2.cloud.example.com\""},{"key":["fuel_version"],"before":null,"after":"\"9.0\""},{"key":["keystone"],"before":null,"after":"{2 keys}"},{"key":["libvirt_type"],"before":null,"after":"\"kvm\""},{"key":["master_ip"],"before":null,"after":"\"10.20.0.2\""},{"key":["mysql"],"before":null,"after":"{1 key}"},{"key":["network_metadata"],"before":null,"after":"{2 keys}"},{"key":["nodes"],"before":null,"after":"[{\"fqdn\": \"node-1.cloud.example.com\", \"internal_address\": \"192.168.0.11\", \"internal_netmask\": \"255.\u2026"},{"key":["nova"],"before":null,"after":"{3 keys}"},{"key":["online"],"before":null,"after":"true"},{"key":["openstack_version"],"before":null,"after":"\"mitaka-9.0\""},{"key":["plugins"],"before":null,"after":"[{\"name\": \"backup\", \"repositories\": [], \"scripts\": [{\"local_path\": \"/etc/fuel/plugins/backup-1.0/\",\u2026"},{"key":["public_ssl"],"before":null,"after":"{3 keys}"},{"key":["puppet_debug"],"before":null,"after":"true"},{"key":["quantum"],"before":null,"after":"true"},{"key":["rabbit"],"before":null,"after":"{1 key}"},{"key":["roles"],"before":null,"after":"[\"compute\"]"},{"key":["status"],"before":null,"after":"\"ready\""},{"key":["storage"],"before":null,"after":"{4 keys}"},{"key":["syslog"],"before":null,"after":"{4 keys}"},{"key":["uid"],"before":null,"after":"\"2\""},{"key":["use_cow_images"],"before":null,"after":"true"},{"key":["user_node_name"],"before":null,"after":"\"The compute node\""},{"key":["vms_conf"],"before":null,"after":"[]"},{"key":["workloads_collector"],"before":null,"after":"{4 keys}"}],"file_action":"none","file_changes":[],"updates_overrides":false}],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","plugins/backup"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":["override/configuration/cluster","globals","astute"],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"warnings":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 1: 2 nodes, 6 documents uploaded, 0 files written in 0.0 s","ConfigDB: created environment, component admin/1, data sources astute, deleted_nodes, globals, nodes, old_admin_user, override/common, override/configuration, override/configuration/cluster, override/configuration/default_route, override/configuration/node, override/configuration/remove_ovs_usage, override/configuration/role, override/hostname, override/node, override/plugins, plugins/backup","","node 1 (node-1.cloud.example.com)","  plugins/backup: uploaded 1 key (first upload)","  globals: uploaded 39 keys (first upload)","  astute: uploaded 34 keys (first upload)","","node 2 (node-2.cloud.example.com)","  override/configuration/cluster: uploaded 1 key (first upload)","  globals: uploaded 39 keys (first upload)","  astute: uploaded 34 keys (first upload)","","Run req-e01eb690-987e-4835-8c3a-07b2f932574d: all in sync."],"markdown":["## Run `req-e01eb690-987e-4835-8c3a-07b2f932574d` on environment 1","","2 nodes, 6 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:00:00+00:00. Outcome `OK`: `all in sync.`","","Creates the environment in ConfigDB: data sources `astute`, `deleted_nodes`, `globals`, `nodes`, `old_admin_user`, `override/common`, `override/configuration`, `override/configuration/cluster`, `override/configuration/default_route`, `override/configuration/node`, `override/configuration/remove_ovs_usage`, `override/configuration/role`, `override/hostname`, `override/node`, `override/plugins`, `plugins/backup` in component `admin/1`","","### Node `1` (`node-1.cloud.example.com`)","","- `plugins/backup`: upload 1 key (first upload)","- `globals`: upload 39 keys (first upload)","- `astute`: upload 34 keys (first upload)","","### Node `2` (`node-2.cloud.example.com`)","","- `override/configuration/cluster`: upload 1 key (first upload)","- `globals`: upload 39 keys (first upload)","- `astute`: upload 34 keys (first upload)"]}'));
+INSERT INTO "run_reports" VALUES('req-9bfc2564-6ba0-4d7d-a7c3-0d26009957d9',deflate('{"json":{"run":"req-9bfc2564-6ba0-4d7d-a7c3-0d26009957d9","environment":1,"started_at":"2026-01-01T00:00:00+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":0,"digest":"2d00bc771818c30e","unsafe_digest":"9cb8fad886e6","environment_change":{"creates_environment":false,"component":"admin/1","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.cloud.example.com","documents":[],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute"],"undeclared_files":[],"notes":[],"problems":[{"kind":"Unsafe","message":"withheld a change that would remove 1 of 1 keys (backup)","hint":"run `configdb-sync plan` to review the change and get the command that approves it","node":"1","data_source":"plugins/backup","file":"plugins/backup.yaml","phase":null,"request_id":null}],"unsafe_changes":[{"data_source":"plugins/backup","file":"plugins/backup.yaml","removed_keys":["backup"],"total_keys":1}],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":[]},{"node":"2","fqdn":"node-2.cloud.example.com","documents":[],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","plugins/backup","override/configuration/cluster","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"warnings":[],"exit_code":5,"missing_nodes":[]},"text":["Synced environment 1: 2 nodes, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 1 node: 2","","Problems (1):","  node 1, file plugins/backup.yaml: withheld a change that would remove 1 of 1 keys (backup) (run `configdb-sync plan` to review the change and get the command that approves it)","Withheld as unsafe. To allow exactly these changes, run `configdb-sync approve 9cb8fad886e6` and then sync.","","Run req-9bfc2564-6ba0-4d7d-a7c3-0d26009957d9: 1 node with problems (1); the others are in sync. It is safe to sync again."],"markdown":["## Run `req-9bfc2564-6ba0-4d7d-a7c3-0d26009957d9` on environment 1","","2 nodes, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-01 00:00:00+00:00. Outcome `UNSAFE`: `1 node with problems (1); the others are in sync. It is safe to sync again.`","","### Problems (1)","","- ``node 1, file plugins/backup.yaml: withheld a change that would remove 1 of 1 keys (backup) (run `configdb-sync plan` to review the change and get the command that approves it)``","","Withheld as unsafe. To allow exactly these changes, run `configdb-sync approve 9cb8fad886e6`."]}'));
+INSERT INTO "run_reports" VALUES('req-a443570a-e8d5-4e3a-9ace-4142714cfcd7',deflate('{"json":{"run":"req-a443570a-e8d5-4e3a-9ace-4142714cfcd7","environment":1,"started_at":"2026-01-01T00:00:00+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":6,"digest":"eaecf51d2248b832","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/1","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.cloud.example.com","documents":[{"data_source":"plugins/backup","file":"plugins/backup.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["backup","hour"],"before":"2","after":"4"}],"updates_overrides":false},{"data_source":"override/node","file":"override/node/node-1.cloud.example.com.yaml","is_first_upload":true,"uploads_values":false,"value_changes":[],"file_action":"create","file_changes":[{"key":["in_a_new_file"],"before":null,"after":"1","override":{"scope":{"kind":"node","name":"1"},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":null,"expires_at":null}}],"updates_overrides":false},{"data_source":"globals","file":"globals.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["mysql","root_password"],"before":"\"<masked 9cb4834d>\"","after":"\"<masked 838edaac>\"","override":{"scope":{"kind":"node","name":"1"},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":null,"expires_at":null}}],"updates_overrides":false},{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["mysql","root_password"],"before":"\"<masked 9cb4834d>\"","after":"\"<masked 838edaac>\"","override":{"scope":{"kind":"node","name":"1"},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":null,"expires_at":null}},{"key":["public_ssl","horizon"],"before":"false","after":"true","override":{"scope":{"kind":"all","name":""},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":null,"expires_at":"2099-01-02T00:00:00Z"}}],"updates_overrides":false}],"unchanged_sources":["override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[{"kind":"globals-input","key":["public_ssl"],"message":"Fuel''s globals task must run: it computes nova from public_ssl; on a master, the deploy command runs it"}],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":["plugins/backup","override/node","globals","astute"]},{"node":"2","fqdn":"node-2.cloud.example.com","documents":[{"data_source":"globals","file":"globals.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["debug"],"before":"false","after":"true","override":{"scope":{"kind":"node","name":"2"},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":"ticket 4711","expires_at":null}}],"updates_overrides":false},{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["debug"],"before":"false","after":"true","override":{"scope":{"kind":"node","name":"2"},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":"ticket 4711","expires_at":null}},{"key":["libvirt_type"],"before":"\"kvm\"","after":"\"qemu\"","override":{"scope":{"kind":"role","name":"compute"},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":null,"expires_at":"2026-01-01T01:00:00Z"}},{"key":["public_ssl","horizon"],"before":"false","after":"true","override":{"scope":{"kind":"all","name":""},"author":"olga","created_at":"2026-01-01T00:00:00Z","reason":null,"expires_at":"2099-01-02T00:00:00Z"}}],"updates_overrides":false}],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","plugins/backup"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[{"kind":"globals-input","key":["debug"],"message":"Fuel''s globals task must run: it computes default_log_levels, *::default_log_levels from debug; on a master, the deploy command runs it"},{"kind":"globals-input","key":["public_ssl"],"message":"Fuel''s globals task must run: it computes nova from public_ssl; on a master, the deploy command runs it"}],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":["globals","astute"]}],"fatal_error":null,"unattempted_nodes":[],"warnings":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 1: 2 nodes, 0 documents uploaded, 6 files written in 0.0 s","","node 1 (node-1.cloud.example.com)","  plugins/backup.yaml: wrote","    ~ backup.hour: 2 -> 4","  override/node/node-1.cloud.example.com.yaml: created","    + in_a_new_file: 1 (override for node 1 by olga)","  globals.yaml: wrote","    ~ mysql.root_password: \"<masked 9cb4834d>\" -> \"<masked 838edaac>\" (override for node 1 by olga)","  astute.yaml: wrote","    ~ mysql.root_password: \"<masked 9cb4834d>\" -> \"<masked 838edaac>\" (override for node 1 by olga)","    ~ public_ssl.horizon: false -> true (override for all nodes by olga, until 2099-01-02 00:00 UTC)","","node 2 (node-2.cloud.example.com)","  globals.yaml: wrote","    ~ debug: false -> true (override for node 2 by olga: ticket 4711)","  astute.yaml: wrote","    ~ debug: false -> true (override for node 2 by olga: ticket 4711)","    ~ libvirt_type: \"kvm\" -> \"qemu\" (override for role compute by olga, until 2026-01-01 01:00 UTC)","    ~ public_ssl.horizon: false -> true (override for all nodes by olga, until 2099-01-02 00:00 UTC)","","Warnings:","  Fuel''s globals task must run: it computes nova from public_ssl; on a master, the deploy command runs it (nodes 1, 2)","  Fuel''s globals task must run: it computes default_log_levels, *::default_log_levels from debug; on a master, the deploy command runs it (node 2)","","Run req-a443570a-e8d5-4e3a-9ace-4142714cfcd7: all in sync."],"markdown":["## Run `req-a443570a-e8d5-4e3a-9ace-4142714cfcd7` on environment 1","","2 nodes, 0 documents uploaded, 6 files written in 0.0 s; started at 2026-01-01 00:00:00+00:00. Outcome `OK`: `all in sync.`","","### Node `1` (`node-1.cloud.example.com`)","","- `plugins/backup.yaml`: write","  - `~ backup.hour: 2 -> 4`","- `override/node/node-1.cloud.example.com.yaml`: create","  - `+ in_a_new_file: 1 (override for node 1 by olga)`","- `globals.yaml`: write","  - `~ mysql.root_password: \"<masked 9cb4834d>\" -> \"<masked 838edaac>\" (override for node 1 by olga)`","- `astute.yaml`: write","  - `~ mysql.root_password: \"<masked 9cb4834d>\" -> \"<masked 838edaac>\" (override for node 1 by olga)`","  - `~ public_ssl.horizon: false -> true (override for all nodes by olga, until 2099-01-02 00:00 UTC)`","","### Node `2` (`node-2.cloud.example.com`)","","- `globals.yaml`: write","  - `~ debug: false -> true (override for node 2 by olga: ticket 4711)`","- `astute.yaml`: write","  - `~ debug: false -> true (override for node 2 by olga: ticket 4711)`","  - `~ libvirt_type: \"kvm\" -> \"qemu\" (override for role compute by olga, until 2026-01-01 01:00 UTC)`","  - `~ public_ssl.horizon: false -> true (override for all nodes by olga, until 2099-01-02 00:00 UTC)`","","### Warnings (2)","","- `Fuel''s globals task must run: it computes nova from public_ssl; on a master, the deploy command runs it (nodes 1, 2)`","- `Fuel''s globals task must run: it computes default_log_levels, *::default_log_levels from debug; on a master, the deploy command runs it (node 2)`"]}'));
+INSERT INTO "run_reports" VALUES('req-e5fe91dc-c060-40d7-9184-31131f0b8d52',deflate('{"json":{"run":"req-e5fe91dc-c060-40d7-9184-31131f0b8d52","environment":1,"started_at":"2026-01-02T00:00:00+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":1,"digest":"40256ff97e0b5858","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/1","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.cloud.example.com","documents":[],"unchanged_sources":["plugins/backup","override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":[]},{"node":"2","fqdn":"node-2.cloud.example.com","documents":[{"data_source":"astute","file":"astute.yaml","is_first_upload":false,"uploads_values":false,"value_changes":[],"file_action":"replace","file_changes":[{"key":["libvirt_type"],"before":"\"qemu\"","after":"\"kvm\""}],"updates_overrides":true}],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","plugins/backup"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[{"kind":"expired","key":["libvirt_type"],"message":"the temporary rule on libvirt_type for role compute expired at 2026-01-01 01:00 UTC"}],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":["astute"]}],"fatal_error":null,"unattempted_nodes":[],"warnings":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 1: 2 nodes, 0 documents uploaded, 1 file written in 0.0 s","","node 2 (node-2.cloud.example.com)","  astute.yaml: wrote","    ~ libvirt_type: \"qemu\" -> \"kvm\"","","Nothing to do on 1 node: 1","","Warnings:","  the temporary rule on libvirt_type for role compute expired at 2026-01-01 01:00 UTC (node 2)","","Run req-e5fe91dc-c060-40d7-9184-31131f0b8d52: all in sync."],"markdown":["## Run `req-e5fe91dc-c060-40d7-9184-31131f0b8d52` on environment 1","","2 nodes, 0 documents uploaded, 1 file written in 0.0 s; started at 2026-01-02 00:00:00+00:00. Outcome `OK`: `all in sync.`","","### Node `2` (`node-2.cloud.example.com`)","","- `astute.yaml`: write","  - `~ libvirt_type: \"qemu\" -> \"kvm\"`","","### Warnings (1)","","- `the temporary rule on libvirt_type for role compute expired at 2026-01-01 01:00 UTC (node 2)`"]}'));
+INSERT INTO "run_reports" VALUES('req-4abcc74c-71ac-48f5-b2ff-8358769fbf21',deflate('{"json":{"run":"req-4abcc74c-71ac-48f5-b2ff-8358769fbf21","environment":1,"started_at":"2026-01-02T00:00:00+00:00","stage":null,"duration_seconds":0.0,"uploads":0,"writes":0,"digest":"61cc09e58e38fd3a","unsafe_digest":null,"environment_change":{"creates_environment":false,"component":"admin/1","data_sources":[]},"nodes":[{"node":"1","fqdn":"node-1.cloud.example.com","documents":[],"unchanged_sources":["plugins/backup","override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":[]},{"node":"2","fqdn":"node-2.cloud.example.com","documents":[],"unchanged_sources":["override/node","override/plugins","override/common","override/configuration","override/configuration/node","override/configuration/role","override/configuration/cluster","override/configuration/default_route","override/configuration/remove_ovs_usage","override/hostname","deleted_nodes","nodes","old_admin_user","globals","astute","plugins/backup"],"undeclared_files":[],"notes":[],"problems":[],"unsafe_changes":[],"warnings":[],"moves":[],"stranded_overrides":[],"uploaded_sources":[],"written_sources":[]}],"fatal_error":null,"unattempted_nodes":[],"warnings":[],"exit_code":0,"missing_nodes":[]},"text":["Synced environment 1: 2 nodes, 0 documents uploaded, 0 files written in 0.0 s","","Nothing to do on 2 nodes: 1, 2","","Run req-4abcc74c-71ac-48f5-b2ff-8358769fbf21: all in sync."],"markdown":["## Run `req-4abcc74c-71ac-48f5-b2ff-8358769fbf21` on environment 1","","2 nodes, 0 documents uploaded, 0 files written in 0.0 s; started at 2026-01-02 00:00:00+00:00. Outcome `OK`: `all in sync.`"]}'));
 CREATE TABLE runs (
-  identity TEXT NOT NULL,
-  environment INTEGER NOT NULL,
-  place TEXT NOT NULL,
-  author TEXT NOT NULL,
-  host TEXT NOT NULL,
-  pid INTEGER NOT NULL,
-  kind TEXT NOT NULL,
-  started DOUBLE NOT NULL,
-  stage TEXT,
-  finished DOUBLE,
-  outcome TEXT,
-  exit INTEGER,
-  nodes INTEGER,
-  uploads INTEGER,
-  writes INTEGER,
-  problems INTEGER,
-  digest TEXT,
-  bytes BIGINT,
-  number BIGINT DEFAULT '0' NOT NULL,
-  CONSTRAINT pk_runs PRIMARY KEY (identity)
+	id TEXT NOT NULL, 
+	environment INTEGER NOT NULL, 
+	source TEXT NOT NULL, 
+	author TEXT NOT NULL, 
+	host TEXT NOT NULL, 
+	pid INTEGER NOT NULL, 
+	kind TEXT NOT NULL, 
+	started DOUBLE NOT NULL, 
+	stage TEXT, 
+	finished DOUBLE, 
+	outcome TEXT, 
+	exit INTEGER, 
+	nodes INTEGER, 
+	uploads INTEGER, 
+	writes INTEGER, 
+	problems INTEGER, 
+	digest TEXT, 
+	bytes BIGINT, 
+	number BIGINT DEFAULT '0' NOT NULL, 
+	CONSTRAINT pk_runs PRIMARY KEY (id)
 );
-INSERT INTO "runs" VALUES('req-877baa3a-fa75-4cc9-87c3-a361b445ec71',5,'directory:@NODES@','olga','master',15167,'sync',1.79819848507614898688e+09,NULL,1.79819848519696402549e+09,'OK',0,2,2,0,0,'be29e9e9b862928a',366,1);
-INSERT INTO "runs" VALUES('req-141d2e32-7242-41b1-bd44-013becb980be',5,'directory:@NODES@','olga','master',15268,'sync',1.79819849030425500877e+09,NULL,1798198490.45623,'OK',0,2,0,2,0,'2a2fe0baf2b9bc2f',345,2);
-INSERT INTO "runs" VALUES('req-c79103c1-e3ac-4f7b-b515-cb5fa5a48e08',5,'directory:@NODES@','olga','master',15288,'sync',1.79819849208076190955e+09,NULL,1.79819849224927902223e+09,'OK',0,2,2,2,0,'abe803fa504e8793',711,3);
+INSERT INTO "runs" VALUES('req-e01eb690-987e-4835-8c3a-07b2f932574d',1,'directory:@NODES@','olga','fuel.example.com',11343,'sync',1767225600.0,NULL,1767225600.0,'OK',0,2,6,0,0,'bfe32c157fc65ac6',15552,1);
+INSERT INTO "runs" VALUES('req-9bfc2564-6ba0-4d7d-a7c3-0d26009957d9',1,'directory:@NODES@','olga','fuel.example.com',11343,'sync',1767225600.0,NULL,1767225600.0,'UNSAFE',5,2,0,0,1,'2d00bc771818c30e',0,2);
+INSERT INTO "runs" VALUES('req-a443570a-e8d5-4e3a-9ace-4142714cfcd7',1,'directory:@NODES@','olga','fuel.example.com',11343,'sync',1767225600.0,NULL,1767225600.0,'OK',0,2,0,6,0,'eaecf51d2248b832',16018,3);
+INSERT INTO "runs" VALUES('req-e5fe91dc-c060-40d7-9184-31131f0b8d52',1,'directory:@NODES@','olga','fuel.example.com',11343,'sync',1767312000.0,NULL,1767312000.0,'OK',0,2,0,1,0,'40256ff97e0b5858',5544,4);
+INSERT INTO "runs" VALUES('req-4abcc74c-71ac-48f5-b2ff-8358769fbf21',1,'directory:@NODES@','olga','fuel.example.com',11343,'sync',1767312000.0,NULL,1767312000.0,'OK',0,2,0,0,0,'61cc09e58e38fd3a',0,5);
 CREATE TABLE tenant_audit (
-  number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT,
-  time BIGINT NOT NULL,
-  tenant TEXT NOT NULL,
-  path TEXT NOT NULL,
-  action VARCHAR(32) NOT NULL,
-  actor TEXT NOT NULL,
-  origin TEXT NOT NULL,
-  request TEXT NOT NULL,
-  details TEXT DEFAULT '{}' NOT NULL
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	time BIGINT NOT NULL, 
+	tenant TEXT NOT NULL, 
+	path TEXT NOT NULL, 
+	action VARCHAR(32) NOT NULL, 
+	actor TEXT NOT NULL, 
+	origin TEXT NOT NULL, 
+	request TEXT NOT NULL, 
+	details TEXT DEFAULT '{}' NOT NULL
 );
-INSERT INTO "tenant_audit" VALUES(1,1798198485137095,'admin','','create','olga','run','req-572d2164-3d53-4675-8e4e-7f933f7ee3e1','{"metadata": {}}');
-INSERT INTO "tenant_audit" VALUES(2,1798198485137095,'admin','environments/5','home','olga','run','req-572d2164-3d53-4675-8e4e-7f933f7ee3e1','{}');
-INSERT INTO "tenant_audit" VALUES(3,1798198485137095,'admin','environments/5','own','olga','run','req-572d2164-3d53-4675-8e4e-7f933f7ee3e1','{"data_sources": ["astute", "globals", "override/node"]}');
+INSERT INTO "tenant_audit" VALUES(1,1767225600000000,'admin','','create','olga','run','req-8efe93fe-d053-4085-822a-e3ecab0ac587','{"metadata": {}}');
+INSERT INTO "tenant_audit" VALUES(2,1767225600000000,'admin','environments/1','home','olga','run','req-8efe93fe-d053-4085-822a-e3ecab0ac587','{}');
+INSERT INTO "tenant_audit" VALUES(3,1767225600000000,'admin','environments/1','own','olga','run','req-8efe93fe-d053-4085-822a-e3ecab0ac587','{"data_sources": ["astute", "deleted_nodes", "globals", "nodes", "old_admin_user", "override/common", "override/configuration", "override/configuration/cluster", "override/configuration/default_route", "override/configuration/node", "override/configuration/remove_ovs_usage", "override/configuration/role", "override/hostname", "override/node", "override/plugins", "plugins/backup"]}');
+INSERT INTO "tenant_audit" VALUES(4,1767312000000000,'acme','','create','olga','command line','req-b15178f4-a225-4530-b7d8-2cccdb239618','{"metadata": {"contact": "ops@example.com"}}');
+INSERT INTO "tenant_audit" VALUES(5,1767312000000000,'deleted','','create','olga','command line','req-807e5009-a567-4bac-aa64-3747a93a3945','{"metadata": {"contact": "ops@example.com"}}');
+INSERT INTO "tenant_audit" VALUES(6,1767312000000000,'purged','','create','olga','command line','req-41e42cae-0282-4487-90b3-48bf38f9b5f6','{"metadata": {"contact": "ops@example.com"}}');
+INSERT INTO "tenant_audit" VALUES(7,1767312000000000,'admin','environments/1/resources/plugins/backup','move','olga','command line','req-1629be6e-0c47-4dad-8d0f-379b73bb00df','{"data_sources": 1, "from": "admin", "to": "deleted"}');
+INSERT INTO "tenant_audit" VALUES(8,1767312000000000,'deleted','environments/1/resources/plugins/backup','arrive','olga','command line','req-1629be6e-0c47-4dad-8d0f-379b73bb00df','{"data_sources": 1, "from": "admin", "to": "deleted"}');
+INSERT INTO "tenant_audit" VALUES(9,1767312000000000,'deleted','','move','olga','command line','req-43e544ae-9309-43db-bcb8-32d86c5ae44b','{"data_sources": 1, "from": "deleted", "to": "acme"}');
+INSERT INTO "tenant_audit" VALUES(10,1767312000000000,'acme','','arrive','olga','command line','req-43e544ae-9309-43db-bcb8-32d86c5ae44b','{"data_sources": 1, "from": "deleted", "to": "acme"}');
+INSERT INTO "tenant_audit" VALUES(11,1767312000000000,'deleted','','delete','olga','command line','req-2805b476-30b7-4d92-87fe-b41b80ac274e','{"data_sources": 0}');
+INSERT INTO "tenant_audit" VALUES(12,1767312000000000,'admin','environments/1/resources/override/common','move','olga','command line','req-0f0a7060-8da1-433b-9222-ccdb7142401e','{"data_sources": 1, "from": "admin", "to": "purged"}');
+INSERT INTO "tenant_audit" VALUES(13,1767312000000000,'purged','environments/1/resources/override/common','arrive','olga','command line','req-0f0a7060-8da1-433b-9222-ccdb7142401e','{"data_sources": 1, "from": "admin", "to": "purged"}');
+INSERT INTO "tenant_audit" VALUES(14,1767312000000000,'purged','','delete','olga','command line','req-82449e43-cc2e-4942-b848-dcd7b66e258c','{"data_sources": 1}');
+INSERT INTO "tenant_audit" VALUES(15,1767398400000000,'purged','','purge','olga','command line','req-f53b7db9-1faa-493a-a8c8-48495ab471bc','{"data_sources": 1}');
 CREATE TABLE tenant_ended_sessions (
-  digest VARCHAR(64) NOT NULL,
-  until BIGINT NOT NULL,
-  CONSTRAINT pk_tenant_ended_sessions PRIMARY KEY (digest)
+	digest VARCHAR(64) NOT NULL, 
+	until BIGINT NOT NULL, 
+	CONSTRAINT pk_tenant_ended_sessions PRIMARY KEY (digest)
 );
 CREATE TABLE tenant_former_holders (
-  tenant INTEGER NOT NULL,
-  holding INTEGER NOT NULL,
-  cut BIGINT NOT NULL,
-  moved BIGINT NOT NULL,
-  CONSTRAINT pk_tenant_former_holders PRIMARY KEY (tenant, holding),
-  CONSTRAINT fk_tenant_former_holders_tenant_tenants FOREIGN KEY(tenant) REFERENCES tenants (number) ON DELETE CASCADE,
-  CONSTRAINT fk_tenant_former_holders_holding_tenant_holdings FOREIGN KEY(holding) REFERENCES tenant_holdings (number) ON DELETE CASCADE
+	tenant INTEGER NOT NULL, 
+	holding INTEGER NOT NULL, 
+	cutoff_version BIGINT NOT NULL, 
+	moved_at BIGINT NOT NULL, 
+	CONSTRAINT pk_tenant_former_holders PRIMARY KEY (tenant, holding), 
+	CONSTRAINT fk_tenant_former_holders_tenant FOREIGN KEY(tenant) REFERENCES tenants (number) ON DELETE CASCADE, 
+	CONSTRAINT fk_tenant_former_holders_holding FOREIGN KEY(holding) REFERENCES tenant_holdings (number) ON DELETE CASCADE
 );
+INSERT INTO "tenant_former_holders" VALUES(3,2,3,1767312000000000);
 CREATE TABLE tenant_former_homes (
-  tenant INTEGER NOT NULL,
-  resource INTEGER NOT NULL,
-  CONSTRAINT pk_tenant_former_homes PRIMARY KEY (tenant, resource)
+	tenant INTEGER NOT NULL, 
+	resource INTEGER NOT NULL, 
+	CONSTRAINT pk_tenant_former_homes PRIMARY KEY (tenant, resource)
 );
+INSERT INTO "tenant_former_homes" VALUES(1,1);
 CREATE TABLE tenant_holdings (
-  number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT,
-  tenant INTEGER NOT NULL,
-  environment BIGINT NOT NULL,
-  home BOOLEAN DEFAULT 0 NOT NULL,
-  size INTEGER DEFAULT '0' NOT NULL,
-  active INTEGER DEFAULT '0' NOT NULL,
-  build INTEGER DEFAULT '0' NOT NULL,
-  error INTEGER DEFAULT '0' NOT NULL,
-  status VARCHAR(6),
-  status_details VARCHAR(4096),
-  version BIGINT DEFAULT '1' NOT NULL,
-  tag BIGINT DEFAULT '1' NOT NULL,
-  created BIGINT NOT NULL,
-  updated BIGINT NOT NULL,
-  CONSTRAINT uq_tenant_holdings_tenant_environment UNIQUE (tenant, environment),
-  CONSTRAINT fk_tenant_holdings_tenant_tenants FOREIGN KEY(tenant) REFERENCES tenants (number) ON DELETE CASCADE
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	tenant INTEGER NOT NULL, 
+	environment BIGINT NOT NULL, 
+	home BOOLEAN DEFAULT 0 NOT NULL, 
+	size INTEGER DEFAULT '0' NOT NULL, 
+	active INTEGER DEFAULT '0' NOT NULL, 
+	build INTEGER DEFAULT '0' NOT NULL, 
+	error INTEGER DEFAULT '0' NOT NULL, 
+	status VARCHAR(6), 
+	status_details VARCHAR(4096), 
+	version BIGINT DEFAULT '1' NOT NULL, 
+	tag BIGINT DEFAULT '1' NOT NULL, 
+	created BIGINT NOT NULL, 
+	updated BIGINT NOT NULL, 
+	CONSTRAINT uq_tenant_holdings_tenant_environment UNIQUE (tenant, environment), 
+	CONSTRAINT fk_tenant_holdings_tenant FOREIGN KEY(tenant) REFERENCES tenants (number) ON DELETE CASCADE
 );
-INSERT INTO "tenant_holdings" VALUES(1,1,5,1,3,1,0,0,'active','1 of 3 data sources: ACTIVE',9,9,1798198485137095,1798198492265417);
+INSERT INTO "tenant_holdings" VALUES(1,1,1,1,14,4,0,0,'active','data sources: 4 in sync, 10 unused',15,15,1767225600000000,1767312000000000);
+INSERT INTO "tenant_holdings" VALUES(2,2,1,0,1,1,0,0,'active','data sources: 1 in sync',3,3,1767312000000000,1767312000000000);
 CREATE TABLE tenant_outbox (
-  number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT,
-  kind VARCHAR(16) NOT NULL,
-  environment BIGINT NOT NULL,
-  body TEXT NOT NULL,
-  noted BIGINT NOT NULL,
-  tries INTEGER DEFAULT '0' NOT NULL,
-  failure TEXT
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	kind VARCHAR(16) NOT NULL, 
+	environment BIGINT NOT NULL, 
+	body TEXT NOT NULL, 
+	created_at BIGINT NOT NULL, 
+	tries INTEGER DEFAULT '0' NOT NULL, 
+	failure TEXT
 );
-INSERT INTO "tenant_outbox" VALUES(1,'align',5,'null',1798198485137095,0,NULL);
+INSERT INTO "tenant_outbox" VALUES(5,'purge',1,'{"tenant": "purged", "definitions": [[4, "override/common"]]}',1767398400000000,1,'DELETE embedded:/resource_definitions/4 returned 501 (check the server''s log and try again)');
 CREATE TABLE tenant_resources (
-  number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT,
-  holding INTEGER NOT NULL,
-  environment BIGINT NOT NULL,
-  name TEXT NOT NULL,
-  definition BIGINT,
-  entered BIGINT NOT NULL,
-  run TEXT,
-  status VARCHAR(6),
-  status_details VARCHAR(4096),
-  version BIGINT DEFAULT '1' NOT NULL,
-  tag BIGINT DEFAULT '1' NOT NULL,
-  created BIGINT NOT NULL,
-  updated BIGINT NOT NULL,
-  CONSTRAINT uq_tenant_resources_environment_name UNIQUE (environment, name),
-  CONSTRAINT fk_tenant_resources_holding_tenant_holdings FOREIGN KEY(holding) REFERENCES tenant_holdings (number) ON DELETE CASCADE
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	holding INTEGER NOT NULL, 
+	environment BIGINT NOT NULL, 
+	name TEXT NOT NULL, 
+	definition BIGINT, 
+	entered BIGINT NOT NULL, 
+	run TEXT, 
+	status VARCHAR(6), 
+	status_details VARCHAR(4096), 
+	version BIGINT DEFAULT '1' NOT NULL, 
+	tag BIGINT DEFAULT '1' NOT NULL, 
+	created BIGINT NOT NULL, 
+	updated BIGINT NOT NULL, 
+	CONSTRAINT uq_tenant_resources_environment_name UNIQUE (environment, name), 
+	CONSTRAINT fk_tenant_resources_holding FOREIGN KEY(holding) REFERENCES tenant_holdings (number) ON DELETE CASCADE
 );
-INSERT INTO "tenant_resources" VALUES(1,1,5,'override/node',1,3,NULL,NULL,NULL,7,7,1798198485137095,1798198492265417);
-INSERT INTO "tenant_resources" VALUES(2,1,5,'globals',2,3,NULL,NULL,NULL,7,7,1798198485137095,1798198492265417);
-INSERT INTO "tenant_resources" VALUES(3,1,5,'astute',3,3,NULL,'active',NULL,7,7,1798198485137095,1798198492265417);
+INSERT INTO "tenant_resources" VALUES(1,2,1,'plugins/backup',1,2,NULL,'active',NULL,12,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(2,1,1,'override/node',2,3,NULL,'active',NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(3,1,1,'override/plugins',3,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(5,1,1,'override/configuration',5,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(6,1,1,'override/configuration/node',6,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(7,1,1,'override/configuration/role',7,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(8,1,1,'override/configuration/cluster',8,3,NULL,'active',NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(9,1,1,'override/configuration/default_route',9,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(10,1,1,'override/configuration/remove_ovs_usage',10,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(11,1,1,'override/hostname',11,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(12,1,1,'deleted_nodes',12,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(13,1,1,'nodes',13,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(14,1,1,'old_admin_user',14,3,NULL,NULL,NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(15,1,1,'globals',15,3,NULL,'active',NULL,11,11,1767225600000000,1767312000000000);
+INSERT INTO "tenant_resources" VALUES(16,1,1,'astute',16,3,NULL,'active',NULL,11,11,1767225600000000,1767312000000000);
 CREATE TABLE tenant_status_turns (
-  place VARCHAR(64) NOT NULL,
-  asked BIGINT NOT NULL,
-  fresh BOOLEAN DEFAULT 1 NOT NULL,
-  CONSTRAINT pk_tenant_status_turns PRIMARY KEY (place)
+	path_digest VARCHAR(64) NOT NULL, 
+	polled_at BIGINT NOT NULL, 
+	fresh BOOLEAN DEFAULT 1 NOT NULL, 
+	CONSTRAINT pk_tenant_status_turns PRIMARY KEY (path_digest)
 );
 CREATE TABLE tenants (
-  number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT,
-  id TEXT NOT NULL,
-  metadata TEXT DEFAULT '{}' NOT NULL,
-  updatable BOOLEAN DEFAULT 1 NOT NULL,
-  size INTEGER DEFAULT '0' NOT NULL,
-  active INTEGER DEFAULT '0' NOT NULL,
-  build INTEGER DEFAULT '0' NOT NULL,
-  error INTEGER DEFAULT '0' NOT NULL,
-  status VARCHAR(6),
-  status_details VARCHAR(4096),
-  version BIGINT DEFAULT '1' NOT NULL,
-  tag BIGINT DEFAULT '1' NOT NULL,
-  created BIGINT NOT NULL,
-  updated BIGINT NOT NULL,
-  deleted BIGINT,
-  purge_after BIGINT,
-  CONSTRAINT ck_tenants_id_length CHECK (length(id) BETWEEN 1 AND 255),
-  CONSTRAINT uq_tenants_id UNIQUE (id)
+	number INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT, 
+	id TEXT NOT NULL, 
+	metadata TEXT DEFAULT '{}' NOT NULL, 
+	updatable BOOLEAN DEFAULT 1 NOT NULL, 
+	size INTEGER DEFAULT '0' NOT NULL, 
+	active INTEGER DEFAULT '0' NOT NULL, 
+	build INTEGER DEFAULT '0' NOT NULL, 
+	error INTEGER DEFAULT '0' NOT NULL, 
+	status VARCHAR(6), 
+	status_details VARCHAR(4096), 
+	version BIGINT DEFAULT '1' NOT NULL, 
+	tag BIGINT DEFAULT '1' NOT NULL, 
+	created BIGINT NOT NULL, 
+	updated BIGINT NOT NULL, 
+	deleted BIGINT, 
+	purge_after BIGINT, 
+	CONSTRAINT ck_tenants_id_length CHECK (length(id) BETWEEN 1 AND 255), 
+	CONSTRAINT uq_tenants_id UNIQUE (id)
 );
-INSERT INTO "tenants" VALUES(1,'admin','{}',1,3,1,0,0,'active','1 of 3 data sources: ACTIVE',9,9,1798198485137095,1798198492265417,NULL,NULL);
+INSERT INTO "tenants" VALUES(1,'admin','{}',1,14,4,0,0,'active','data sources: 4 in sync, 10 unused',15,15,1767225600000000,1767312000000000,NULL,NULL);
+INSERT INTO "tenants" VALUES(2,'acme','{"contact": "ops@example.com"}',1,1,1,0,0,'active','data sources: 1 in sync',2,2,1767312000000000,1767312000000000,NULL,NULL);
+INSERT INTO "tenants" VALUES(3,'deleted','{"contact": "ops@example.com"}',1,0,0,0,0,NULL,NULL,3,3,1767312000000000,1767312000000000,1767312000000000,4920912000000000);
+CREATE TABLE tracked_nodes (
+	environment INTEGER NOT NULL, 
+	node TEXT NOT NULL, 
+	body BLOB NOT NULL, 
+	stamp INTEGER NOT NULL, 
+	synced INTEGER NOT NULL, 
+	deployed INTEGER NOT NULL, 
+	waiting INTEGER NOT NULL, 
+	removed INTEGER NOT NULL, 
+	unknown INTEGER NOT NULL, 
+	CONSTRAINT pk_tracked_nodes PRIMARY KEY (environment, node)
+);
+INSERT INTO "tracked_nodes" VALUES(1,'1',X'7B226B657973223A5B7B226B6579223A5B226261636B7570225D2C22646967657374223A22653038366165316434393161393864333739623265643934222C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5D7D2C7B226B6579223A5B22696E5F615F6E65775F66696C65225D2C22646967657374223A22633233643263323661613966623262373862323631663163222C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5D7D2C7B226B6579223A5B226D7973716C222C22726F6F745F70617373776F7264225D2C22646967657374223A22356337343638343335626636326664323563633166326564222C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5D7D2C7B226B6579223A5B227075626C69635F73736C222C22686F72697A6F6E225D2C22646967657374223A22643931613965653666323634393666313738633239393663222C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5D7D5D2C2269735F726573746F726564223A66616C73657D',658822667,4,0,0,0,4);
+INSERT INTO "tracked_nodes" VALUES(1,'2',X'7B226B657973223A5B7B226B6579223A5B226465627567225D2C22646967657374223A22643931613965653666323634393666313738633239393663222C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5D7D2C7B226B6579223A5B226C6962766972745F74797065225D2C22646967657374223A22222C2269735F72656D6F766564223A747275652C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5D7D2C7B226B6579223A5B227075626C69635F73736C222C22686F72697A6F6E225D2C22646967657374223A22643931613965653666323634393666313738633239393663222C226F7074696F6E73223A5B5D2C2264726F707065645F6F7074696F6E73223A5B5D7D5D2C2269735F726573746F726564223A66616C73657D',1472927963,2,0,0,0,3);
 CREATE TABLE watch_rounds (
-  environment INTEGER NOT NULL,
-  started DOUBLE NOT NULL,
-  finished DOUBLE NOT NULL,
-  outcome TEXT NOT NULL,
-  text TEXT NOT NULL,
-  complete DOUBLE,
-  nodes INTEGER,
-  overrides INTEGER,
-  expiring INTEGER,
-  CONSTRAINT pk_watch_rounds PRIMARY KEY (environment)
+	environment INTEGER NOT NULL, 
+	started DOUBLE NOT NULL, 
+	finished DOUBLE NOT NULL, 
+	outcome TEXT NOT NULL, 
+	text TEXT NOT NULL, 
+	last_completed DOUBLE, 
+	nodes INTEGER, 
+	overrides INTEGER, 
+	expiring INTEGER, 
+	pending INTEGER, 
+	CONSTRAINT pk_watch_rounds PRIMARY KEY (environment)
 );
+INSERT INTO "watch_rounds" VALUES(1,1767312000.0,1767312000.0,'DRIFT','',1767312000.0,2,5,0,1);
 CREATE TABLE withheld (
-  digest TEXT NOT NULL,
-  noted DOUBLE NOT NULL,
-  environment INTEGER,
-  run TEXT,
-  changes BLOB,
-  author TEXT,
-  approved DOUBLE,
-  spent TEXT,
-  runs INTEGER DEFAULT '0' NOT NULL,
-  CONSTRAINT pk_withheld PRIMARY KEY (digest)
+	id INTEGER NOT NULL, 
+	digest TEXT NOT NULL, 
+	environment INTEGER, 
+	run TEXT, 
+	recorded_at DOUBLE NOT NULL, 
+	changes BLOB, 
+	author TEXT, 
+	approved_at DOUBLE, 
+	consumed_by TEXT, 
+	runs INTEGER DEFAULT '0' NOT NULL, 
+	CONSTRAINT pk_withheld PRIMARY KEY (id)
 );
+INSERT INTO "withheld" VALUES(1,'9cb8fad886e6',1,'req-9bfc2564-6ba0-4d7d-a7c3-0d26009957d9',1767225600.0,deflate('[]'),'olga',1767225600.0,'req-a443570a-e8d5-4e3a-9ace-4142714cfcd7',3);
 CREATE INDEX records_by_number ON records (number);
 CREATE INDEX records_by_node ON records (node);
 CREATE INDEX runs_by_environment ON runs (environment, number);
 CREATE INDEX runs_by_number ON runs (number);
 CREATE INDEX document_versions_by_content ON document_versions (content);
+CREATE INDEX findings_by_environment ON findings (environment, resolved_at);
 CREATE INDEX ix_tenants_purge_after ON tenants (purge_after);
 CREATE INDEX ix_tenant_holdings_environment ON tenant_holdings (environment);
 CREATE UNIQUE INDEX uq_tenant_holdings_home ON tenant_holdings (environment) WHERE home;
@@ -293,13 +365,12 @@ CREATE INDEX ix_tenant_resources_holding_name ON tenant_resources (holding, name
 CREATE INDEX ix_tenant_former_homes_resource ON tenant_former_homes (resource);
 CREATE INDEX ix_tenant_former_holders_holding ON tenant_former_holders (holding);
 CREATE INDEX ix_tenant_audit_tenant_number ON tenant_audit (tenant, number);
-CREATE INDEX ix_tenant_status_turns_asked ON tenant_status_turns (asked);
+CREATE INDEX ix_tenant_status_turns_polled_at ON tenant_status_turns (polled_at);
 CREATE INDEX ix_tenant_ended_sessions_until ON tenant_ended_sessions (until);
-CREATE INDEX findings_by_environment ON findings (environment, settled);
 DELETE FROM "sqlite_sequence";
-INSERT INTO "sqlite_sequence" VALUES('tenants',1);
-INSERT INTO "sqlite_sequence" VALUES('tenant_audit',3);
-INSERT INTO "sqlite_sequence" VALUES('tenant_holdings',1);
-INSERT INTO "sqlite_sequence" VALUES('tenant_outbox',1);
-INSERT INTO "sqlite_sequence" VALUES('tenant_resources',3);
+INSERT INTO "sqlite_sequence" VALUES('tenants',4);
+INSERT INTO "sqlite_sequence" VALUES('tenant_audit',15);
+INSERT INTO "sqlite_sequence" VALUES('tenant_holdings',3);
+INSERT INTO "sqlite_sequence" VALUES('tenant_outbox',5);
+INSERT INTO "sqlite_sequence" VALUES('tenant_resources',16);
 COMMIT;

@@ -1,2 +1,0 @@
----
-in_a_new_file: 1
