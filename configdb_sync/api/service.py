@@ -23,7 +23,6 @@ from configdb_sync.inventory.nodes import Inventory
 from configdb_sync.overrides.outstanding import OutstandingKey
 from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, build_history_only_request
 from configdb_sync.overrides.results import OverrideStatus
-from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries.explanation import Explanation
 from configdb_sync.queries.results import SearchResult
@@ -72,12 +71,6 @@ class ServiceApi:
     def get_history_provider(self) -> HistoryProvider:
         """Return the source of document versions."""
         return get_history_provider(self.get_client(), self.session.versions)
-
-    def read_rules(self, environment_id: int) -> tuple[RuleSet, Masker]:
-        """Return an environment's rules with their history, and the masker for their values."""
-        with open_manager(self.environment(environment_id).session, environment_id) as manager:
-            rule_set = manager.storage.read_rules()
-            return rule_set, manager.load_masker(rule_set)
 
     def list_overrides(
         self,

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from contextlib import closing, suppress
 from dataclasses import replace
-from datetime import timedelta
 
 from configdb_sync.api.override_manager import build_manager
 from configdb_sync.api.service import ServiceApi
@@ -18,12 +17,10 @@ from configdb_sync.status.history import StatusHistory
 from configdb_sync.store.runs import RunStore
 
 
-def export_status(
-    session: Session, environment_id: int | None, *, with_html: bool = False, summary_period: timedelta | None = None
-) -> StatusExport:
+def export_status(session: Session, environment_id: int | None, *, with_html: bool = False) -> StatusExport:
     """Return the status of one environment, or of all for None. Raises ``SettingsError`` if it has no status.
 
-    ``with_html`` adds the status page as one file, and ``summary_period`` a Markdown summary of that period.
+    ``with_html`` adds the status page as one file.
     """
     session.open_database().close()  # Creates or migrates the tables.
     with closing(session.open_registry()) as registry, session.open_client() as client:
@@ -35,9 +32,7 @@ def export_status(
         }
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
         service_api = ServiceApi(session, lambda: client)
-        export = build_export(
-            registry, history, service_api, environment_id, with_html=with_html, summary_period=summary_period
-        )
+        export = build_export(registry, history, service_api, environment_id, with_html=with_html)
         if not export.environments:
             with suppress(ConfigDBError):  # The status must be available without ConfigDB.
                 stored_ids = sorted(environment.id for environment in client.list_environments() if environment.id > 0)

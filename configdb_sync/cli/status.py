@@ -16,8 +16,6 @@ from configdb_sync.cli.output import show_note, write_output_file
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names, sanitize_line
-from configdb_sync.errors import SettingsError
-from configdb_sync.overrides.expiry import parse_duration
 from configdb_sync.overrides.progress import KeyProgress
 from configdb_sync.status.export import StatusExport
 from configdb_sync.status.representations import EnvironmentStatus
@@ -73,8 +71,6 @@ _ENVIRONMENTS = Table(
 @with_session(*CONNECTION_SETTINGS, *READER_SETTINGS, "levels")
 @env_option("Only this environment.  [default: the setting env, else all]", required=False)
 @file_option("--html", "html_file", text="Also write a page with nodes, runs and documents to FILE (mode 0600).")
-@file_option("--report", "report_file", text="Also write a Markdown summary of recent events to FILE (mode 0600).")
-@click.option("--since", metavar="DURATION", help="With --report: the period that it covers.  [default: 7d]")
 @click.option("--exit-code", is_flag=True, help="Exit with 3 for an error or a failed run, and 10 for findings.")
 @table_options(StatusOutput, _ENVIRONMENTS)
 def status(
@@ -82,8 +78,6 @@ def status(
     *,
     environment: int | None,
     html_file: Path | None,
-    report_file: Path | None,
-    since: str | None,
     exit_code: bool,
     output: TableOutput,
 ) -> ExitCode:
@@ -92,14 +86,7 @@ def status(
     Also shows the number of open findings, which `configdb-sync watch --last` lists, and how many overridden keys
     are pending, synced and deployed. A key counts once per node.
     """
-    if since is not None and report_file is None:
-        raise SettingsError("--since has no effect without --report", hint="add --report FILE, or omit --since")
-    export = export_status(
-        session,
-        environment or session.settings.env,
-        with_html=html_file is not None,
-        summary_period=None if report_file is None else parse_duration(since or "7d", "--since"),
-    )
+    export = export_status(session, environment or session.settings.env, with_html=html_file is not None)
     rows = [
         EnvironmentRow(**msgspec.structs.asdict(row), overridden_keys=export.progress.get(row.environment))
         for row in export.environments
@@ -107,10 +94,9 @@ def status(
     output.show(StatusOutput(rows), empty_message="No environment has a status yet.")
     _explain_missing_status(export)
     _explain_undeployed_keys(export)
-    for path, text, flag in ((html_file, export.html, "--html"), (report_file, export.summary, "--report")):
-        if path is not None and text is not None:
-            write_output_file(path, text, flag)
-            show_note(f"Wrote {path}.")
+    if html_file is not None and export.html is not None:
+        write_output_file(html_file, export.html, "--html")
+        show_note(f"Wrote {html_file}.")
     return export.exit_code if exit_code else ExitCode.OK
 
 

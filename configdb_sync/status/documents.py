@@ -12,7 +12,6 @@ from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.inventory.nodes import Inventory
 from configdb_sync.overrides.outstanding import OutstandingKey
 from configdb_sync.overrides.results import OverrideStatus
-from configdb_sync.overrides.rules import RuleSet
 from configdb_sync.queries.explanation import Explanation
 from configdb_sync.queries.results import SearchResult
 from configdb_sync.queries.search import KeyMatch, Pattern
@@ -35,9 +34,6 @@ class DocumentReader(Protocol):
 
     def load_masker(self, environment_id: int, levels: LevelPath, data_sources: Collection[str]) -> Masker:
         """Return the masker for the documents at a level, which knows the secrets in ``data_sources``."""
-
-    def read_rules(self, environment_id: int) -> tuple[RuleSet, Masker]:
-        """Return an environment's rules with their history, and the masker for their values."""
 
     def list_overrides(
         self,

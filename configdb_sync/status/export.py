@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from datetime import timedelta
 
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
@@ -13,7 +12,6 @@ from configdb_sync.status.documents import DocumentReader
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.status.reader import StatusReader
 from configdb_sync.status.render.single_file import render_single_file
-from configdb_sync.status.render.summary import render_summary
 from configdb_sync.status.representations import EnvironmentStatus
 from configdb_sync.store.runs import RUNNING
 from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits
@@ -25,11 +23,10 @@ _NO_LIMIT = 1_000_000
 
 @dataclass(frozen=True)
 class StatusExport:
-    """The status of environments and, if requested, the status page as one HTML file and a summary in Markdown."""
+    """The status of environments and, if requested, the status page as one HTML file."""
 
     environments: list[EnvironmentStatus]
     html: str | None = field(repr=False)
-    summary: str | None = field(repr=False)
     unlisted_ids: tuple[int, ...] = ()
     """The environments in ConfigDB, if none has a status."""
     deployments: Mapping[int, DeploymentSummary] = field(default_factory=dict, repr=False)
@@ -58,13 +55,11 @@ def build_export(
     environment_id: int | None,
     *,
     with_html: bool,
-    summary_period: timedelta | None,
 ) -> StatusExport:
     """Return the status of one environment, or of all if ``environment_id`` is None.
 
     Raises ``SettingsError`` if the environment has no status.
     """
-    now = history.clock.now()
     reader = StatusReader(registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT), always_wait=True)
     environments = reader.list_environments(NumberedPageQuery(limit=_NO_LIMIT)).environments
     if environment_id is not None:
@@ -75,9 +70,6 @@ def build_export(
                 hint="it has not been synced, or its tenant is marked for deletion;"
                 " run `configdb-sync status` to list the other environments",
             )
-    summary_lines = None if summary_period is None else render_summary(reader, environments, now - summary_period, now)
     return StatusExport(
-        environments=environments,
-        html=render_single_file(reader, environments, now) if with_html else None,
-        summary=None if summary_lines is None else "".join(f"{line}\n" for line in summary_lines),
+        environments, render_single_file(reader, environments, history.clock.now()) if with_html else None
     )

@@ -10,7 +10,7 @@ import contextlib
 import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta
+from datetime import timedelta
 from itertools import islice
 from typing import TypeVar
 
@@ -355,10 +355,8 @@ class StatusReader:
             ),
         )
 
-    def list_findings(
-        self, tenant_id: str | None, environment_id: int, query: SearchQuery, since: datetime | None = None
-    ) -> FindingPage:
-        """Return a page of open findings, and those resolved since ``since`` or in the last seven days (U29)."""
+    def list_findings(self, tenant_id: str | None, environment_id: int, query: SearchQuery) -> FindingPage:
+        """Return a page of open findings, and those resolved in the last seven days (U29)."""
         owners = self.read_owners(environment_id, tenant_id)
         last_round = self._findings.read_rounds().get(environment_id) if tenant_id is None else None
         if tenant_id is None and not owners and last_round is None:
@@ -371,7 +369,7 @@ class StatusReader:
         findings = environment_lists.filter_findings(findings, query.text)
         limit = self.limits.select_page_size(query.limit)
         page = _paginate(findings, query.marker, limit, environment_lists.format_finding_marker)
-        since = since or self.clock.now() - _RESOLVED_FINDINGS_PERIOD
+        since = self.clock.now() - _RESOLVED_FINDINGS_PERIOD
         resolved_findings = self._findings.list_resolved_since(since, environment_id)
         return FindingPage(
             environment=environment_id,

@@ -37,7 +37,7 @@ INVOCATIONS = {
     "plan": [""],
     "sync": ["--node 3"],
     "deploy": ["--dry-run --manifests {directory}/modules"],
-    "status": ["", "--report {directory}/output", "--html {directory}/output"],
+    "status": ["", "--html {directory}/output"],
     "watch": ["--last"],
     "doctor": [""],
     "lookup": [

@@ -176,7 +176,6 @@ def test_retention_must_be_a_finite_number(synced_cli: CommandLine) -> None:
     "command",
     [
         "status --html",
-        "status --report",
         "watch --text-file",
         "admin backup",
         "admin dump",

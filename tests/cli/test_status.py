@@ -136,44 +136,6 @@ def test_history_is_limited_by_count_or_age(cli: CommandLine) -> None:
         assert "--since" in result.err
 
 
-def test_report_summarizes_recent_events(cli: CommandLine, tmp_path: Path) -> None:
-    cloud, file = shutil.copytree(CLOUD, tmp_path / "cloud", symlinks=True), tmp_path / "week.markdown"
-    sync_command = ("sync", "--env", 1, "--from", cloud)
-    assert cli(*sync_command).code == 0
-    set_command = ("override", "set", "--env", 1, "--node", "2")
-    assert cli(*set_command, "debug=true", "--for", "8h", "--reason", "ticket `4711`").code == 0
-    assert cli("override", "set", "--env", 1, "--node", "3", "-r", "astute", "debug=true").code == 0
-    assert cli(*set_command, "--from-file", "nova.db_password=-", stdin="CANARY").code == 0
-    assert cli("override", "unset", "--env", 1, "--node", "2", "nova.db_password").code == 0
-    assert cli("watch", "--env", 1, "--from", cloud, "--no-notify").code == ExitCode.DRIFT
-    result = cli("status", "--report", file)
-    assert result.code == ExitCode.OK
-    assert str(file) in result.err
-    assert stat.S_IMODE(file.stat().st_mode) == 0o600
-    text = file.read_text()
-    sections = dict(re.findall(r"^### (.+)\n\n((?:- .*\n)+)", text, flags=re.MULTILINE))
-    assert "1 run, 0 with problems; 0 files written on nodes." in text
-    assert "`debug: nothing -> true` for `node 2`, " in sections["Changed overrides"]
-    assert sections["Changed overrides"].count("nova.db_password: ") == 2  # Set and unset.
-    assert "`` ticket `4711` ``, until " in sections["Overrides that expire soon"]
-    assert sections["Overrides without effect"].startswith("- `debug = true` for `node 3` in `astute`, ")
-    assert sections["Open findings"].count("- drift `node 2`") == 2
-    assert "CANARY" not in text
-    assert cli("sync", "--env", 1, "--from", cloud).code == 0
-    assert cli("status", "--report", file, "--since", "1h").code == 0
-    resolved_section = file.read_text().partition("### Resolved findings")[2]
-    assert resolved_section.count("- drift `node 2`") == 2
-    assert "2 runs, 0 with problems; 3 files written on nodes." in file.read_text()
-    for faulty_option, options in (
-        ("--since", ("--since", "7d")),
-        ("--since", ("--report", file, "--since", "soon")),
-        ("--report", ("--report", tmp_path / "no/file")),
-    ):
-        result = cli("status", *options)
-        assert result.code == ExitCode.USAGE, result.err
-        assert faulty_option in result.err
-
-
 def test_env_setting_selects_the_environment(cli: CommandLine, monkeypatch: pytest.MonkeyPatch) -> None:
     create_environment_records(cli.state, 7, 1)
     monkeypatch.setenv("CONFIGDB_SYNC_ENV", "8")

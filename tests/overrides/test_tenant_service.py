@@ -112,11 +112,10 @@ def test_no_view_reveals_a_sensitive_value(cloud: Cloud, api: Api, tmp_path: Pat
     assert api.get(f"{build_url(ResourcePath('admin', ENVIRONMENT_ID, 'records'))}?level=").status == 404
     with cloud.env.session.open_client() as client:
         assert {document.data_source for document in client.list_overrides(ENVIRONMENT_ID)} == {"astute"}
-    for options in (["--html"], ["--since", "9999w", "--report"]):
-        assert cloud.cli("status", *options, tmp_path / "output").code == 0
-        text = (tmp_path / "output").read_text()
-        assert "banner" in text
-        assert "CANARY" not in text
+    assert cloud.cli("status", "--html", tmp_path / "output").code == 0
+    text = (tmp_path / "output").read_text()
+    assert "banner" in text
+    assert "CANARY" not in text
 
 
 @sqlite_only

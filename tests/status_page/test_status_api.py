@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
-from datetime import timedelta
+from dataclasses import replace
 from unittest.mock import Mock
 from urllib.parse import parse_qsl, urlsplit
 
@@ -134,7 +134,7 @@ def test_findings_are_counted_and_listed_after_they_are_resolved(reader: StatusR
     store.resolve(ENV, tuple(FindingKind))
     assert reader.list_environments(NumberedPageQuery()).environments[0].finding_count == 0
     assert reader.list_findings(None, ENV, SearchQuery()).resolved == []
-    (finding,) = reader.list_findings(None, ENV, SearchQuery(), clock.now() - timedelta(days=1)).resolved
+    (finding,) = replace(reader, clock=clock).list_findings(None, ENV, SearchQuery()).resolved
     assert finding.kind == "run-failed"
     store.forget_environment(ENV)
 
