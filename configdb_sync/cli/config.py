@@ -8,7 +8,6 @@ from typing import Any
 import click
 
 from configdb_sync.api import Environment
-from configdb_sync.cli import completion
 from configdb_sync.cli.assignments import parse_non_secret_assignment, reject_secrets
 from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
@@ -39,7 +38,7 @@ _USE_FILE_HINT = "give the secret with --value-file FILE, or --value-file - for 
 _MAX_VALUE_LENGTH = 60
 _KEY_HELP = 'A key: a.b, or a."b.c" if a segment contains a dot.'
 
-_key_option = click.option("--key", "-k", metavar="KEY", shell_complete=completion.complete_keys, help=_KEY_HELP)
+_key_option = click.option("--key", "-k", metavar="KEY", help=_KEY_HELP)
 _all_keys_option = click.option("--all-keys", "--yes", is_flag=True, help="All keys of the data source at this level.")
 
 
@@ -194,7 +193,6 @@ def override(
     "keys",
     multiple=True,
     metavar="KEY",
-    shell_complete=completion.complete_keys,
     help=f"{_KEY_HELP} May be repeated.",
 )
 @_all_keys_option

@@ -9,7 +9,6 @@ import msgspec
 
 from configdb_sync.api import Workspace
 from configdb_sync.api.session import Session
-from configdb_sync.cli import completion
 from configdb_sync.cli.help import command
 from configdb_sync.cli.history_output import VERSION_DIFF_TABLE, VersionDiffOutput, show_version_diff
 from configdb_sync.cli.options import (
@@ -103,7 +102,7 @@ def _parse_environment_ids(
     help="The environment, or two to compare.  [default: the setting env, else the only environment]",
 )
 @selection_options
-@click.option("--key", "-k", metavar="KEY", shell_complete=completion.complete_keys, help="Compare only this key.")
+@click.option("--key", "-k", metavar="KEY", help="Compare only this key.")
 @click.option("--details", is_flag=True, help="Show every difference, even if there are many.")
 @data_source_option("Compare two versions of this data source.")
 @level_option

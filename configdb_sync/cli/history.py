@@ -11,7 +11,6 @@ import click
 from configdb_sync.api import Workspace
 from configdb_sync.api.history import DocumentHistory, History
 from configdb_sync.api.session import Session
-from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.history_output import (
     ENTRY_TABLE,
@@ -116,7 +115,7 @@ def list_entries(
     VERSION_DIFF_TABLE,
     text_formats=("text", "markdown"),
 )
-@click.argument("entry_id", metavar="ID", shell_complete=completion.complete_runs)
+@click.argument("entry_id", metavar="ID")
 def show_entry(env_history: History, document: DocumentHistory | None, *, entry_id: str, output: TableOutput) -> None:
     """Show a run's report, or what a change did.
 

@@ -60,11 +60,15 @@ def cli() -> None:
 def main(arguments: list[str] | None = None) -> None:
     """Run a command and exit with its exit code. An error is printed on standard error."""
     output.guard_standard_streams()
-    if shell.COMPLETION_VARIABLE in os.environ:
-        shell.complete_and_exit(cli)
     logging.basicConfig(level=logging.WARNING, format="%(levelname)s %(name)s: %(message)s")
     try:
-        exit_code: Any = cli.main(arguments, prog_name="configdb-sync", standalone_mode=False, color=_get_color_mode())
+        exit_code: Any = cli.main(
+            arguments,
+            prog_name="configdb-sync",
+            complete_var=shell.COMPLETION_VARIABLE,
+            standalone_mode=False,
+            color=_get_color_mode(),
+        )
     except ConfigDBSyncError as error:
         _exit_with_error(str(error), get_exit_code(error))
     except click.ClickException as error:

@@ -12,7 +12,6 @@ import msgspec
 
 from configdb_sync.api import Environment
 from configdb_sync.api.nodes import KnownNode
-from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup, add_options_to_suggestions, replace_parameter_names
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
@@ -125,7 +124,7 @@ def list_nodes(env: Environment, *, output: TableOutput, **selection: Any) -> No
 
 @node.command("show", example="configdb-sync node show node-2")
 @with_environment(*CONNECTION_SETTINGS)
-@click.argument("name", shell_complete=completion.complete_nodes)
+@click.argument("name")
 @show_secrets_option
 @output_option(NodeDetailsOutput)
 def show_node(env: Environment, *, name: str, show_secrets: bool, output_format: str) -> None:
@@ -154,8 +153,8 @@ def show_node(env: Environment, *, name: str, show_secrets: bool, output_format:
 
 @node.command("replace", example="configdb-sync node replace 2 7")
 @with_environment(*_CHANGE_SETTINGS)
-@click.argument("old", shell_complete=completion.complete_nodes)
-@click.argument("new", shell_complete=completion.complete_nodes)
+@click.argument("old")
+@click.argument("new")
 @click.option("--new-node", is_flag=True, help="Accept the ID of a node that has not been synced yet.")
 @reason_option
 @dry_run_option
@@ -181,7 +180,7 @@ def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> ExitCode
     metavar="DIR",
     help="Directory with the trees of all existing nodes.  [default: without Nailgun, that of the last sync]",
 )
-@click.argument("names", nargs=-1, metavar="[NAME]...", shell_complete=completion.complete_nodes)
+@click.argument("names", nargs=-1, metavar="[NAME]...")
 @click.option("--remove", is_flag=True, help="Forget the nodes, except those with overrides of their own.")
 @click.option("--remove-overrides", is_flag=True, help="With --remove: also forget nodes with overrides.")
 @output_option(ForgetOutput)

@@ -14,7 +14,6 @@ import click
 
 from configdb_sync.api import Workspace
 from configdb_sync.api.session import Session, open_session
-from configdb_sync.cli import completion
 from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption
 from configdb_sync.cli.output import set_log_run_id
 from configdb_sync.common.private_files import read_text_file
@@ -202,10 +201,8 @@ def _grouped_option(heading: str, *names: str, **attributes: Any) -> Callable[[F
 
 
 def target_option(*names: str, **attributes: Any) -> Callable[[F], F]:
-    """Return an option that selects what the command works on. Well-known options get shell completion."""
-    return _grouped_option(
-        TARGET_HEADING, *names, shell_complete=completion.OPTION_COMPLETERS.get(names[0]), **attributes
-    )
+    """Return an option that selects what the command works on."""
+    return _grouped_option(TARGET_HEADING, *names, **attributes)
 
 
 class _WholeNumber(click.IntRange):

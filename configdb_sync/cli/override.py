@@ -13,7 +13,7 @@ import click
 import msgspec
 
 from configdb_sync.api import DeploymentState, Environment, Secret
-from configdb_sync.cli import completion, execution
+from configdb_sync.cli import execution
 from configdb_sync.cli.assignments import parse_non_secret_assignment
 from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
@@ -149,7 +149,7 @@ def _reject_sync_options() -> None:
 
 @override.command("set", example="configdb-sync override set debug=true --role compute --for 8h")
 @_with_change_options
-@click.argument("assignments", nargs=-1, metavar="[KEY=VALUE]...", shell_complete=completion.complete_keys)
+@click.argument("assignments", nargs=-1, metavar="[KEY=VALUE]...")
 @click.option(
     "--from-file",
     "files",
@@ -195,7 +195,7 @@ def _read_secrets(assignments: Sequence[str]) -> list[tuple[KeyPath, Secret]]:
 
 @override.command("unset", example="configdb-sync override unset debug --role compute")
 @_with_change_options
-@click.argument("keys", nargs=-1, required=True, metavar="KEY...", shell_complete=completion.complete_keys)
+@click.argument("keys", nargs=-1, required=True, metavar="KEY...")
 def unset_overrides(env: Environment, *, keys: Sequence[str], **options: Any) -> ChangeResult:
     """Remove override rules.
 
@@ -234,7 +234,7 @@ def list_overrides(env: Environment, *, details: bool, show_secrets: bool, outpu
 
 @override.command("adopt", example="configdb-sync override adopt nova --node 2")
 @with_environment(*CHANGE_SETTINGS)
-@click.argument("keys", nargs=-1, metavar="[KEY]...", shell_complete=completion.complete_keys)
+@click.argument("keys", nargs=-1, metavar="[KEY]...")
 @selection_options
 @reason_option
 @dry_run_option

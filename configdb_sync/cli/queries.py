@@ -11,7 +11,6 @@ import click
 import msgspec
 
 from configdb_sync.api import Environment
-from configdb_sync.cli import completion
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
@@ -110,7 +109,7 @@ _STORED_KEYS = Table(
 @command("lookup", example="configdb-sync lookup debug --env 1 --node 3 --explain")
 @with_environment(*QUERY_SETTINGS, *READER_SETTINGS)
 @selection_options
-@click.argument("key", shell_complete=completion.complete_keys)
+@click.argument("key")
 @click.option(
     "--merge",
     type=click.Choice([strategy.value for strategy in MergeStrategy]),
@@ -153,7 +152,7 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
 @command("find", example="configdb-sync find '*_password' --env 1")
 @with_environment(*QUERY_SETTINGS, min_id=0)
 @selection_options
-@click.argument("pattern", shell_complete=completion.complete_keys)
+@click.argument("pattern")
 @click.option("--value", metavar="TEXT", help="Only keys with this value, in which * and ? are wildcards.")
 @file_option(
     "--value-file", text="Read an exact value, such as a secret, from FILE; - is standard input.", allow_dash=True

@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
-import contextlib
-import logging
 import os
-import sys
-from pathlib import Path
 from typing import ClassVar
 
-import click
 from click.shell_completion import BashComplete, CompletionItem, add_completion_class, split_arg_string
 
 COMPLETION_VARIABLE = "_CONFIGDB_SYNC_COMPLETE"
 """The environment variable that a shell sets to request completion."""
 
 
+@add_completion_class
 class PortableBashComplete(BashComplete):
     """Completion for bash 4.2, which Fuel masters run. click's own needs 4.4 and mishandles ``=`` in words."""
 
@@ -51,20 +47,3 @@ complete -F %(complete_func)s %(prog_name)s
     def format_completion(self, item: CompletionItem) -> str:
         """Format a candidate as a line for the script."""
         return f"{item.type},{str(item.value)[self._prefix_length :]}"
-
-
-def complete_and_exit(group: click.Group) -> None:
-    """Handle a completion request and exit, without printing errors or waiting for threads that are still blocked."""
-    add_completion_class(PortableBashComplete)
-    logging.disable()
-    exit_code = 1
-    with Path(os.devnull).open("w", encoding="utf-8") as devnull, contextlib.redirect_stderr(devnull):
-        try:
-            group.main(prog_name="configdb-sync", complete_var=COMPLETION_VARIABLE)
-        except SystemExit as system_exit:
-            exit_code = int(system_exit.code or 0)
-        except Exception:
-            exit_code = 1
-    with contextlib.suppress(OSError):
-        sys.stdout.flush()
-    os._exit(exit_code)

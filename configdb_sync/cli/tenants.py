@@ -20,7 +20,6 @@ from configdb_sync.api.tenant_operations import (
     summarize_usage,
     validate_policy_file,
 )
-from configdb_sync.cli import completion
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import CONNECTION_SETTINGS, FiniteRange, target_option, with_session
 from configdb_sync.cli.output import F, output_option, show_error, show_json, show_message
@@ -147,7 +146,7 @@ def _parse_metadata(_context: click.Context, _option: click.Parameter, pairs: tu
     return metadata
 
 
-_tenant_argument = click.argument("tenant", shell_complete=completion.complete_tenants)
+_tenant_argument = click.argument("tenant")
 _metadata_option = click.option(
     "--metadata",
     multiple=True,
@@ -276,7 +275,7 @@ def recover_tenant(tenants: Tenants, *, tenant: str) -> None:
 @tenant_group.command("move", example="configdb-sync tenant move acme umbrella --env 1 -r globals -r astute")
 @_with_tenants
 @_tenant_argument
-@click.argument("destination", shell_complete=completion.complete_tenants)
+@click.argument("destination")
 @_env_option("Move only this environment.")
 @_data_sources_option("Move only this data source; may be repeated.")
 @click.option("--dry-run", is_flag=True, help="Only show what would be moved.")
@@ -318,7 +317,7 @@ def adopt(tenants: Tenants, *, tenant: str, environment: int | None, data_source
 
 @tenant_group.command("audit", example="configdb-sync tenant audit acme --limit 20")
 @_with_tenants
-@click.argument("tenant", required=False, shell_complete=completion.complete_tenants)
+@click.argument("tenant", required=False)
 @click.option("--limit", type=click.IntRange(1), default=50, show_default=True, metavar="N", help="Number of entries.")
 @table_options(TenantAuditTrail, _AUDIT_ENTRIES)
 def show_audit_trail(tenants: Tenants, *, tenant: str | None, limit: int, output: TableOutput) -> None:

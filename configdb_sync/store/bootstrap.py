@@ -95,12 +95,6 @@ def open_and_migrate(
     return database
 
 
-def is_schema_current(url: str, tables: TableSet, *, description: str) -> bool:
-    """Return whether a database is at the newest revision, without changing it. Raises ``StateError``."""
-    with contextlib.closing(Database(url, description=description, outage_timeout=0)) as database:
-        return _read_schema_version(database, tables) == tables.head
-
-
 def lock_schema(connection: Connection) -> None:
     """Acquire the lock for schema changes until the transaction ends."""
     if connection.dialect.name == "postgresql":

@@ -13,12 +13,9 @@ from typing import Any
 
 import click
 import pytest
-from click.shell_completion import ShellComplete
 from werkzeug import Response
 
 from configdb_sync.api import Secret
-from configdb_sync.cli.main import cli as root_command
-from configdb_sync.cli.shell import COMPLETION_VARIABLE
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.masking import contains_mask
 from tests.cli.test_help import LEAF_COMMANDS
@@ -220,13 +217,9 @@ def test_globs_match_no_secret_value(site: Site) -> None:
         assert site.run(f"find * --value *{CANARY}* -f json {options}").json["keys"] == []
 
 
-def test_hints_and_completion_suggest_no_secret_key(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hints_suggest_no_secret_key(site: Site) -> None:
     for command in (f"config get {ASTUTE} -k tokens.x", f"config get {ASTUTE} -k pools.x"):
         assert_no_canary(site.cloud.cli(*command.split()).err, command)
-    monkeypatch.setenv("CONFIGDB_SYNC_STATE", str(site.cloud.command_line.state))
-    complete = ShellComplete(root_command, {}, "configdb-sync", COMPLETION_VARIABLE).get_completions
-    keys = [item.value for key in ("tokens.", "pools.", "db.") for item in complete(["lookup", "--node", "1"], key)]
-    assert keys == ["db.user", "db.password", "db.pw"]
 
 
 @pytest.mark.parametrize("command", ["config set", "config override"])
