@@ -42,7 +42,6 @@ from configdb_sync.overrides.file_edit import TakeoverError
 from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.raw_documents import RawResult
 from configdb_sync.overrides.results import (
-    AdoptionResult,
     ApplyResult,
     ChangeResult,
     ExportResult,
@@ -75,7 +74,6 @@ __all__ = [
     "APPROVAL_LIFETIME_RUNS",
     "REMOVE",
     "SKIPPED",
-    "AdoptionResult",
     "AmbiguousNodeError",
     "ApplyResult",
     "Batch",

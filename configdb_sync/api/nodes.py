@@ -181,5 +181,5 @@ def _format_raw_overrides_warning(addresses: Sequence[RawAddress]) -> str:
     keys = format_names(f"{address.key} in {address.data_source}" for address in addresses)
     return (
         f"raw overrides are not moved: {keys};"
-        " turn them into rules with `configdb-sync override adopt`, then replace the node again"
+        " set the keys that the new node needs with `configdb-sync override set KEY=VALUE --node NODE`"
     )

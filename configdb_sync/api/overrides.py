@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import closing
 from dataclasses import dataclass, field, replace
 from datetime import date, datetime, timedelta
 from functools import cache
@@ -24,21 +23,16 @@ from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.model import OVERRIDES, DocumentVersion
 from configdb_sync.errors import SettingsError
-from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.overrides import edits
-from configdb_sync.overrides.adoption import Adoption
 from configdb_sync.overrides.expiry import format_time, parse_duration, parse_expiry
 from configdb_sync.overrides.file import OverridesFile
-from configdb_sync.overrides.legacy import LegacyStore
 from configdb_sync.overrides.manager import ChangeRequest
 from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.raw_documents import RawDocuments
-from configdb_sync.overrides.results import AdoptionResult, ApplyResult, ChangeResult, ExportResult, OverrideStatus
+from configdb_sync.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
 from configdb_sync.overrides.rules import Rule
-from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.overrides.validation import Proposal, Secret, unwrap_value
-from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.versions import EXTERNAL_CHANGE_COMMENT
 from configdb_sync.sync.version_history import HistoryProvider, get_history_provider
 
@@ -200,48 +194,6 @@ class Overrides:
         )
         with open_manager(self.session, self.environment_id, lock=not dry_run, with_readers=True) as manager:
             return apply_overrides_file(manager, overrides_file, options)
-
-    def adopt(
-        self,
-        *keys: Key,
-        node: Names | None = None,
-        role: Names | None = None,
-        reason: str | None = None,
-        dry_run: bool = False,
-        digest: str | None = None,
-    ) -> AdoptionResult:
-        """Replace raw overrides with rules for the leaves that differ from Fuel's values (U32).
-
-        An override at the environment's level becomes rules for all nodes. What rules cannot express stays raw, and is
-        listed in the result's ``skipped``.
-
-        Args:
-            keys: Only these top-level keys.
-            node, role: Only the overrides at the levels of these nodes.
-            reason: For the history, and for the rules that have no reason from an earlier version.
-            digest: The digest of a dry run. Raises ``PlanChangedError`` if the outcome would now be different.
-        """
-        paths = [parse_key(key) for key in keys]
-        for path in paths:
-            if len(path) > 1:
-                raise SettingsError(
-                    f"cannot adopt the nested key {format_key(path)}; only top-level keys can be adopted",
-                    hint=f"use {format_key(path[:1])} instead",
-                )
-        names, roles = parse_names(node, "node"), parse_names(role, "role")
-        with (
-            open_manager(self.session, self.environment_id, lock=not dry_run) as manager,
-            closing(self.session.open_database()) as database,
-        ):
-            nodes = manager.inventory.select(names, roles) if names or roles else None
-            top_level_keys = {path[0] for path in paths} or None
-            adoption = Adoption(manager, LegacyStore(manager.storage, database), top_level_keys, nodes, reason)
-            return adoption.run(dry_run=dry_run, digest=digest)
-
-    def check_upgrade(self) -> Sequence[OverrideWarning]:
-        """Return a warning if expiry dates or all-nodes overrides of an earlier version are waiting for ``adopt``."""
-        with self.session.open_client() as client, closing(self.session.open_database()) as database:
-            return LegacyStore(OverrideStorage.open(client, self.environment_id), database).find_warnings()
 
     def list(
         self,

@@ -162,7 +162,7 @@ def replace_node(env: Environment, *, dry_run: bool, **options: Any) -> ExitCode
     """Move a node's override rules to its replacement.
 
     The rules keep their reason, author and expiry. OLD may already be gone. Raw overrides are not moved, because they
-    hold the old node's other values too; turn them into rules first with `configdb-sync override adopt`.
+    hold the old node's other values too; set rules for the keys that the new node needs.
     """
     replacement = env.nodes.replace(dry_run=dry_run, **options)
     show_escaped_lines(

@@ -1,9 +1,8 @@
-"""``configdb-sync override``: set, remove, list and adopt overrides (U25, U27, U32)."""
+"""``configdb-sync override``: set, remove and list overrides (U25, U27, U32)."""
 
 from __future__ import annotations
 
 import functools
-import sys
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
@@ -26,10 +25,9 @@ from configdb_sync.cli.options import (
     target_option,
     with_environment,
 )
-from configdb_sync.cli.output import show_escaped_lines, show_masking_note, show_message, show_notes
+from configdb_sync.cli.output import show_escaped_lines, show_masking_note, show_notes
 from configdb_sync.cli.override_file import apply_overrides, export_overrides
 from configdb_sync.cli.override_options import (
-    CHANGE_SETTINGS,
     READ_SETTINGS,
     RULE_SETTINGS,
     change_type_option,
@@ -38,9 +36,7 @@ from configdb_sync.cli.override_options import (
     new_node_option,
 )
 from configdb_sync.cli.override_output import (
-    format_adoption,
     format_override_status,
-    show_errors_or_next_step,
     show_rule_change,
 )
 from configdb_sync.cli.tables import Table, TableOutput, table_options
@@ -228,44 +224,6 @@ def list_overrides(env: Environment, *, details: bool, show_secrets: bool, outpu
         if output.is_text:
             show_notes(_format_state_notes(records))
     show_masking_note([status.value for status in statuses])
-    for warning in env.overrides.check_upgrade():
-        show_escaped_lines([f"Warning: {warning.message}"], err=True)
-
-
-@override.command("adopt", example="configdb-sync override adopt nova --node 2")
-@with_environment(*CHANGE_SETTINGS)
-@click.argument("keys", nargs=-1, metavar="[KEY]...")
-@selection_options
-@reason_option
-@dry_run_option
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-def adopt_overrides(env: Environment, *, keys: Sequence[str], dry_run: bool, yes: bool, **options: Any) -> ExitCode:
-    """Turn raw overrides into rules.
-
-    Shows a rule for each key that differs from Fuel's value, and asks before it changes anything. An override at the
-    environment's level becomes a rule for all nodes. KEY is a top-level key. Exits with 3 if an override stays raw.
-    """
-    if yes and dry_run:
-        raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
-    if not (yes or dry_run or _is_interactive()):
-        raise SettingsError("there is no terminal to ask for confirmation", hint="give --dry-run or --yes")
-    adoption = env.overrides.adopt(*keys, dry_run=True, **options)
-    show_escaped_lines(format_adoption(adoption))
-    exit_code = ExitCode.PARTIAL if adoption.skipped or adoption.skipped_standing else ExitCode.OK
-    if not adoption.has_changes:
-        show_message("Nothing to adopt.")
-        return exit_code
-    if not dry_run:
-        if not (yes or click.confirm("Make these changes?", err=True)):
-            show_message("Nothing was changed.")
-            return ExitCode.PARTIAL
-        adoption = env.overrides.adopt(*keys, digest=adoption.digest, **options)
-        show_message("Not finished: run this command again." if adoption.rules.errors else "Adopted.")
-    return show_errors_or_next_step(adoption.rules, dry_run=dry_run) or exit_code
-
-
-def _is_interactive() -> bool:
-    return sys.stdin.isatty()
 
 
 override.add_command(export_overrides)

@@ -89,7 +89,6 @@ def export_overrides(env: Environment, *, output: Path | None, name: str | None,
     if export.omitted:
         omitted_names = format_names(f"{address.key} {address.location}" for address in export.omitted)
         _show_warning(f"Raw overrides are left out: {omitted_names}")
-        _show_warning("`configdb-sync override adopt` turns them into rules.")
 
 
 def _with_overrides_file(command: Callable[..., ExitCode]) -> Callable[..., ExitCode]:

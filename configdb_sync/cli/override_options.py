@@ -5,8 +5,7 @@ import click
 from configdb_sync.cli.options import CONNECTION_SETTINGS, READER_SETTINGS
 
 READ_SETTINGS = (*CONNECTION_SETTINGS, "levels", "data_sources")
-CHANGE_SETTINGS = (*READ_SETTINGS, "tenant", "wait")
-RULE_SETTINGS = (*CHANGE_SETTINGS, *READER_SETTINGS)
+RULE_SETTINGS = (*READ_SETTINGS, "tenant", "wait", *READER_SETTINGS)
 
 dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would change, and change nothing.")
 new_key_option = click.option("--new-key", is_flag=True, help="Accept a key that none of the nodes has or reads.")

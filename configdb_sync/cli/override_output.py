@@ -16,7 +16,7 @@ from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.expiry import format_time
 from configdb_sync.overrides.node_data import RawOverride
 from configdb_sync.overrides.raw_documents import RawResult
-from configdb_sync.overrides.results import AdoptionResult, ChangeResult, OverrideStatus, RemovedOverride, ValueChange
+from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.states import State
 from configdb_sync.sync.render.wording import format_count, format_node_ids
@@ -80,7 +80,7 @@ def show_errors_or_next_step(result: ChangeResult, *, dry_run: bool = False, syn
     return ExitCode.OK
 
 
-def format_rule_change(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANGES) -> Iterator[str]:
+def format_rule_change(result: ChangeResult) -> Iterator[str]:
     """Yield lines about the rules that change, the values that change with them, and the warnings."""
     added_rules = set(result.change.added if result.change else ())
     added_ids = {rule.id for rule in added_rules}
@@ -109,26 +109,9 @@ def format_rule_change(result: ChangeResult, max_changes: int = _MAX_VALUE_CHANG
         origin = f" (from the file {rule.manager})" if rule.manager else ""
         yield f"Unset {format_rule(rule, result.masker)}{origin}"
         yield from _format_readers(result.readers.get(rule, {}))
-    yield from _format_value_changes(result.value_changes, max_changes)
+    yield from _format_value_changes(result.value_changes)
     for warning, node_ids in result.warnings.items():
         yield f"Warning: {add_options_to_suggestions(warning.message)} ({format_node_ids(node_ids)})"
-
-
-def format_adoption(result: AdoptionResult) -> Iterator[str]:
-    """Yield lines about ``override adopt``: the raw overrides it replaces, the new rules, and what stays raw."""
-    for address in result.adopted:
-        yield f"Adopt {format_key([address.key])} {address.location}"
-    if result.adopted and not result.rules.statuses:
-        yield "No new rules are needed."
-    # The user is asked to confirm these changes, so none is left out.
-    yield from format_rule_change(result.rules, max_changes=len(result.rules.value_changes))
-    if result.legacy_count:
-        yield f"Delete {format_count(result.legacy_count, 'obsolete note')} of an earlier version"
-    for address, reason in result.skipped.items():
-        yield f"Stays raw: {format_key([address.key])} {address.location}: {reason}"
-    for key, reason in result.skipped_standing.items():
-        yield f"Not adopted: the earlier all-nodes override of {format_key([key])}: {reason}"
-    yield from (f"Warning: {notice}" for notice in result.notices)
 
 
 def format_override_status(status: OverrideStatus) -> Iterator[str]:
@@ -188,9 +171,9 @@ def _format_readers(tasks_by_node_id: Mapping[str, tuple[str, ...]]) -> Iterator
         yield f"  {format_node_ids(node_ids)}: {readers}"
 
 
-def _format_value_changes(changes: Sequence[ValueChange], limit: int) -> Iterator[str]:
+def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
     changes_by_target = defaultdict(list)
-    for change in changes[:limit]:
+    for change in changes[:_MAX_VALUE_CHANGES]:
         changes_by_target[change.data_source, tuple(change.node_ids)].append(change)
     for (data_source, node_ids), target_changes in changes_by_target.items():
         yield f"Changes in {data_source} on {format_node_ids(node_ids)}:"
@@ -198,5 +181,5 @@ def _format_value_changes(changes: Sequence[ValueChange], limit: int) -> Iterato
             sign = "+" if change.before is ABSENT else "-" if change.after is ABSENT else "~"
             before, after = format_distinct_values([change.before, change.after])
             yield f"    {sign} {format_key(change.key)}: {before} -> {after}"
-    if len(changes) > limit:
-        yield f"... and {format_count(len(changes) - limit, 'more change')}"
+    if len(changes) > _MAX_VALUE_CHANGES:
+        yield f"... and {format_count(len(changes) - _MAX_VALUE_CHANGES, 'more change')}"

@@ -114,7 +114,6 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
             document = load_yaml(text)
             if isinstance(document, dict):
                 formats.OVERRIDES_FILE.check(document, f"the overrides file {path}" if path else None)
-                _reject_old_format(document)
                 _convert_until_dates_to_text(document.get("overrides"))
             content = msgspec.convert(document, FileContent)
         except InvalidYamlError as error:
@@ -187,15 +186,6 @@ def _is_reference(value: Json) -> bool:
 
 def _is_literal_wrapper(value: Json) -> bool:
     return isinstance(value, dict) and value.keys() == {"literal"}
-
-
-def _reject_old_format(document: Mapping[str, Json]) -> None:
-    if document.get("version") == 1:
-        raise InvalidFileError(
-            "the overrides file uses format version 1, which is no longer supported",
-            hint="turn the file's overrides into rules with `configdb-sync override adopt`,"
-            " then write a new file with `configdb-sync override export`",
-        )
 
 
 def _convert_until_dates_to_text(entries: Json) -> None:

@@ -14,7 +14,6 @@ from configdb_sync.common import failpoints
 from configdb_sync.common.jsonvalues import ABSENT, Document, find_changed_paths, is_json_equal
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath
-from configdb_sync.configdb.model import OVERRIDES
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, ConflictError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.hiera.layers import LayerBuilder
@@ -54,21 +53,15 @@ class ChangeRequest:
     Attributes:
         action, reason: For the history entry.
         check: Called with the validated change before it is stored. It may raise to reject the change.
-        adopted: Raw overrides that the new rules supersede. Rendering replaces those at a node's level; the caller
-            removes the others.
         replace_damaged: Start from no rules if the rules document is unreadable or missing.
-        before_render: Called once the rules are stored.
         blocks: Changes of raw documents to record for undo. ``RawDocuments.write`` makes and records such changes.
-            The removal of the ``adopted`` overrides is recorded without being listed here.
     """
 
     action: str
     edit: Edit
     reason: str | None = None
     check: Callable[[Change], None] = lambda _: None
-    adopted: frozenset[RawAddress] = frozenset()
     replace_damaged: bool = False
-    before_render: Callable[[], None] = lambda: None
     blocks: tuple[BlockChange, ...] = ()
 
 
@@ -230,7 +223,7 @@ class OverrideManager:
             nodes, keys = (
                 (self.inventory.nodes, None)
                 if is_damaged
-                else self._find_affected_nodes_and_keys(rules_and_proposals, current_rule_set, request)
+                else self._find_affected_nodes_and_keys(rules_and_proposals, current_rule_set)
             )
             node_data = list(self.read_nodes(nodes, keys))
             rules = [
@@ -243,18 +236,14 @@ class OverrideManager:
             requested_rules = [
                 rule for rule, entry in zip(rules, rules_and_proposals, strict=True) if isinstance(entry, Proposal)
             ]
-            adopted_data = [data.with_adopted(request.adopted) for data in node_data]
-            result = self.preview(
-                new_rule_set, {*requested_rules, *change.added}, zip(node_data, adopted_data, strict=True)
-            )
+            result = self.preview(new_rule_set, {*requested_rules, *change.added}, ((data, data) for data in node_data))
             result = replace(result, change=change if is_changed else None, replaced_damaged=is_damaged)
             result = self._add_readers(result, [data.node for data in node_data])
             if dry_run:
                 return result
             if not is_changed or self.storage.write_rules(new_rule_set, document, etag):
                 failpoints.hit("rules-written")
-                request.before_render()
-                return replace(result, errors=self._render_and_store_nodes(adopted_data, new_rule_set, keys))
+                return replace(result, errors=self._render_and_store_nodes(node_data, new_rule_set, keys))
         raise ConcurrentChangeError(
             "the override rules kept changing concurrently, so nothing was stored", hint="try again"
         )
@@ -300,19 +289,14 @@ class OverrideManager:
         return rules_with_new_value
 
     def _find_affected_nodes_and_keys(
-        self, rules_and_proposals: Sequence[Rule | Proposal], current: RuleSet, request: ChangeRequest
+        self, rules_and_proposals: Sequence[Rule | Proposal], current: RuleSet
     ) -> tuple[Sequence[Node], set[str] | None]:
         """Return the nodes and top-level keys to render. Repeating a request repairs an interrupted rendering."""
         rules = {*current.rules} ^ {entry for entry in rules_and_proposals if isinstance(entry, Rule)}
         rules |= {entry.rule for entry in rules_and_proposals if isinstance(entry, Proposal)}
         scopes = {rule.scope for rule in rules}
-        adopted_levels = {address.levels for address in request.adopted}
-        nodes = [
-            node
-            for node in self.inventory.nodes
-            if adopted_levels & {(), node.levels} or any(scope.matches(node) for scope in scopes)
-        ]
-        return nodes, {rule.key[0] for rule in rules} | {address.key for address in request.adopted}
+        nodes = [node for node in self.inventory.nodes if any(scope.matches(node) for scope in scopes)]
+        return nodes, {rule.key[0] for rule in rules}
 
     def _build_rule_to_store(
         self,
@@ -356,20 +340,11 @@ class OverrideManager:
             reason=request.reason,
             removed=tuple(rule for rule in current.rules if rule not in new_rules),
             added=tuple(rule for rule in rules if rule not in old_rules),
-            blocks=(*request.blocks, *self._iter_adopted_block_changes(request.adopted)),
+            blocks=request.blocks,
         )
         validation.check_conflicts(rules, new_rules - old_rules, self.inventory.nodes, self.now)
         request.check(change)
         return change
-
-    def _iter_adopted_block_changes(self, addresses: Collection[RawAddress]) -> Iterator[BlockChange]:
-        """Yield the history records for the removal of adopted raw overrides."""
-        for levels in sorted({address.levels for address in addresses}):
-            for override in self.storage.read_raw_overrides(levels):
-                if override.address in addresses:
-                    source, _, key = override.address
-                    before, after = compute_digest(override.value), compute_digest(ABSENT)
-                    yield BlockChange(source, levels, OVERRIDES, key, before, after)
 
     def preview(
         self,

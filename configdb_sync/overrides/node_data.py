@@ -136,16 +136,6 @@ class NodeData:
                 effective[override.address.data_source][override.address.key] = override.value
         return {source: document for source, document in effective.items() if document}
 
-    def with_adopted(self, addresses: Collection[RawAddress]) -> NodeData:
-        """Return the data without these raw overrides. Those at the node's level count as rendered instead."""
-        rendered = dict(self.rendered)
-        for override in self.raw:
-            source, levels, key = override.address
-            if override.address in addresses and levels == self.node.levels:
-                rendered[source] = {**rendered.get(source, {}), key: override.value}
-        raw = tuple(override for override in self.raw if override.address not in addresses)
-        return replace(self, rendered=rendered, raw=raw)
-
 
 def _filter_keys(document: Document, keys: Collection[str] | None) -> Document:
     return document if keys is None else {key: value for key, value in document.items() if key in keys}

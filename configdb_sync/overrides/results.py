@@ -217,31 +217,3 @@ class ExportResult:
     rules: tuple[Rule, ...]
     variables: Mapping[str, Rule]
     omitted: tuple[RawAddress, ...]
-
-
-@dataclass(frozen=True)
-class AdoptionResult:
-    """The outcome of adopting raw overrides, or of a dry run.
-
-    Attributes:
-        rules: The new rules and their effect. If it has ``errors``, adopt again to finish.
-        adopted: The raw overrides that the rules replace.
-        skipped: The reason for each raw override that stays raw.
-        skipped_standing: The same for the all-nodes overrides of an earlier version, by top-level key.
-        notices: Additional messages for the user.
-        legacy_count: How many notes and all-nodes overrides of an earlier version are deleted.
-        digest: Identifies the adopted overrides, the rules and their effect.
-    """
-
-    rules: ChangeResult
-    adopted: tuple[RawAddress, ...]
-    skipped: Mapping[RawAddress, str]
-    skipped_standing: Mapping[str, str]
-    notices: tuple[str, ...]
-    legacy_count: int
-    digest: str = field(repr=False)
-
-    @property
-    def has_changes(self) -> bool:
-        """Whether there is anything to adopt or delete."""
-        return bool(self.rules.change or self.legacy_count)

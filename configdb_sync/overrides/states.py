@@ -201,7 +201,7 @@ def _is_synced(rendering: Rendering, key: KeyPath) -> bool:
     expected_digest, synced_digests = digest_key(rendering.effective, key), rendering.data.ledger.synced
     if expected_digest in synced_digests:
         return True
-    # The key may have been synced as part of a larger override, such as the raw one that its rule was adopted from.
+    # The key may have been synced as part of a larger override, such as a raw one that its rule has replaced.
     if any(
         is_prefix(synced_key.key, key[:-1]) and synced_key == digest_key(rendering.effective, synced_key.key)
         for synced_key in synced_digests

@@ -141,15 +141,6 @@ RECORDS = sa.Table(
     sa.Index("records_by_node", "node"),
 )
 
-# Written by an earlier version; see overrides/legacy.py.
-OVERRIDE_NOTES = sa.Table(
-    "override_notes",
-    metadata,
-    sa.Column("server", sa.Text, primary_key=True),
-    sa.Column("environment", sa.BigInteger, primary_key=True),
-    sa.Column("body", EncryptedBytes, nullable=False),
-)
-
 NODES = sa.Table(
     "nodes",
     metadata,
@@ -244,7 +235,6 @@ def _update_blob_references(connection: Connection, old_address: str, new_addres
 ENCRYPTED_TABLES = (
     EncryptedTable(RECORDS),
     EncryptedTable(FINGERPRINTS),
-    EncryptedTable(OVERRIDE_NOTES),
     EncryptedTable(RUNS),
     EncryptedTable(RUN_REPORTS),
     EncryptedTable(OPEN_PROBLEMS),

@@ -106,7 +106,7 @@ def format_stage_log(report: Report, result: DeploymentResult) -> Iterator[str]:
     )
     for note, node_ids in find_shared_notes(skipped_plans, min_nodes=1).items():
         yield format_note_log_line(node_ids, note)
-    warnings = format_warnings((node.plan for node in report.nodes), report.warnings)
+    warnings = format_warnings(node.plan for node in report.nodes)
     for warning in warnings[:MAX_LOGGED_PROBLEMS]:
         yield sanitize_line(f"note: {warning}", MAX_LINE_CHARS)
     if len(warnings) > MAX_LOGGED_PROBLEMS:

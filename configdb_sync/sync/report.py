@@ -23,7 +23,6 @@ from configdb_sync.errors import (
 )
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.overrides.progress import DeploymentSummary
-from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import UnsafeChange, hash_unsafe_changes
 from configdb_sync.store.runs import DONE, FAILED, RunNode
 from configdb_sync.sync.decision import FileAction
@@ -90,7 +89,6 @@ class Report:
         planned_change: What the run had to create. None means the same as ``environment_change``.
         fatal_error: The error that stopped the run before all nodes were processed.
         unattempted_nodes: The IDs of the nodes that were not processed because of that error.
-        warnings: Warnings about overrides that concern the whole environment.
         missing_ids, default_source: As in ``Plan``. A missing node is not a failure, because it may have been removed.
         deployment: Which keys are deployed, after a ``post`` stage or a manual sync that changed overridden keys (U34).
     """
@@ -105,7 +103,6 @@ class Report:
     unattempted_nodes: tuple[str, ...] = ()
     stage: str | None = None
     planned_change: EnvironmentChange | None = None
-    warnings: tuple[OverrideWarning, ...] = ()
     missing_ids: tuple[str, ...] = ()
     default_source: str | None = None
     deployment: DeploymentSummary | None = None
@@ -242,7 +239,6 @@ class RunProgress:
         self._reports: list[NodeReport] = []
         self._fatal_error: ConfigDBSyncError | None = None
         self._lock = threading.Lock()
-        self.warnings: tuple[OverrideWarning, ...] = ()
         self.missing_ids: tuple[str, ...] = ()
 
     def start(
@@ -300,7 +296,6 @@ class RunProgress:
             unattempted_nodes=tuple(remaining_ids) if self._fatal_error else (),
             stage=self._stage,
             planned_change=self._get_planned_change(),
-            warnings=self.warnings,
             missing_ids=self.missing_ids,
         )
 

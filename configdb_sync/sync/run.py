@@ -22,7 +22,6 @@ from configdb_sync.inventory.nodes import Node, select_nodes
 from configdb_sync.inventory.storage import find_missing_ids, load_inventory
 from configdb_sync.nailgun.roster import Roster
 from configdb_sync.nodes.node_files import Nodes, NodeSnapshot
-from configdb_sync.overrides.legacy import LegacyStore
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import Approvals, UnsafeChange
 from configdb_sync.store.database import Database
@@ -101,7 +100,7 @@ class Run:
                 raise outcome
             self.listener.on_node_done(node_id, len(outcome.problems), has_changes=outcome.has_changes)
             plans.append(outcome)
-        warnings = self._find_orphan_warnings(context, plans, all_node_ids) + self._find_legacy_warnings(context)
+        warnings = self._find_orphan_warnings(context, plans, all_node_ids)
         missing_ids = self._find_missing_ids(context, plans, node_ids)
         change = context.remote.planned_change
         return Plan(self.options.environment, change, sort_node_plans(plans), warnings, missing_ids)
@@ -129,7 +128,6 @@ class Run:
             context = replace(context, tracked_keys=self.tracker.load_digests())
         planner = NodePlanner(context)
         progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
-        progress.warnings = self._find_legacy_warnings(context)
         context.remote.register_with_owners()
         context.remote.store_secret_fields()
         self.owners.mark_run_started(options.environment, self.run_id)
@@ -210,9 +208,6 @@ class Run:
             roster=self.roster,
         )
         return context, node_ids
-
-    def _find_legacy_warnings(self, context: RunContext) -> tuple[OverrideWarning, ...]:
-        return LegacyStore(context.remote.overrides, self.database).find_warnings(context.remote.root_records)
 
     def _find_orphan_warnings(
         self, context: RunContext, plans: list[NodePlan], node_ids: list[str]

@@ -51,7 +51,6 @@ INVOCATIONS = {
     "override set": ["db=null --all --dry-run", "pair.value=x copies.whole=x tokens=null --all --dry-run"],
     "override unset": ["motd --all --dry-run"],
     "override list": ["", "--details"],
-    "override adopt": ["--dry-run"],
     "override export": [""],
     "override apply": ["{directory}/overrides.yaml --dry-run --force"],
     "history list": ["", ASTUTE],

@@ -41,7 +41,6 @@ FILES: dict[str, tuple[str, int]] = {
     for name, content in {
         "list.yaml": "- 1\n",
         "broken.yaml": "a: [\n",
-        "version.yaml": "version: 1\noverrides: []\n",
         "twice.yaml": f"{HEADER}{ENTRY}{ENTRY}",
         "key-twice.yaml": "version: 2\nname: a\nname: b\noverrides: []\n",
         "loop.yaml": f"{HEADER}- {{data_source: globals, key: debug, value: &loop [*loop]}}\n",
@@ -235,7 +234,6 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ("override apply TMP/none.yaml", USAGE, "overrides file", "TMP/none.yaml", "check the path"),
     ("override apply TMP/list.yaml", USAGE, "TMP/list.yaml", "got 'array'", "docs/reference/overrides.md"),
     ("override apply TMP/broken.yaml", USAGE, "TMP/broken.yaml", "line 2", "single quotes"),
-    ("override apply TMP/version.yaml", USAGE, "TMP/version.yaml", "version 1", "override export"),
     ("override apply TMP/twice.yaml", USAGE, "twice", "debug for node 2", "remove one"),
     ("override apply TMP/key-twice.yaml", USAGE, "TMP/key-twice.yaml", "line 3, column", "remove one"),
     ("override apply TMP/loop.yaml", USAGE, "TMP/loop.yaml", "aliases", "use fewer"),

@@ -36,7 +36,6 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "override set": ("use_syslog=false", "--all"),
     "override unset": ("use_syslog", "--all"),
     "override list": (),
-    "override adopt": ("--yes",),
     "override export": (),
     "override apply": ("FILE",),
     "node list": (),

@@ -1,4 +1,4 @@
-"""``override set``, ``unset``, ``list`` and ``adopt`` (U25, U27, U32)."""
+"""``override set``, ``unset`` and ``list`` (U25, U27, U32)."""
 
 from __future__ import annotations
 
@@ -95,8 +95,6 @@ def test_set_converts_types_removes_keys_and_adds_new_ones(cloud: Cloud) -> None
         ("set workers=4 --all --sync --from nailgun", "cannot change files"),
         ("unset workers --all --time-limit 60", "--sync"),
         ("unset workers --all", "no rule"),
-        ("adopt", "--yes"),
-        ("adopt --yes --dry-run", "--dry-run"),
     ],
 )
 def test_usage_errors_change_nothing(cloud: Cloud, command: str, hint: str) -> None:
@@ -108,11 +106,9 @@ def test_usage_errors_change_nothing(cloud: Cloud, command: str, hint: str) -> N
 
 def test_dry_run_shows_the_effect_and_changes_nothing(cloud: Cloud) -> None:
     run_override(cloud, "set debug=true --node 1")
-    cloud.put_overrides(2, "astute", {"workers": 8})
     cloud.command_line.pop_writes()
     assert "nova.port: 1 -> 2" in run_override(cloud, "set nova.port=2 --all --dry-run")
     assert "globals task must run" in run_override(cloud, "unset debug --node 1 --dry-run")
-    assert "workers = 8" in run_override(cloud, "adopt --dry-run")
     assert not cloud.command_line.pop_writes()
 
 
@@ -198,20 +194,3 @@ def test_list_shows_rules_and_raw_overrides(cloud: Cloud) -> None:
     assert "\\u001b" in text
     assert "CANARY" not in text
     assert max(map(len, text.splitlines())) <= 80
-
-
-@pytest.mark.parametrize(("reply", "code", "kind"), [("y\n", ExitCode.OK, "rule"), ("\n", ExitCode.PARTIAL, "raw")])
-def test_adopt_changes_overrides_only_after_confirmation(
-    cloud: Cloud, monkeypatch: pytest.MonkeyPatch, reply: str, code: ExitCode, kind: str
-) -> None:
-    monkeypatch.setattr("configdb_sync.cli.override._is_interactive", lambda: True)
-    cloud.put_overrides(2, "astute", {"nova": {"db_password": "CANARY", "port": 1}})
-    output = run_override(cloud, "adopt", stdin=reply, code=code)
-    assert "nova.db_password" in output
-    assert "CANARY" not in output
-    assert [row["kind"] for row in list_overrides(cloud)] == [kind]
-
-
-def test_adopt_reports_overrides_that_cannot_become_rules(cloud: Cloud) -> None:
-    cloud.put_overrides(2, "astute", {"fqdn": "other"})
-    assert "Stays raw: fqdn" in run_override(cloud, "adopt --yes", code=ExitCode.PARTIAL)

@@ -168,7 +168,6 @@ def cli(template_dir: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
     shutil.rmtree(directory)
     shutil.copytree(template_dir, directory, symlinks=True)
     monkeypatch.chdir(ROOT)
-    monkeypatch.setattr("configdb_sync.cli.override._is_interactive", lambda: True)
     return create_command_line(directory / "state", monkeypatch)
 
 

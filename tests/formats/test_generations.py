@@ -142,7 +142,7 @@ def test_no_format_changes_without_a_new_version_and_generation(tmp_path: Path) 
         if any(isinstance(column.type, EncryptedBytes) for column in table.c)
         and not re.search(rf'INSERT INTO "?{name}\b', statements)
     }
-    assert empty_tables == {schema.OVERRIDE_NOTES.name}  # Only an earlier version wrote these.
+    assert not empty_tables
 
 
 def test_documentation_has_the_version_of_every_format() -> None:

@@ -176,3 +176,11 @@ def test_find_masks_a_copy_of_an_item_of_a_sensitive_list(cloud: Cloud) -> None:
     cloud.sync()
     (match,) = cloud.env.find_stored("first_pin").matches
     assert "CANARY" not in match.value
+
+
+def test_rule_that_replaces_a_synced_raw_override_starts_as_synced(cloud: Cloud) -> None:
+    cloud.put_overrides(1, "astute", {"nova": {"db_password": "old", "port": 2}})
+    cloud.sync()
+    cloud.env.config.remove_override("nova", node=1)
+    cloud.env.overrides.set("nova.port", 2, node=1)
+    assert [str(status.nodes["1"]) for status in cloud.env.overrides.list()] == ["synced"]

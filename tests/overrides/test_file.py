@@ -87,7 +87,6 @@ def test_the_shipped_schema_is_the_output_of_build_schema() -> None:
         ([], "object"),
         ({"version": 2, "overrides": []}, "name"),
         (DOCUMENT | {"version": 0}, "version"),
-        (DOCUMENT | {"version": 1}, "override adopt.*override export"),
         (DOCUMENT | {"environment": 0}, "environment"),
         (DOCUMENT | {"overrides": None}, "overrides"),
         (DOCUMENT | {"overrides": [ENTRY | {"untill": "x"}]}, "untill"),

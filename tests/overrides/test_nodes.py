@@ -108,7 +108,7 @@ def test_replace_reports_raw_overrides_and_rules_from_files(cloud: Cloud, tmp_pa
     assert [address.key for address in replacement.raw_overrides] == ["nova"]
     assert f"file {read_rules(cloud).rules[0].manager}" in replacement.warnings[0]
     assert cloud.read_overrides(1) == {"workers": 4}
-    with pytest.raises(NoSuchRuleError, match="override adopt"):
+    with pytest.raises(NoSuchRuleError, match="raw overrides are not moved"):
         cloud.env.nodes.replace(2, 1)
 
 

@@ -43,19 +43,6 @@ def test_undo_of_a_raw_change_reverses_only_its_keys(cloud: Cloud) -> None:
     assert cloud.read_overrides(1) == {"workers": 4}
 
 
-def test_adoption_can_be_undone_and_redone(cloud: Cloud) -> None:
-    cloud.put_overrides(2, "astute", {"workers": 4})
-    cloud.put_overrides(None, "astute", {"extra": 1})
-    raw_overrides = [status.override for status in cloud.env.overrides.list()]
-    cloud.env.overrides.adopt()
-    rules = [status.override for status in cloud.env.overrides.list()]
-    assert rules != raw_overrides
-    for expected in (raw_overrides, rules):
-        cloud.env.history.undo()
-        assert [status.override for status in cloud.env.overrides.list()] == expected
-        assert cloud.read_effective(2)["workers"] == 4
-
-
 def test_restoring_a_version_does_not_restore_blocks_rendered_from_rules(cloud: Cloud) -> None:
     cloud.add_master().env.overrides.set("workers", 4, node=2, reason="why")
     cloud.env.config.override({"extra": 1}, data_source="astute", node=2, new_key=True)

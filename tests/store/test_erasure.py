@@ -43,7 +43,6 @@ PUBLIC_COLUMNS = {
     "leases": "name holder host",
     "nodes": "source node fqdn run",
     "open_problems": "source node data_source run",
-    "override_notes": "server",
     "records": "source node data_source run",
     "resource_definitions": "name",
     "run_nodes": "run node outcome",

@@ -80,7 +80,7 @@ def render_report_markdown(report: Report) -> Iterator[str]:
     if report.unattempted_nodes:
         yield ""
         yield f"Not processed: {', '.join(map(format_code, report.unattempted_nodes))}"
-    yield from _render_section("Warnings", format_warnings(applied_plans, report.warnings))
+    yield from _render_section("Warnings", format_warnings(applied_plans))
     yield from _render_footer(applied_plans, report.problems, report.unsafe_digest)
 
 

@@ -188,7 +188,6 @@ class ReportOutput(Struct, frozen=True):
     nodes: list[NodeReportOutput]
     fatal_error: ProblemOutput | None
     unattempted_nodes: list[str]
-    warnings: list[RunWarningOutput]
     exit_code: int
     missing_nodes: tuple[str, ...] = ()
 
@@ -209,7 +208,6 @@ class ReportOutput(Struct, frozen=True):
             nodes=[_convert_node_report(node) for node in report.nodes],
             fatal_error=None if report.fatal_error is None else ProblemOutput.from_error(report.fatal_error),
             unattempted_nodes=list(report.unattempted_nodes),
-            warnings=[_convert_warning(warning) for warning in report.warnings],
             exit_code=int(report.exit_code),
             missing_nodes=report.missing_ids,
         )

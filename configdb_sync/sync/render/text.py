@@ -97,7 +97,7 @@ def _render_idle_summary(report: Report) -> Iterator[str]:
     plans = [node.plan for node in report.nodes]
     warnings = [
         *append_node_ids(find_shared_notes((plan for plan in plans if plan.is_skipped), min_nodes=1)),
-        *format_warnings(plans, report.warnings),
+        *format_warnings(plans),
         *format_override_moves(plans),
     ]
     notes = find_shared_notes((plan for plan in plans if not plan.is_skipped), min_nodes=1)
@@ -126,7 +126,7 @@ def _render_report_details(report: Report) -> Iterator[str]:
     yield from _render_section("Notes:", append_node_ids(shared_notes))
     applied_plans = [replace(node.plan, moves=node.applied_moves) for node in report.nodes]
     yield from _render_section("Overrides moved out of directory documents:", format_override_moves(applied_plans))
-    yield from _render_section("Warnings:", format_warnings(applied_plans, report.warnings))
+    yield from _render_section("Warnings:", format_warnings(applied_plans))
     yield from _render_section(f"Problems ({len(report.problems)}):", list(map(str, report.problems)))
     if report.unattempted_nodes:
         yield f"Not processed: {format_names(report.unattempted_nodes)}"

@@ -25,7 +25,6 @@ def upgrade() -> None:
     _create_run_tables()
     _create_lease_table()
     _create_version_tables()
-    _create_override_notes_table()
     _create_watch_tables()
     _create_deployment_tables()
     _create_tenant_table()
@@ -131,14 +130,6 @@ def _create_version_tables() -> None:
         sa.ForeignKeyConstraint(["content"], ["document_blobs.address"]),
     )
     op.create_index("document_versions_by_content", "document_versions", ["content"])
-
-
-def _create_override_notes_table() -> None:
-    op.create_table(
-        "override_notes",
-        *_build_required_columns(server=sa.Text, environment=sa.BigInteger, body=sa.LargeBinary),
-        sa.PrimaryKeyConstraint("server", "environment"),
-    )
 
 
 def _create_watch_tables() -> None:
