@@ -1,5 +1,5 @@
 # Overrides for the example cloud: configdb-sync override apply examples/overrides.yaml
-version: 2
+version: 1
 name: compute
 environment: 1
 overrides:

@@ -1,5 +1,5 @@
 # Overrides by role for the example cloud: configdb-sync override apply examples/roles.yaml
-version: 2
+version: 1
 name: roles
 overrides:
 - key: debug

@@ -69,7 +69,7 @@ def export_overrides_file(manager: OverrideManager, name: str | None) -> ExportR
     variables_by_rule = export.assign_secret_variables(rules, manager.load_masker(rule_set).with_secrets_in(documents))
     proposals = [export.build_proposal_to_recreate(rule, rules, nodes, manager.now) for rule in rules]
     entries = tuple(export.build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)
-    content = FileContent(version=2, name=name, environment=manager.storage.environment_id, overrides=entries)
+    content = FileContent(version=1, name=name, environment=manager.storage.environment_id, overrides=entries)
     overrides = [status.override for status in manager.list_overrides()]
     return ExportResult(
         text=format_file(content),

@@ -52,8 +52,7 @@ class BackupManifest(msgspec.Struct, frozen=True):
     version: str
     created: str
     parts: Mapping[str, BackupFile]
-    # Existing backups use this name, and changing it would take a new format version and a second reader.
-    external_databases: Mapping[str, str] = msgspec.field(name="elsewhere")
+    external_databases: Mapping[str, str]
     format: int = formats.BACKUP.version
 
 

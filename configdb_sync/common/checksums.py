@@ -7,19 +7,19 @@ from __future__ import annotations
 
 from configdb_sync.common.jsonvalues import Document, Json, hash_value
 
-CHECKSUM_KEY = "checksum"
+_CHECKSUM_KEY = "checksum"
 _CHECKSUM_DIGITS = 16
 
 
 def add_checksum(fields: Document) -> dict[str, Json]:
     """Return ``fields`` together with their checksum."""
-    return {**fields, CHECKSUM_KEY: hash_value(fields)[:_CHECKSUM_DIGITS]}
+    return {**fields, _CHECKSUM_KEY: hash_value(fields)[:_CHECKSUM_DIGITS]}
 
 
 def verify_checksum(record: Json) -> dict[str, Json]:
     """Reverse ``add_checksum``. Raises ``ValueError`` if the record has no checksum or was changed."""
     if isinstance(record, dict):
-        fields = {name: value for name, value in record.items() if name != CHECKSUM_KEY}
-        if record.get(CHECKSUM_KEY) == add_checksum(fields)[CHECKSUM_KEY]:
+        fields = {name: value for name, value in record.items() if name != _CHECKSUM_KEY}
+        if record.get(_CHECKSUM_KEY) == add_checksum(fields)[_CHECKSUM_KEY]:
             return fields
     raise ValueError("the record has no valid checksum")

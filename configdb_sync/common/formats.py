@@ -1,7 +1,7 @@
 """The version of every format that the product stores (R8). ``docs/design/storage.md`` lists what each one covers.
 
-Raise a format's version whenever its content changes, and keep reading the older ones. Data with a higher version is
-refused: treating it as damaged or empty would let an older release overwrite it.
+Raise a format's version whenever its content changes after a release, and keep reading the released ones. Data with a
+higher version is refused: treating it as damaged or empty would let an older release overwrite it.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ class StoredFormat:
     Attributes:
         description: Names the data in errors.
         version: The version that this release writes, and the highest that it reads.
-        key: The key that holds the version in a document. A document without it has version 1.
+        key: The key that holds the version in a document.
     """
 
     description: str
@@ -51,7 +51,7 @@ class StoredFormat:
 
 ENVIRONMENT_RECORDS = StoredFormat("the environment's records document in ConfigDB", 1)
 # The other keys are data sources, whose names cannot start with a slash.
-NODE_RECORDS = StoredFormat("the node's records document in ConfigDB", 3, key="/version")
+NODE_RECORDS = StoredFormat("the node's records document in ConfigDB", 1, key="/version")
 RULES = StoredFormat("the rules document in ConfigDB", 1)
 LEDGER = StoredFormat("the node's ledger in ConfigDB", 1)
 
@@ -62,5 +62,5 @@ KEY_FILE = StoredFormat("the key file", 1)
 CIPHERTEXT = StoredFormat("the encrypted data", 1)
 
 BACKUP = StoredFormat("the backup", 1, key="format")
-DUMP = StoredFormat("the dump", 2, key="format")
-OVERRIDES_FILE = StoredFormat("the overrides file", 2)
+DUMP = StoredFormat("the dump", 1, key="format")
+OVERRIDES_FILE = StoredFormat("the overrides file", 1)

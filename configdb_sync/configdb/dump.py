@@ -323,11 +323,6 @@ def open_dump(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest
         raise SettingsError(f"{directory} is not a dump: it has no {MANIFEST_FILE}", hint=_DUMP_HINT)
     formats.DUMP.check(_read_file(manifest_path, cipher, dict[str, Json]), f"the dump {directory}")
     manifest = _read_file(manifest_path, cipher, Manifest)
-    if manifest.format_version != formats.DUMP.version:
-        raise InvalidDumpError(
-            f"{manifest_path} has format {manifest.format_version}, which is no longer supported",
-            hint="load the dump with the version of configdb-sync that wrote it",
-        )
     _check_file_names(directory, manifest)
     entries = DumpFiles([directory / name for name in sorted(manifest.files)], cipher)
     data_sources = {name for component in manifest.components for name in component.data_sources}

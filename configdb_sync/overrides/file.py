@@ -68,7 +68,7 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
 class FileContent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
     """The override rules of one environment, for `configdb-sync override apply FILE`."""
 
-    version: Literal[2]
+    version: Literal[1]
     # There is no default: two files called overrides.yaml would prune each other's rules.
     name: Annotated[str, Meta(description="Identifies the rules that this file manages. Unique to the file.")]
     environment: Annotated[int, Meta(ge=1, le=MAX_ENVIRONMENT_ID)] | None = None

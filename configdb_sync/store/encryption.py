@@ -31,16 +31,14 @@ from configdb_sync.store.keyring import (
 
 TRIGGER_MESSAGE = "configdb-sync: the value does not match the encryption state of this database"
 
-# These prefixes are stored in existing databases, so they must not change.
-_TEXT_PREFIX = "sealed:"  # retired-name: ok
-_TRIGGER_NAME_PREFIX = "sealed_"  # retired-name: ok
+_TEXT_PREFIX = "encrypted:"
+_TRIGGER_NAME_PREFIX = "encrypted_"
 _CIPHER_ATTRIBUTE = "configdb_sync_cipher"
 
 
 def is_trigger_error(error: sa.exc.IntegrityError) -> bool:
     """Return whether an encryption trigger raised an error."""
-    # Triggers created by earlier versions have a different message with the same prefix.
-    return str(error.orig).startswith("configdb-sync: ")
+    return str(error.orig).startswith(TRIGGER_MESSAGE)
 
 
 class ColumnCipher:
@@ -228,7 +226,7 @@ ENCRYPTION_STATES = sa.Table(
     "configdb_sync_keys",
     sa.MetaData(),
     sa.Column("tables", sa.String(64), primary_key=True),
-    sa.Column("sealed", sa.Boolean, key="encrypted", nullable=False),  # retired-name: ok
+    sa.Column("encrypted", sa.Boolean, nullable=False),
     sa.Column("key", sa.String(KEY_ID_DIGITS), nullable=False),
 )
 """The encryption state of each table set, by ``TableSet.version_table``."""

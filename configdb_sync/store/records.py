@@ -14,7 +14,7 @@ import msgspec
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.common.checksums import CHECKSUM_KEY, add_checksum, verify_checksum
+from configdb_sync.common.checksums import add_checksum, verify_checksum
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, compress_json, decompress_json
 from configdb_sync.hiera.writer import OriginalText
 from configdb_sync.store.database import Database
@@ -69,21 +69,21 @@ LOST_RECORD = Record(values_digest="", file_digests=(), restored=True)
 class _StoredKey(msgspec.Struct, omit_defaults=True):
     """The stored form of an ``OverriddenKey``. Each value is wrapped in a list, which is empty for ``ABSENT``."""
 
-    node_value: list[Json] = msgspec.field(name="values")
-    written_values: list[list[Json]] = msgspec.field(name="ours")
-    copied_value: list[Json] = msgspec.field(name="copied", default_factory=list)
+    node_value: list[Json]
+    written_values: list[list[Json]]
+    copied_value: list[Json] = []
 
 
 class _StoredRecord(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
     """The stored form of a ``Record``. Each original text is followed by its replacement digests."""
 
-    values_digest: str = msgspec.field(name="values")
-    file_digests: tuple[str | None, ...] = msgspec.field(name="files")
-    overridden: dict[str, _StoredKey] = msgspec.field(name="hidden")
-    original_texts: dict[str, list[str]] = msgspec.field(name="kept")
+    values_digest: str
+    file_digests: tuple[str | None, ...]
+    overridden: dict[str, _StoredKey]
+    original_texts: dict[str, list[str]]
     marks: dict[str, Json]
     created: bool
-    ambiguous_keys: tuple[str, ...] = msgspec.field(name="unsettled")
+    ambiguous_keys: tuple[str, ...]
     restored: bool = False
 
 
@@ -114,10 +114,7 @@ def encode_record(record: Record) -> bytes:
 def decode_record(body: bytes) -> Record:
     """Reverse ``encode_record``. Return ``LOST_RECORD`` if the record is damaged."""
     try:
-        document = decompress_json(body)
-        # The first format had no checksum.
-        fields = verify_checksum(document) if CHECKSUM_KEY in document else document
-        return _build_record(msgspec.convert(fields, _StoredRecord))
+        return _build_record(msgspec.convert(verify_checksum(decompress_json(body)), _StoredRecord))
     except (TypeError, ValueError, msgspec.ValidationError):
         return LOST_RECORD
 

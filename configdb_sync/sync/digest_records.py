@@ -4,9 +4,9 @@ The digests let a new master distinguish overrides in a node's files from the no
 document in the data source ``records`` of the component ``/configdb-sync/<environment>``. For each data source it
 holds:
 
-- ``hidden``: for each overridden key, the digests of the node's value, of the written values and of their leaves.
+- ``overridden``: for each overridden key, the digests of the node's value, of the written values and of their leaves.
 - ``types``: the Ruby types in those keys that JSON cannot express.
-- ``unsettled``: the ambiguous keys.
+- ``ambiguous_keys``: the ambiguous keys.
 - ``created``: the SHA-256 of the file, if it was created for an override.
 
 Each record also has a ``checksum``, without which it counts as lost (R8). The same document stores the
@@ -120,7 +120,7 @@ class RecordWriter:
         self._is_published = True
 
 
-class KeyDigests(msgspec.Struct, frozen=True, rename={"node_value": "values", "written_values": "written"}):
+class KeyDigests(msgspec.Struct, frozen=True):
     """The digests of an ``OverriddenKey``, with None for an absent value.
 
     ``leaves`` has the digests of the leaves that runs wrote, by the canonical JSON of each leaf's path.
@@ -135,7 +135,7 @@ class KeyDigests(msgspec.Struct, frozen=True, rename={"node_value": "values", "w
         return hash_value(leaf) in self.leaves.get(dumps_canonical(list(path)), ())
 
 
-class DigestRecord(msgspec.Struct, frozen=True, rename={"overridden": "hidden", "ambiguous_keys": "unsettled"}):
+class DigestRecord(msgspec.Struct, frozen=True):
     """A record with digests instead of values. ``created`` has the SHA-256 of a file created for an override."""
 
     overridden: Mapping[str, KeyDigests] = {}
@@ -145,21 +145,11 @@ class DigestRecord(msgspec.Struct, frozen=True, rename={"overridden": "hidden", 
 
 
 def serialize_record(record: Record) -> dict[str, Json]:
-    """Return the form of a record that is published in ConfigDB."""
-    return add_checksum(_serialize_fields(record))
-
-
-def is_published_form(value: Json, record: Record) -> bool:
-    """Return whether ``value`` is the published form of ``record``, in this format or the one without a checksum."""
-    return is_json_equal(value, serialize_record(record)) or is_json_equal(value, _serialize_fields(record))
-
-
-def _serialize_fields(record: Record) -> dict[str, Json]:
-    """Return the fields of a published record that are not empty."""
+    """Return the form of a record that is published in ConfigDB. Empty fields are omitted."""
     key_digests = {
         key: {
-            "values": _hash_if_present(overridden_key.node_value),
-            "written": [_hash_if_present(written_value) for written_value in overridden_key.written_values],
+            "node_value": _hash_if_present(overridden_key.node_value),
+            "written_values": [_hash_if_present(written_value) for written_value in overridden_key.written_values],
             "leaves": {
                 dumps_canonical(list(path)): sorted({hash_value(leaf) for leaf in leaves})
                 for path, leaves in find_written_leaves(overridden_key).items()
@@ -167,14 +157,13 @@ def _serialize_fields(record: Record) -> dict[str, Json]:
         }
         for key, overridden_key in record.overridden.items()
     }
-    # These names are part of the stored format, and differ from those of the record's attributes.
     fields: dict[str, Json] = {
-        "hidden": key_digests,
+        "overridden": key_digests,
         "types": dict(record.marks),
-        "unsettled": list(record.ambiguous_keys),
+        "ambiguous_keys": list(record.ambiguous_keys),
         "created": [sha256 for sha256 in record.file_digests if sha256 is not None] if record.created else [],
     }
-    return {name: value for name, value in fields.items() if value}
+    return add_checksum({name: value for name, value in fields.items() if value})
 
 
 def parse_digest_record(value: Json) -> DigestRecord | None:

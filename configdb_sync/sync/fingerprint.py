@@ -43,7 +43,7 @@ class NodeFingerprint:
     notes: tuple[str, ...]
     required_sources: tuple[str, ...]
     warnings: tuple[OverrideWarning, ...]
-    keys_digest: str = ""
+    keys_digest: str
 
 
 def encode_fingerprint(fingerprint: NodeFingerprint) -> bytes:

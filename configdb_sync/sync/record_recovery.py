@@ -22,7 +22,6 @@ from configdb_sync.store.records import LOST_RECORD, OverriddenKey, Record
 from configdb_sync.sync.digest_records import (
     NAILGUN_RECORD,
     DigestRecord,
-    is_published_form,
     parse_digest_record,
     reconcile_records,
     recover_record,
@@ -95,7 +94,7 @@ class RecordResolver:
         published_records = remote.get_records()
         published_record = published_records.get(data_source)
         if local_record is not None and (
-            published_record == NAILGUN_RECORD or is_published_form(published_record, local_record)
+            published_record == NAILGUN_RECORD or is_json_equal(published_record, serialize_record(local_record))
         ):
             return source
         digests = parse_digest_record(published_record)

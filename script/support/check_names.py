@@ -2,7 +2,7 @@
 
 Usage: ``check_names.py [PATH ...]``. Without paths, checks the whole project. Exits with 1 if it reports anything.
 
-A line that must keep a retired word, such as a key of an older stored format, carries the comment ``retired-name: ok``.
+A line that must keep a retired word, such as a name in another program's API, carries the comment ``retired-name: ok``.
 """
 
 from __future__ import annotations

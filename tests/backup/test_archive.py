@@ -45,7 +45,7 @@ def build_manifest(**fields: Any) -> bytes:
         "version": "0.1.0",
         "created": "2026-11-30T00:00:00+00:00",
         "parts": {"mask.key": {"size": mask_key_entry.size, "sha256": mask_key_entry.sha256}},
-        "elsewhere": {},
+        "external_databases": {},
     }
     return json.dumps(content | fields).encode()
 

@@ -146,7 +146,7 @@ class Site:
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     directory = tmp_path_factory.mktemp("canaries")
-    (directory / "overrides.yaml").write_text("{version: 2, name: a, overrides: [{all: true, key: motd, value: x}]}")
+    (directory / "overrides.yaml").write_text("{version: 1, name: a, overrides: [{all: true, key: motd, value: x}]}")
     write_modules(directory / "modules", {"reader": "hiera('motd') hiera('my_plugin') hiera('texts')"})
     with pytest.MonkeyPatch.context() as patch:
         cloud = Cloud(directory / "trees", create_command_line(directory / "state", patch), dict(DEFAULT_SETTINGS))

@@ -206,7 +206,7 @@ def test_ambiguous_dump_is_rejected(destination: ConfigDBCommands, dump_director
             destination.without_document("admin load", str(dump_directory))
 
 
-@pytest.mark.parametrize("text", ["{", "[]", "{}", '{"format": 1}', '{"format": 2, "environment": 1, "levels": [1]}'])
+@pytest.mark.parametrize("text", ["{", "[]", "{}", '{"format": 1}', '{"format": 1, "environment": 1, "levels": [1]}'])
 def test_invalid_manifest_is_rejected(destination: ConfigDBCommands, dump_directory: Path, text: str) -> None:
     (dump_directory / "environment.json").write_text(text)
     with pytest.raises(InvalidDumpError):

@@ -21,7 +21,7 @@ from tests.support.trees import create_node_trees
 DOCUMENT = ("--env", 5, "-r", "astute", "--level", "nodes=2")
 SECRET_KEY = (*DOCUMENT, "--key", "nova.user_password")
 CANARY = "canary-Passw0rd-in-no-file"
-TEXT_PREFIX = "sealed:"  # retired-name: ok
+TEXT_PREFIX = "encrypted:"
 SET_SECRET = ("config", "override", *SKIP_TYPO_CHECKS, *SECRET_KEY, "--type", "str", "--value-file", "-")
 TABLE_SETS = {"configdb-sync.sqlite": STORE_TABLES, "configdb.sqlite": SCHEMA}
 

@@ -25,7 +25,7 @@ CLOUD = Path(__file__).resolve().parents[2] / "examples/small-cloud"
 CANARY = "CANARY"
 USAGE, PARTIAL, ENVIRONMENT = ExitCode.USAGE, ExitCode.PARTIAL, ExitCode.ENVIRONMENT
 
-HEADER = "version: 2\nname: t\nenvironment: 1\noverrides:\n"
+HEADER = "version: 1\nname: t\nenvironment: 1\noverrides:\n"
 ENTRY = "- {node: 2, data_source: globals, key: debug, value: true}\n"
 WORLD_READABLE = 0o644
 
@@ -42,7 +42,7 @@ FILES: dict[str, tuple[str, int]] = {
         "list.yaml": "- 1\n",
         "broken.yaml": "a: [\n",
         "twice.yaml": f"{HEADER}{ENTRY}{ENTRY}",
-        "key-twice.yaml": "version: 2\nname: a\nname: b\noverrides: []\n",
+        "key-twice.yaml": "version: 1\nname: a\nname: b\noverrides: []\n",
         "loop.yaml": f"{HEADER}- {{data_source: globals, key: debug, value: &loop [*loop]}}\n",
         "field.yaml": build_overrides_file(untill="2099-01-01"),
         "data-source.yaml": build_overrides_file(data_source="global"),
@@ -55,7 +55,7 @@ FILES: dict[str, tuple[str, int]] = {
         "secret.yaml": build_overrides_file(key="db_password", value="{file: secret.txt}"),
         "secret.txt": (f"{CANARY}\n", WORLD_READABLE),
         "until.yaml": build_overrides_file(until="tomorrow"),
-        "no-name.yaml": "version: 2\noverrides: []\n",
+        "no-name.yaml": "version: 1\noverrides: []\n",
         "ok.yaml": f"{HEADER}{ENTRY}",
         "settings-open.yaml": ("tenant: a\n", WORLD_READABLE),
         "settings-twice.yaml": "tenant: a\ntenant: b\n",

@@ -68,7 +68,7 @@ def synced_cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine
         cli = create_command_line(directory / "state", patch)
         assert cli("sync", "--env", 5, "--from", create_node_trees(directory / "TREES", "1")).code == ExitCode.OK
         (directory / "FILE").write_text(
-            "{version: 2, name: site, overrides: [{all: true, key: use_syslog, value: false}]}"
+            "{version: 1, name: site, overrides: [{all: true, key: use_syslog, value: false}]}"
         )
         yield cli
 

@@ -33,7 +33,7 @@ COMMANDS_WITHOUT_PRIOR_STATE = {
 def test_commands_refuse_a_state_that_does_not_exist(tmp_path: Path) -> None:
     state = tmp_path / "mistyped"
     overrides_file = tmp_path / "overrides.yaml"
-    overrides_file.write_text("{version: 2, name: test, overrides: []}")
+    overrides_file.write_text("{version: 1, name: test, overrides: []}")
     for path, command in walk_commands():
         has_state = any(parameter.name == "state" for parameter in command.params)
         if not has_state or {" ".join(path), " ".join(path[:2])} & COMMANDS_WITHOUT_PRIOR_STATE:

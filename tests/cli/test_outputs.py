@@ -75,7 +75,7 @@ def synced_cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine
     create_node_trees(directory / "trees", "1", "2")
     write_modules(directory / "modules", {"nova": "hiera_hash('nova')"})
     (directory / "overrides.yaml").write_text(
-        "{version: 2, name: site, environment: 5, overrides: [{all: true, key: nova.debug, value: true}]}"
+        "{version: 1, name: site, environment: 5, overrides: [{all: true, key: nova.debug, value: true}]}"
     )
     with pytest.MonkeyPatch.context() as patch:
         cli = create_command_line(directory / "state", patch)

@@ -152,16 +152,14 @@ login: {{auth_url: "http://127.0.0.1:5000", username: lcm, password: CANARY-%s}}
     assert "CANARY" not in fingerprint_file.read_text() + machine.read_drop_in(TENANTS)
 
 
-def test_fingerprints_of_an_older_version_are_read_and_those_of_a_newer_one_are_refused(machine: FakeMachine) -> None:
+def test_fingerprints_of_a_newer_version_are_refused(machine: FakeMachine) -> None:
     machine.write_settings("services: {tenants: {enabled: true}}\n")
     run_services("apply")
     path = machine.command_line.state / "services.json"
     fingerprints = json.loads(path.read_text())
     assert fingerprints.pop("version") == 1
     assert {name: type(fingerprint) for name, fingerprint in fingerprints.items()} == {"tenants": str}
-    path.write_text(json.dumps(fingerprints))
     machine.pop_calls()
-    run_services("apply")
     path.write_text('{"version": 2}')
     assert "newer version" in run_services("apply", ExitCode.USAGE)
     assert (machine.pop_calls(), path.read_text()) == ([], '{"version": 2}')

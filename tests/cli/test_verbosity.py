@@ -98,7 +98,7 @@ def test_term_and_no_color_variables_control_color(
         monkeypatch.setenv(name, value)
     assert cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1")).code == ExitCode.OK
     file = tmp_path / "overrides.yaml"
-    file.write_text("{version: 2, name: site, environment: 5, overrides: [{all: true, key: more, value: 1}]}")
+    file.write_text("{version: 1, name: site, environment: 5, overrides: [{all: true, key: more, value: 1}]}")
     reader_fd, writer_fd = pty.openpty()
     with os.fdopen(writer_fd, "w", encoding="utf-8") as terminal:
         monkeypatch.setattr(sys, "stdout", terminal)

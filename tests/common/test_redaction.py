@@ -53,7 +53,7 @@ SUFFIXES = ["", "}", '"', ": !x", ": 1, ~: 2}", f",{CANARY}}}", "\udcff"]
 PASSWORDS = [f"{prefix}{CANARY}{suffix}" for prefix, suffix in itertools.product(PREFIXES, SUFFIXES)]
 
 BLOCK, FLOW = "login:\n  password: SECRET\n", "login: {password: SECRET}\n"
-ENTRY = "version: 2\nname: a\noverrides:\n- {all: true, key: password, value: SECRET}\n"
+ENTRY = "version: 1\nname: a\noverrides:\n- {all: true, key: password, value: SECRET}\n"
 URL = "https://user:SECRET@host/"
 
 

@@ -1,4 +1,4 @@
-"""R8: the states of all earlier versions still work, and no format changes without a new version."""
+"""R8: the frozen states still work, and no format changes without a new version."""
 
 from __future__ import annotations
 

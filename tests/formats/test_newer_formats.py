@@ -121,7 +121,7 @@ def test_newer_format_is_refused_and_left_alone(name: str, tmp_path: Path, monke
     state = thaw(generation / "state", run.cli.state)
     attach_nodes(generation, state, tmp_path / "nodes")
     thaw(generation / "dump", tmp_path / "dump")
-    write_file("empty.yaml", b"{version: 2, name: empty, overrides: []}", state)
+    write_file("empty.yaml", b"{version: 1, name: empty, overrides: []}", state)
     CASES[name].prepare(state)
     stored_data = read_stored_data(state)
     for command in CASES[name].commands:

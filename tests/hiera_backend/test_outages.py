@@ -181,9 +181,7 @@ def test_cached_data_is_used_until_the_outage_ends(node_in_outage: LookupNode, s
     assert node_in_outage.look_up(elapsed=400_100)["ok"][-1] != EXPECTED_DATA[-1]
 
 
-def test_cache_of_an_older_version_is_used_and_that_of_a_newer_one_is_left_alone(
-    node_in_outage: LookupNode, server: Server
-) -> None:
+def test_cache_of_a_newer_version_is_left_alone(node_in_outage: LookupNode, server: Server) -> None:
     entries = {path: json.loads(path.read_text()) for path in node_in_outage.directory.rglob("*.json")}
     assert {entry.pop("version") for entry in entries.values()} == {1}
     # A change of these fields needs a new Cache::FORMAT_VERSION.
@@ -191,11 +189,6 @@ def test_cache_of_an_older_version_is_used_and_that_of_a_newer_one_is_left_alone
         "checked_at components_etag digests digests_etag ids",
         "checked_at data etag name",
     }
-    for path, entry in entries.items():
-        path.write_text(json.dumps(entry))
-    node_in_outage.start_new_run()
-    assert node_in_outage.get_data() == EXPECTED_DATA
-
     for path in entries:
         path.write_text('{"version":2}')
     server.is_unavailable = False

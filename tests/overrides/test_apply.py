@@ -31,7 +31,7 @@ def write_overrides_file(cloud: Cloud, *entries: str, name: str = "a") -> Path:
     """Write an overrides file. Each entry is the inside of a YAML flow mapping."""
     path = cloud.root.with_name(f"{name}.overrides.yaml")
     mappings = ", ".join(f"{{{entry}}}" for entry in entries)
-    path.write_text(f"version: 2\nname: {name}\nenvironment: 5\noverrides: [{mappings}]\n")
+    path.write_text(f"version: 1\nname: {name}\nenvironment: 5\noverrides: [{mappings}]\n")
     return path
 
 

@@ -102,8 +102,7 @@ def assert_sync_keeps_own_values(cloud: Cloud) -> None:
 
 def test_any_damage_makes_a_local_record_lost() -> None:
     body = encode_record(FULL_RECORD)
-    # Without its checksum, the record is an intact one in the first format.
-    bodies = [compress_json(document) for document in iter_damaged(decompress_json(body)) if "checksum" in document]
+    bodies = [compress_json(document) for document in iter_damaged(decompress_json(body))]
     bodies += [b"", body[:-5], *map(zlib.compress, (b"{", b"{}", b"[]", b"null", b"1", b'"checksum"', b"\xff"))]
     assert [damaged for damaged in bodies if decode_record(damaged) != LOST_RECORD] == []
 
@@ -112,12 +111,6 @@ def test_any_damage_makes_a_published_record_lost() -> None:
     record = serialize_record(FULL_RECORD)
     assert parse_digest_record(record) is not None
     assert [damaged for damaged in (*iter_damaged(record), None, [], {}) if parse_digest_record(damaged)] == []
-
-
-def test_local_record_without_a_checksum_is_still_read() -> None:
-    document = decompress_json(encode_record(FULL_RECORD))
-    del document["checksum"]
-    assert decode_record(compress_json(document)) == FULL_RECORD
 
 
 def iter_deletions(value: dict[str, Any]) -> Iterator[Any]:
@@ -170,7 +163,7 @@ def test_damaged_published_record_is_replaced_from_the_local_one(overridden_clou
     assert read_values(overridden_cloud, "records") == records
 
 
-@pytest.mark.parametrize("damaged", [{"astute": {"hidden": None}}, {}], ids=["unreadable", "missing"])
+@pytest.mark.parametrize("damaged", [{"astute": {"overridden": None}}, {}], ids=["unreadable", "missing"])
 def test_outdated_local_record_does_not_stand_in_for_a_lost_one(
     overridden_cloud: Cloud, damaged: dict[str, Any]
 ) -> None:
@@ -221,7 +214,7 @@ def test_published_record_outlives_a_failed_sync_on_a_new_master(
 
 def test_moved_node_takes_no_override_along_if_its_old_record_is_damaged(overridden_cloud: Cloud) -> None:
     cloud = overridden_cloud
-    put_published_records(cloud, read_values(cloud, "records") | {"astute": {"hidden": None}})
+    put_published_records(cloud, read_values(cloud, "records") | {"astute": {"overridden": None}})
     lose_local_records(cloud)
     cloud.environment_id = 6
     cloud.write(1, "astute", cloud.read(1) | {"deployment_id": 6})

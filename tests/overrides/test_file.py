@@ -31,7 +31,7 @@ from configdb_sync.overrides.validation import Proposal
 
 SCHEMA = Draft202012Validator(build_schema())
 ENTRY = {"key": "a", "value": "hunter2", "all": True}
-DOCUMENT = {"version": 2, "name": "a", "overrides": [ENTRY]}
+DOCUMENT = {"version": 1, "name": "a", "overrides": [ENTRY]}
 
 
 def build_rule(**fields: Any) -> Rule:
@@ -65,7 +65,7 @@ rules = st.builds(
 @example(build_rule(value="a\x85b"))
 @example(build_rule(value={"literal": {"env": "A"}}))
 def test_every_rule_is_unchanged_after_export_and_parsing(rule: Rule) -> None:
-    text = format_file(FileContent(version=2, name="a", overrides=(build_entry(Proposal(rule)),)))
+    text = format_file(FileContent(version=1, name="a", overrides=(build_entry(Proposal(rule)),)))
     SCHEMA.validate(yaml.safe_load(text))
     (entry,) = parse_file(text).content.overrides
     assert parse_key(entry.key) == rule.key
@@ -85,7 +85,7 @@ def test_the_shipped_schema_is_the_output_of_build_schema() -> None:
     ("document", "message"),
     [
         ([], "object"),
-        ({"version": 2, "overrides": []}, "name"),
+        ({"version": 1, "overrides": []}, "name"),
         (DOCUMENT | {"version": 0}, "version"),
         (DOCUMENT | {"environment": 0}, "environment"),
         (DOCUMENT | {"overrides": None}, "overrides"),
@@ -118,7 +118,7 @@ def test_parser_and_schema_both_reject_an_invalid_document(document: object, mes
 )
 def test_invalid_yaml_is_rejected(value: str, message: str) -> None:
     with pytest.raises(InvalidFileError, match=message) as excinfo:
-        parse_file(f"{{version: 2, name: a, overrides: [{{key: a, all: true, value: {value}}}]}}")
+        parse_file(f"{{version: 1, name: a, overrides: [{{key: a, all: true, value: {value}}}]}}")
     assert "hunter2" not in str(excinfo.value)
 
 

@@ -183,7 +183,7 @@ class OverridesMachine(RuleBasedStateMachine):
         declared_rules = {entry.id: entry._replace(manager=name) for entry in entries}
         path = self.directory / "overrides.yaml"
         overrides = list(map(self.build_entry, declared_rules.values()))
-        path.write_text(json.dumps({"version": 2, "name": name, "overrides": overrides}))
+        path.write_text(json.dumps({"version": 1, "name": name, "overrides": overrides}))
         other_rules = [
             old_rule
             for old_rule in self.model.rules

@@ -110,7 +110,7 @@ def test_commands_print_readers_and_suggest_deploy_only_with_nailgun(cloud: Clou
 
     file = tmp_path / "time.yaml"
     file.write_text(
-        "{version: 2, name: time, overrides: [{key: ntp_servers, value: [a], node: '2'},"
+        "{version: 1, name: time, overrides: [{key: ntp_servers, value: [a], node: '2'},"
         " {key: nova.port, value: 2, node: '1'}]}"
     )
     (warning,) = cloud.cli("override", "apply", file, "--dry-run", "--format", "json").json["warnings"]

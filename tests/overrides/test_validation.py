@@ -103,7 +103,7 @@ def test_nested_strings_in_a_file_keep_their_spelling(cloud: Cloud, tmp_path: Pa
     cloud.rewrite(1, app={"version": "1.9", "vlans": ["1:5"]})
     cloud.sync()
     value, file = template % "{version: 1.10, vlans: [10:20]}", tmp_path / "overrides.yaml"
-    file.write_text(f"version: 2\nname: a\noverrides:\n- key: app\n  node: 1\n  value: {value}\n")
+    file.write_text(f"version: 1\nname: a\noverrides:\n- key: app\n  node: 1\n  value: {value}\n")
     cloud.env.overrides.apply(file)
     assert cloud.read_effective(1)["app"] == {"version": "1.10", "vlans": ["10:20"]}
     assert cloud.env.overrides.apply(file).change is None

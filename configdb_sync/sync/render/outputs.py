@@ -214,7 +214,7 @@ class ReportOutput(Struct, frozen=True):
 
     @classmethod
     def from_stored(cls, fields: Any) -> Self | None:
-        """Parse the ``json`` member of a stored report. Return None if an earlier version stored another format."""
+        """Parse the ``json`` member of a stored report. Return None if it has another shape."""
         try:
             return msgspec.convert(fields, cls)
         except msgspec.ValidationError:

@@ -1,4 +1,4 @@
-version: 2
+version: 1
 name: tuning
 environment: 1
 overrides:

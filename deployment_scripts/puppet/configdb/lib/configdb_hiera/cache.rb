@@ -2,7 +2,7 @@
 module ConfigdbHiera
   # An on-disk cache with one private JSON file per entry.
   class Cache
-    # Each entry starts with its format's version. One without it has version 1.
+    # Each entry starts with its format's version.
     FORMAT_VERSION = 1
     VERSION_PATTERN = /\A\{"version":(\d+)/
     MAX_BYTES = 256 * 1024 * 1024
