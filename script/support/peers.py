@@ -1,4 +1,9 @@
-"""Installs the external programs that tests run against, called peers. Standard library only."""
+"""Installs the external programs that tests run against, called peers. Standard library only.
+
+The release of Debian is the pin of these programs. A stable release keeps one upstream version of each package for its
+whole life and receives only fixes. An exact version would exist in one release only, and leaves the archive with the
+next fix. Peers from PyPI and conda-forge have lock files, which ``script/lock`` writes.
+"""
 
 from __future__ import annotations
 
@@ -46,13 +51,29 @@ BASE_PROGRAMS = (
 )
 """The programs that any test may use without declaring them."""
 
+NAMESPACE_PROGRAMS = (
+    Program("setpriv", "util-linux", relocatable=False),
+    Program("unshare", "util-linux", relocatable=False),
+    Program("mount", "mount", relocatable=False),
+)
+"""The programs that confine a peer to its own user and directories."""
+
 PEERS: dict[str, tuple[Program, ...]] = {
     "browser": (Program("chromium", "chromium"), Program("chromedriver", "chromium-driver")),
     "haproxy": (Program("haproxy", "haproxy", "usr/sbin"),),
     "logrotate": (Program("logrotate", "logrotate", "usr/sbin", relocatable=False),),
-    "mcollective": (Program("rabbitmq-server", "rabbitmq-server", "usr/sbin", relocatable=False),),
+    # MCollective itself is in MCOLLECTIVE_FILES.
+    "mcollective": (
+        Program("rabbitmq-server", "rabbitmq-server", "usr/sbin", relocatable=False),
+        Program("rabbitmqctl", "rabbitmq-server", "usr/sbin", relocatable=False),
+        Program("epmd", "erlang-base", relocatable=False),
+        *NAMESPACE_PROGRAMS,
+    ),
     "nginx": (Program("nginx", "nginx", "usr/sbin"),),
-    "postgresql": (Program("initdb", "postgresql", "usr/lib/postgresql/*/bin"),),
+    "postgresql": tuple(
+        Program(name, "postgresql", "usr/lib/postgresql/*/bin")
+        for name in ("initdb", "pg_ctl", "createdb", "dropdb", "pg_basebackup", "psql")
+    ),
     "prometheus": (Program("prometheus", "prometheus"), Program("promtool", "prometheus")),
     "puppet": (Program("puppet", "puppet-agent"),),
     "rpm": (
@@ -60,8 +81,18 @@ PEERS: dict[str, tuple[Program, ...]] = {
         Program("rpmbuild", "rpm"),
         Program("createrepo_c", "createrepo-c"),
         Program("dpkg-scanpackages", "dpkg-dev"),
+        Program("readelf", "binutils"),
     ),
-    "systemd": (Program("systemd-analyze", "systemd", relocatable=False),),
+    "systemd": (
+        Program("systemd-analyze", "systemd", relocatable=False),
+        Program("systemctl", "systemd", relocatable=False),
+        Program("ip", "iproute2", "usr/sbin", relocatable=False),
+        Program("kill", "procps", relocatable=False),
+        Program("nsenter", "util-linux", relocatable=False),
+        Program("pivot_root", "util-linux", "usr/sbin", relocatable=False),
+        Program("umount", "mount", relocatable=False),
+        *NAMESPACE_PROGRAMS,
+    ),
     # These come from PyPI or conda-forge, and the first test that uses one downloads it.
     "keystone": (),
     "node-ruby": (),
@@ -74,7 +105,16 @@ PEERS: dict[str, tuple[Program, ...]] = {
 
 # Debian dropped MCollective after this release. Its packages are pure Ruby and also run on later ones.
 MCOLLECTIVE_RELEASE = "bookworm"
-MCOLLECTIVE_PACKAGES = ("mcollective", "mcollective-common", "mcollective-client", "ruby-stomp", "ruby-systemu")
+MCOLLECTIVE_FILES = {
+    "usr/sbin/mcollectived": "mcollective",
+    "usr/bin/mco": "mcollective-client",
+    "usr/lib/ruby/vendor_ruby/mcollective.rb": "mcollective-common",
+    "usr/lib/ruby/vendor_ruby/stomp.rb": "ruby-stomp",
+    "usr/lib/ruby/vendor_ruby/systemu.rb": "ruby-systemu",
+}
+"""The programs and libraries of MCollective, and the package of each."""
+UNPACKED_MCOLLECTIVE = CACHE / "mcollective"
+MCOLLECTIVE_ROOTS = (Path("/"), UNPACKED_MCOLLECTIVE)
 
 RUBY_DIRECTORIES = (
     "usr/lib/ruby/[0-9]*",
@@ -91,7 +131,7 @@ def install(names: Collection[str], base: Sequence[Program] = BASE_PROGRAMS) -> 
     """Install the named peers and the ``base`` programs if they are missing, and add them to ``PATH``."""
     directories = install_programs([*base, *(program for name in names for program in PEERS[name])], CACHE)
     if "mcollective" in names:
-        _install_mcollective(CACHE)
+        _install_mcollective()
     # On Debian, the sbin directories are only on root's PATH.
     os.environ["PATH"] = _join_paths([*directories, os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"])
 
@@ -122,16 +162,20 @@ def install_programs(programs: Sequence[Program], cache: Path) -> list[Path]:
     return list(dict.fromkeys(directories))
 
 
-def _install_mcollective(cache: Path) -> None:
+def find_mcollective_root() -> Path | None:
+    """Return the file system root that has all of MCollective's programs and libraries, or None."""
+    return next((root for root in MCOLLECTIVE_ROOTS if all((root / name).exists() for name in MCOLLECTIVE_FILES)), None)
+
+
+def _install_mcollective() -> None:
     """Install MCollective from the last Debian release that has it. Does nothing without root or apt."""
-    destination = cache / "mcollective"
-    is_installed = any((root / "usr/sbin/mcollectived").exists() for root in (Path("/"), destination))
-    if is_installed or os.geteuid() != 0 or not debian.has_apt():
+    if find_mcollective_root() or os.geteuid() != 0 or not debian.has_apt():
         return
+    packages = list(MCOLLECTIVE_FILES.values())
     if debian.read_codename() == MCOLLECTIVE_RELEASE:
-        debian.install(MCOLLECTIVE_PACKAGES)
+        debian.install(packages)
     else:
-        debian.unpack_from_release(MCOLLECTIVE_RELEASE, MCOLLECTIVE_PACKAGES, cache, destination)
+        debian.unpack_from_release(MCOLLECTIVE_RELEASE, packages, CACHE, UNPACKED_MCOLLECTIVE)
 
 
 def _list_packages(programs: Sequence[Program]) -> list[str]:

@@ -13,13 +13,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from peers import find_mcollective_root
+
 from configdb_sync.errors import BusError
 from configdb_sync.mcollective.bus_settings import BrokerHost, BrokerTLS, BusLimits, BusSettings
 from configdb_sync.mcollective.client import BusRpc
 from configdb_sync.mcollective.envelope import Signer
 from tests.lab import broker as brokers
 from tests.lab.broker import Broker, create_broker
-from tests.lab.nodes import Node, create_node, find_daemon, find_system_ruby
+from tests.lab.nodes import Node, create_node, find_system_ruby
 
 NODE_IDS = ("1", "2", "3", "4")
 START_TIMEOUT_SECONDS = 60
@@ -84,8 +86,8 @@ def find_missing_prerequisite() -> str | None:
         return "the MCollective laboratory needs root"
     if not (brokers.RABBITMQ_BIN_DIR / "rabbitmq-server").exists():
         return "RabbitMQ is not installed here"
-    if find_daemon() is None:
-        return "mcollectived is not installed here"
+    if find_mcollective_root() is None:
+        return "MCollective is not installed here"
     if find_system_ruby() is None:
         return "ruby is not installed here"
     for program in ("openssl", "setpriv", "unshare"):

@@ -2,37 +2,29 @@
 
 from __future__ import annotations
 
+import shlex
 import shutil
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from peers import find_mcollective_root
+
 from tests.lab.processes import PATH, Program
 
-ROOT = Path(__file__).resolve().parents[2]
 AGENTS_DIR = Path(__file__).with_name("agents")
-UNPACKED_DAEMON_DIR = ROOT / ".cache/mcollective"
 # The directories besides /etc that we install into on nodes. The daemon must not depend on them.
 PRIVATE_DIRS = ("usr/local", "var/cache")
 # Nodes do not need these files from the host's /etc.
 _IGNORED_ETC_FILES = shutil.ignore_patterns("shadow*", "gshadow*", "private", "hiera", "fuel", "astute.yaml", ".git")
 
 
-@dataclass(frozen=True)
-class Daemon:
-    """The path of ``mcollectived``, and of its Ruby library if that is not on the default load path."""
-
-    program: Path
-    library: Path | None = None
-
-
-def find_daemon() -> Daemon | None:
-    """Return the installed or unpacked daemon, or None if there is neither."""
-    for root in (Path("/"), UNPACKED_DAEMON_DIR):
-        program = root / "usr/sbin/mcollectived"
-        if program.exists():
-            return Daemon(program, None if root == Path("/") else root / "usr/lib/ruby/vendor_ruby")
-    return None
+def build_mcollective_command(program: str) -> list[str]:
+    """Return the command that runs one of MCollective's programs, such as ``usr/bin/mco``, installed or unpacked."""
+    root, ruby = find_mcollective_root(), find_system_ruby()
+    assert root is not None
+    assert ruby is not None
+    return [ruby, f"-I{root / 'usr/lib/ruby/vendor_ruby'}", f"-r{AGENTS_DIR}/ruby3.rb", str(root / program)]
 
 
 def find_system_ruby() -> str | None:
@@ -88,8 +80,6 @@ def create_node(
     directory: Path, node_id: str, common_config: Sequence[str], *, log_level: str = "info", psk: str
 ) -> Node:
     """Configure a node in ``directory`` without starting it. ``common_config`` holds the shared config lines."""
-    daemon = find_daemon()
-    assert daemon is not None
     agents_dir = directory.parent / "plugins/mcollective/agent"
     if not agents_dir.exists():
         agents_dir.mkdir(parents=True)
@@ -110,13 +100,10 @@ def create_node(
     etc = directory / "root/etc"
     shutil.copytree("/etc", etc, symlinks=True, ignore=_IGNORED_ETC_FILES, ignore_dangling_symlinks=True)
     mount_commands = [f"mount --bind '{directory}/root/{name}' /{name}" for name in ("etc", *PRIVATE_DIRS)]
-    daemon_command = (
-        f"exec '{find_system_ruby()}' -r'{AGENTS_DIR}/ruby3.rb' '{daemon.program}' --config '{directory}/server.cfg'"
-    )
+    daemon = build_mcollective_command("usr/sbin/mcollectived")
+    daemon_command = shlex.join(["exec", *daemon, "--config", f"{directory}/server.cfg"])
     command = ["unshare", "-m", "--propagation", "private", "sh", "-ec", "\n".join([*mount_commands, daemon_command])]
     environ = {"PATH": PATH, "HOME": "/root", "LANG": "C"}
-    if daemon.library is not None:
-        environ["RUBYLIB"] = str(daemon.library)
     node = Node(node_id, directory, Program(command, environ, directory / "console.log"))
     node.clear()
     return node

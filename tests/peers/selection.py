@@ -14,21 +14,24 @@ A test that uses a peer without declaring it fails, even if the peer is installe
 from __future__ import annotations
 
 import subprocess
-import sys
 from collections.abc import Generator, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
-
-sys.path.append(str(Path(__file__).resolve().parents[2] / "script/support"))  # for the benchmarks and script/lab
-
 from peers import PEERS
 
 PARAMETER_PEERS = frozenset({"postgresql", "tuning-box", "nginx", "haproxy", "node-ruby"})
 
 _PEER_BY_FIXTURE = {f"needs_{peer.replace('-', '_')}": peer for peer in PEERS}
-_PEER_BY_PROGRAM = {program.name: peer for peer, programs in PEERS.items() for program in programs}
+# Starting one of these does not show which peer a test uses, if any. Tests also run scripts named systemctl.
+_GENERAL_PROGRAMS = {"kill", "mount", "nsenter", "setpriv", "systemctl", "umount", "unshare"}
+_PEER_BY_PROGRAM = {
+    program.name: peer
+    for peer, programs in PEERS.items()
+    for program in programs
+    if program.name not in _GENERAL_PROGRAMS
+}
 _running_tests: list[pytest.Item] = []
 
 for _fixture_name in _PEER_BY_FIXTURE:
@@ -113,7 +116,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     for peer in sorted(get_declared_peers(item)):
         for program in PEERS[peer]:
             if not program.is_installed():
-                pytest.skip(f"{program.name} is not installed")
+                pytest.skip(f"{program.name} is not installed here")
 
 
 @pytest.fixture(autouse=True)

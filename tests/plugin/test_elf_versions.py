@@ -12,7 +12,7 @@ import pytest
 BINARY = Path("/bin/sh")
 
 
-@pytest.mark.needs("rpm")  # dpkg-dev depends on binutils
+@pytest.mark.needs("rpm")
 def test_libraries_and_symbol_versions_match_the_output_of_readelf() -> None:
     output = subprocess.check_output(["readelf", "--dynamic", "--version-info", "--wide", BINARY], text=True)
     content = BINARY.read_bytes()

@@ -24,6 +24,7 @@ from configdb_sync.nodes.node_files import NodeSnapshot
 from tests.cli.support import list_unresponsive_node_ids
 from tests.lab import laboratory
 from tests.lab.laboratory import Laboratory
+from tests.lab.nodes import build_mcollective_command
 from tests.nailgun.conftest import create_small_nailgun
 from tests.nodes.trees import ASTUTE, create_node
 from tests.support.command_line import CommandLine
@@ -297,12 +298,9 @@ def test_faults_are_parsed_by_node_id() -> None:
 
 
 def test_real_mco_client_discovers_simulated_nodes(lab: Laboratory) -> None:
-    if not Path("/usr/bin/mco").exists():
-        pytest.skip("mco is not installed here")
-    compatibility_shim = Path(laboratory.__file__).with_name("agents") / "ruby3.rb"
     with simulate_nodes(lab, 3):
         process = subprocess.run(
-            ["ruby", f"-r{compatibility_shim}", "/usr/bin/mco", "ping", "-c", str(lab.config)],
+            [*build_mcollective_command("usr/bin/mco"), "ping", "-c", str(lab.config)],
             capture_output=True,
             text=True,
             check=False,

@@ -150,12 +150,10 @@ def master(cli: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
 
 def install_mco(laboratory: Laboratory, directory: Path) -> None:
     """Create an ``mco`` command in ``directory`` that uses the laboratory's broker and knows its agents."""
-    daemon = lab_nodes.find_daemon()
-    assert daemon is not None
     config = directory / "client.cfg"
     config.write_text(f"{laboratory.config.read_text()}:{laboratory.directory}/nodes/plugins\n")
-    ruby = f"{lab_nodes.find_system_ruby()} -I{daemon.library or directory} -r{lab_nodes.AGENTS_DIR}/ruby3.rb"
-    (directory / "mco").write_text(f'#!/bin/sh\nexec {ruby} {daemon.program.parents[1]}/bin/mco "$@" -c {config}\n')
+    mco = shlex.join(lab_nodes.build_mcollective_command("usr/bin/mco"))
+    (directory / "mco").write_text(f'#!/bin/sh\nexec {mco} "$@" -c {config}\n')
     (directory / "mco").chmod(0o755)
 
 

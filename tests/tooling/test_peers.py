@@ -1,4 +1,4 @@
-"""Programs that were unpacked without root find their libraries, and the caller's variables take precedence."""
+"""A peer is installed unless all its programs are there, and programs unpacked without root find their libraries."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from peers import MCOLLECTIVE_FILES, PEERS
 
 SUPPORT = Path(__file__).resolve().parents[2] / "script/support"
 NAMES = ("LD_LIBRARY_PATH", "RUBYLIB", "GEM_PATH", "PERL5LIB", "RPM_CONFIGDIR", "OPENSSL_CONF")
@@ -72,3 +73,40 @@ def test_variables_set_by_the_caller_take_precedence(peers: Any, cache: Path) ->
         assert variables[name] == f"/own/{name}:{defaults[name]}"
     for name in ("RPM_CONFIGDIR", "OPENSSL_CONF"):
         assert variables[name] == overrides[name]
+
+
+@pytest.fixture
+def requested_packages(peers: Any, monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The packages that root asks apt for, on the release that has MCollective."""
+    packages: list[str] = []
+    monkeypatch.setenv("PATH", os.environ["PATH"])  # Installing extends it.
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    monkeypatch.setattr(peers.debian, "has_apt", lambda: True)
+    monkeypatch.setattr(peers.debian, "read_codename", lambda: peers.MCOLLECTIVE_RELEASE)
+    monkeypatch.setattr(peers.debian, "install", packages.extend)
+    return packages
+
+
+def test_peer_is_installed_if_any_of_its_programs_is_missing(
+    peers: Any, requested_packages: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(peers, "find_mcollective_root", lambda: Path("/"))
+    for name, programs in PEERS.items():
+        for missing in programs:
+            monkeypatch.setattr(peers.Program, "is_installed", lambda program, missing=missing: program != missing)
+            requested_packages.clear()
+            peers.install([name])
+            assert requested_packages == [missing.package], missing
+
+
+@pytest.mark.parametrize("missing_file", [*MCOLLECTIVE_FILES, None])
+def test_mcollective_is_installed_if_any_of_its_files_is_missing(
+    peers: Any, requested_packages: list[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path, missing_file: str | None
+) -> None:
+    for name in MCOLLECTIVE_FILES.keys() - {missing_file}:
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).touch()
+    monkeypatch.setattr(peers, "MCOLLECTIVE_ROOTS", (tmp_path,))
+    monkeypatch.setattr(peers.Program, "is_installed", lambda _: True)
+    peers.install(["mcollective"])
+    assert requested_packages == ([] if missing_file is None else list(MCOLLECTIVE_FILES.values()))
