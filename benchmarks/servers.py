@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-import sys
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -102,9 +101,6 @@ def run_tuning_box(database_url: str, directory: Path) -> Iterator[Server]:
     """Run tuning-box 0.1.0 under gunicorn with two workers."""
     python = tuning_box.install()
     environ = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
-    if subprocess.run([python, "-c", "import gunicorn"], check=False, capture_output=True, env=environ).returncode:
-        install = [sys.executable, "-m", "pip", "--python", str(python), "install", "-q", "gunicorn"]
-        subprocess.run(install, check=True, timeout=120, env=environ)
     (directory / "launcher.py").write_text(TUNING_BOX_LAUNCHER.format(url=database_url))
     quiet_python = [str(python), "-W", "ignore"]
     subprocess.run([*quiet_python, "launcher.py", "create"], check=True, cwd=directory, env=environ, timeout=60)

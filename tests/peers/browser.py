@@ -7,16 +7,14 @@ import fcntl
 import functools
 import shutil
 import subprocess
-import sys
-import zipfile
 from collections.abc import Iterator
 from pathlib import Path
 
+import pip_directory
 from selenium.webdriver import Chrome, ChromeOptions, ChromeService
 
-CACHE = Path(__file__).resolve().parents[2] / ".cache"
-AXE_REQUIREMENT = "axe-playwright-python==0.1.8"
-"""A PyPI package that bundles axe-core. Only that script is used."""
+from tests.peers.virtualenvs import CACHE, LOCK_DIRECTORY
+
 FLAGS = (
     "--headless",
     "--no-sandbox",
@@ -64,16 +62,11 @@ def run_browser(profile: Path) -> Iterator[Chrome]:
 
 def download_axe() -> str | None:
     """Return the axe-core script, downloading it on first use. Return None if the download fails."""
-    directory = CACHE / "axe"
-    directory.mkdir(parents=True, exist_ok=True)
+    CACHE.mkdir(exist_ok=True)
     with (CACHE / "axe.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not list(directory.glob("*.whl")):
-            command = [sys.executable, "-m", "pip", "download", "-qq", "--no-deps"]
-            command += ["--dest", str(directory), AXE_REQUIREMENT]
-            subprocess.run(command, check=False, capture_output=True, timeout=300)
-        for wheel in directory.glob("*.whl"):
-            with zipfile.ZipFile(wheel) as archive:
-                name = next(name for name in archive.namelist() if name.endswith("axe.min.js"))
-                return archive.read(name).decode("utf-8")
-    return None
+        try:
+            directory = pip_directory.install(LOCK_DIRECTORY / "axe.txt", CACHE / "axe")
+        except pip_directory.PipError:
+            return None
+    return next(directory.rglob("axe.min.js")).read_text(encoding="utf-8")

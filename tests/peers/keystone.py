@@ -177,7 +177,7 @@ def install() -> Path:
 
     from tests.peers import virtualenvs
 
-    return virtualenvs.ensure_virtualenv("keystone", ["keystone"])
+    return virtualenvs.ensure_virtualenv("keystone")
 
 
 @contextlib.contextmanager

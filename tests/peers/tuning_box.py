@@ -16,20 +16,6 @@ import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 
-REQUIREMENTS = (
-    "tuning-box==0.1.0",
-    "Flask<2",
-    "Werkzeug<1",
-    "Jinja2<3",
-    "MarkupSafe<2.1",
-    "itsdangerous<2.1",
-    "SQLAlchemy<1.4",
-    "Flask-SQLAlchemy<2.5",
-    "Flask-RESTful<0.3.10",
-    "alembic<1.7",
-    "setuptools<70",
-    "psycopg2-binary",
-)
 START_TIMEOUT_SECONDS = 60.0
 
 
@@ -45,7 +31,7 @@ def install() -> Path:
 
     from tests.peers import virtualenvs
 
-    return virtualenvs.ensure_virtualenv("tuning-box", REQUIREMENTS)
+    return virtualenvs.ensure_virtualenv("tuning-box")
 
 
 @contextlib.contextmanager

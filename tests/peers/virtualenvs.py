@@ -10,23 +10,33 @@ from pathlib import Path
 
 from tests.peers.selection import check_declared
 
-CACHE = Path(__file__).resolve().parents[2] / ".cache"
+ROOT = Path(__file__).resolve().parents[2]
+CACHE = ROOT / ".cache"
+LOCK_DIRECTORY = Path(__file__).with_name("requirements")
+"""Has the requirements of each package from PyPI in ``NAME.in``, from which ``script/lock`` writes ``NAME.txt``."""
 TIMEOUT_SECONDS = 600.0
 
 
-def ensure_virtualenv(name: str, requirements: Sequence[str]) -> Path:
-    """Create the named virtual environment if necessary, and return its Python. Raises ``RuntimeError``."""
+def ensure_virtualenv(name: str) -> Path:
+    """Create the named peer's virtual environment unless it matches the lock file, and return its Python.
+
+    Raises ``RuntimeError``.
+    """
     check_declared(name)
+    lock_file = LOCK_DIRECTORY / f"{name}.txt"
     directory = CACHE / f"{name}-{sys.version_info.major}.{sys.version_info.minor}"
-    python = directory / "bin/python"
+    python, stamp = directory / "bin/python", directory / "stamp"
     CACHE.mkdir(exist_ok=True)
     with (CACHE / f"{name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (directory / "ready").exists():
+        if not stamp.exists() or stamp.read_text() != lock_file.read_text():
             # Debian's Python may lack ensurepip, so use the pip of the current environment.
             run([sys.executable, "-m", "venv", "--clear", "--without-pip", directory])
-            run([sys.executable, "-m", "pip", "--python", python, "install", "-q", *requirements])
-            (directory / "ready").touch()
+            options = ["-q", "--require-hashes", "--no-deps", f"--requirement={lock_file}"]
+            # Some old packages have no wheel, and their build needs setuptools.
+            options.append(f"--build-constraint={ROOT / 'requirements-dev.txt'}")
+            run([sys.executable, "-m", "pip", "--python", python, "install", *options])
+            stamp.write_text(lock_file.read_text())
     return python
 
 

@@ -1,7 +1,8 @@
-"""The lock files match ``pyproject.toml``, have hashes, and contain no machine-specific settings."""
+"""The lock files match ``pyproject.toml`` and the test peers, have hashes, and contain no machine-specific settings."""
 
 from __future__ import annotations
 
+import json
 import re
 import sys
 import tomllib
@@ -11,10 +12,16 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
+from peers import PEERS
 
 ROOT = Path(__file__).resolve().parents[2]
 RUNTIME_LOCK = "requirements.txt"
 DEVELOPMENT_LOCK = "requirements-dev.txt"
+PEER_LOCKS = {
+    path.stem: str(path.with_suffix(".txt").relative_to(ROOT))
+    for path in sorted(ROOT.glob("tests/peers/requirements/*.in"))
+}
+NODE_RUBY_LOCK = "tests/hiera_backend/node-ruby.json"
 
 
 def read_pins(name: str) -> dict[str, str]:
@@ -54,7 +61,30 @@ def test_development_lock_includes_the_runtime_lock() -> None:
     assert read_pins(RUNTIME_LOCK).items() <= read_pins(DEVELOPMENT_LOCK).items()
 
 
-@pytest.mark.parametrize("name", [RUNTIME_LOCK, DEVELOPMENT_LOCK])
+def test_every_peer_comes_from_debian_or_has_a_lock_file() -> None:
+    downloaded_peers = {name for name, programs in PEERS.items() if not programs} - {"package-index"}
+    assert downloaded_peers <= {*PEER_LOCKS, Path(NODE_RUBY_LOCK).stem}
+    packages = json.loads((ROOT / NODE_RUBY_LOCK).read_text(encoding="utf-8"))["packages"]
+    assert packages
+    assert all(re.fullmatch("[0-9a-f]{64}", package["sha256"]) for package in packages)
+
+
+@pytest.mark.parametrize("name", PEER_LOCKS.values())
+def test_every_requirement_of_a_peer_is_locked(name: str) -> None:
+    lines = (ROOT / name).with_suffix(".in").read_text(encoding="utf-8").splitlines()
+    pins = read_pins(name)
+    for requirement in (Requirement(line) for line in lines if not line.startswith("#")):
+        assert requirement.specifier.contains(pins[canonicalize_name(requirement.name)]), "run script/lock"
+
+
+def test_peers_are_installed_only_from_lock_files() -> None:
+    paths = [path for name in ("tests/peers", "tests/lab", "benchmarks") for path in (ROOT / name).rglob("*.py")]
+    for path in paths:
+        source = path.read_text(encoding="utf-8")
+        assert not re.search(r'"(install|download)",', source) or '"--require-hashes"' in source, path
+
+
+@pytest.mark.parametrize("name", [RUNTIME_LOCK, DEVELOPMENT_LOCK, *PEER_LOCKS.values()])
 def test_lock_file_contains_only_hashed_pins(name: str) -> None:
     text = (ROOT / name).read_text(encoding="utf-8")
     entries = re.split(r"\n(?=\S)", re.sub(r"^\s*#.*\n", "", text, flags=re.MULTILINE).strip())
