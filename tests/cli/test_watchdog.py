@@ -5,12 +5,13 @@ from __future__ import annotations
 import subprocess
 import sys
 
-from configdb_sync.cli.execution import Watchdog
+from configdb_sync.cli.execution import CLEANUP_TIMEOUT_SECONDS, Watchdog
 
 SCRIPT = """
 import threading
-from configdb_sync.cli.execution import Watchdog
+from configdb_sync.cli import execution
 
+execution.CLEANUP_TIMEOUT_SECONDS = {cleanup_seconds}
 reporting = threading.Event()
 
 def on_timeout():
@@ -18,7 +19,7 @@ def on_timeout():
     reporting.set()
     {on_timeout}
 
-with Watchdog(0.01, on_timeout, lambda: {cleanup}):
+with execution.Watchdog(0.01, on_timeout, lambda: {cleanup}):
     {body}
 print("finished")
 """
@@ -30,7 +31,8 @@ def run_script(
     *, body: str = HANG, on_timeout: str = f"return {TIMEOUT_EXIT_CODE}", cleanup: str = "None"
 ) -> tuple[int, str]:
     """Run these snippets of code under a watchdog in a new process, and return its exit code and output."""
-    script = SCRIPT.format(body=body, on_timeout=on_timeout, cleanup=cleanup)
+    cleanup_seconds = CLEANUP_TIMEOUT_SECONDS if cleanup == HANG else None
+    script = SCRIPT.format(body=body, on_timeout=on_timeout, cleanup=cleanup, cleanup_seconds=cleanup_seconds)
     process = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False, timeout=60)
     return process.returncode, process.stdout
 

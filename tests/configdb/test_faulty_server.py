@@ -27,6 +27,7 @@ from configdb_sync.http.transport import TransferLimits
 from tests.configdb.support import NODE, fake_timing
 from tests.peers import scripted_http
 from tests.peers.scripted_http import Script, ScriptedServer, build_response
+from tests.support.waiting import wait_until
 
 TOKEN = "CANARY-token-7f3"
 LIMITS = TransferLimits(connect=30, read=30, total=60, max_response_bytes=100_000)
@@ -147,6 +148,7 @@ def test_slow_response_hits_the_total_timeout(part: str) -> None:
                 client.get_values(5, NODE, 1)
         finally:
             stop.set()
+        wait_until(lambda: len(server.requests) >= 2)
         assert len(server.requests) == 2
 
 
@@ -154,7 +156,7 @@ def test_silent_server_hits_the_read_timeout() -> None:
     stop = threading.Event()
 
     def stay_silent(_connection: socket.socket) -> None:
-        stop.wait(20)
+        stop.wait(120)
 
     with connect_to_fake_server(stay_silent, limits=replace(LIMITS, read=0.1), attempts=1) as (_, client):
         try:
@@ -205,7 +207,7 @@ def test_upload_may_take_longer_than_the_connect_timeout() -> None:
 def test_server_that_never_reads_hits_the_total_timeout() -> None:
     limits = TransferLimits(connect=0.2, read=0.1, total=0.3)
     document = b'{"a": "' + b"x" * 20_000_000 + b'"}'
-    with serve_with_delayed_read(20) as (port, _):
+    with serve_with_delayed_read(120) as (port, _):
         policy = RetryPolicy(attempts=1)
         with (
             connect(f"http://127.0.0.1:{port}", limits=limits, policy=policy, timing=fake_timing()) as client,

@@ -54,7 +54,7 @@ def send_endless_headers(connection: socket.socket) -> None:
 
 def send_nothing(connection: socket.socket) -> None:
     # Wait until the client disconnects.
-    connection.settimeout(20)
+    connection.settimeout(120)
     while connection.recv(4096):
         pass
 
@@ -91,15 +91,18 @@ INVALID_RESPONSES: dict[str, tuple[Script, str]] = {
 
 def create_node(ruby: Driver, directory: Path, url: str, **values: Any) -> LookupNode:
     token = write_private_file(directory / "token", "CANARY-token\n")
-    defaults = {"auth": "token", "token_file": str(token), "max_bytes": 1000, "timeout": 1, "time_limit": 1}
+    defaults = {"auth": "token", "token_file": str(token), "max_bytes": 1000, "timeout": 60, "time_limit": 60}
     return LookupNode(ruby, directory, url=url, **(defaults | values))
 
 
 @pytest.mark.parametrize("response_name", INVALID_RESPONSES)
 def test_invalid_response_raises_a_clear_error(ruby: Driver, tmp_path: Path, response_name: str) -> None:
     script, reason = INVALID_RESPONSES[response_name]
+    # Only a timeout ends these responses. In the other cases it must not come first, however busy the machine is.
+    is_endless = response_name in {"endless headers", "no response", "slow response"}
+    limits = {"timeout": 1, "time_limit": 1} if is_endless else {}
     with scripted_http.run_server(script) as server:
-        response = create_node(ruby, tmp_path, server.url).look_up()
+        response = create_node(ruby, tmp_path, server.url, **limits).look_up()
     assert response["error"] == "UnavailableError", response
     assert reason in response["message"]
     assert "CANARY" not in json.dumps(response)

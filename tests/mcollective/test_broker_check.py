@@ -9,6 +9,7 @@ from configdb_sync.errors import BusError
 from configdb_sync.mcollective.broker import check_broker
 from configdb_sync.mcollective.transport import BrokerLostError
 from tests.mcollective.fake import PASSWORD, PSK, Peer, ReceivedFrame, run_broker
+from tests.support.clocks import FastForwardClock
 
 
 def accept_and_read_subscribe_and_send(peer: Peer) -> list[ReceivedFrame]:
@@ -46,16 +47,22 @@ def test_check_uses_both_exchanges_and_ignores_other_messages() -> None:
 
 
 def test_undelivered_message_fails_the_check() -> None:
+    clock = FastForwardClock()
+
     def echo_once(peer: Peer) -> None:
         _, sent_frame = accept_and_read_subscribe_and_send(peer)
         echo_frame(peer, sent_frame)
-        while peer.read() is not None:
-            pass
+        peer.read()
+        peer.read()
+        while True:
+            # An unrelated message wakes the client, which then sees that its time is up.
+            clock.advance()
+            peer.send("MESSAGE", {"subscription": "x", "destination": "/y", "message-id": "0"}, b"another's")
 
     with run_broker(echo_once) as broker:
-        settings = broker.build_settings(connect_timeout=1)
+        settings = broker.build_settings()
         with pytest.raises(BusError, match=r"accepted a message for mcollective_broadcast .* in time"):
-            check_broker(settings.hosts[0], settings, SystemClock(), "doctor-1")
+            check_broker(settings.hosts[0], settings, clock, "doctor-1")
 
 
 def test_missing_exchange_fails_the_check() -> None:

@@ -219,8 +219,15 @@ def test_b04_login_is_retried_while_the_broker_restarts() -> None:
     with run_broker(drop_connection, refuse_login, refuse_login, reply_to_all) as broker:
         outcomes, _ = call_nodes(broker, "1", "2")
     assert all(isinstance(outcome, Reply) for outcome in outcomes.values())
-    with run_broker(drop_connection, refuse_login) as broker, pytest.raises(LoginRefusedError):
-        call_nodes(broker, "1", "2", timeout=0.5)
+    clock = FastForwardClock()
+
+    def refuse_login_when_time_is_up(peer: Peer) -> None:
+        peer.read()
+        clock.advance(61)
+        peer.send("ERROR", {"message": "Bad CONNECT"}, b"Virtual host 'mcollective' access denied")
+
+    with run_broker(drop_connection, refuse_login_when_time_is_up) as broker, pytest.raises(LoginRefusedError):
+        call_nodes(broker, "1", "2", timeout=60, clock=clock, connect_timeout=600)
 
 
 def test_b04_call_fails_after_too_many_reconnects() -> None:
@@ -636,4 +643,4 @@ def test_discovery_survives_a_lost_connection() -> None:
         BusRpc(broker.build_settings(reconnects=1)) as rpc,
         pytest.raises(BrokerLostError),
     ):
-        rpc.discover(timeout=0.3)
+        rpc.discover(timeout=60)

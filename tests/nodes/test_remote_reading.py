@@ -354,7 +354,7 @@ def test_files_changed_during_the_read_are_read_again(tmp_path: Path) -> None:
 def test_timeout_kills_the_command_and_its_children(tmp_path: Path) -> None:
     node_dir = create_node(tmp_path)
     marker = tmp_path / "late"
-    search_path = shell.wrap_program(tmp_path, "cat", f"sleep 3; touch '{marker}'")
+    search_path = shell.wrap_program(tmp_path, "cat", f"sleep 50; touch '{marker}'")
     reader = RemoteNodeReader("46", CommandBuilder(timeout=1, root=str(node_dir)))
     error = reader.feed(shell.run_command(reader.build_first_command(), search_path))
     assert isinstance(error, NodeError)

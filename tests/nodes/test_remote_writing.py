@@ -547,12 +547,12 @@ def test_invalid_directory_in_the_reply_is_not_written_to(node_dir: Path, direct
 
 
 def test_timed_out_command_leaves_the_file_intact(node_dir: Path, tmp_path: Path) -> None:
-    rpc = ShellRpc(path=wrap_program(tmp_path, "cp", "sleep 30"))
-    nodes = open_nodes(node_dir, rpc, timeout=1)
+    rpc = ShellRpc(path=wrap_program(tmp_path, "cp", "sleep 600"))
+    nodes = open_nodes(node_dir, ShellRpc())
+    original = read_file(nodes, "astute.yaml")
     with pytest.raises(NodeFileError, match="timed out"):
-        nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
+        open_nodes(node_dir, rpc, timeout=1).write("46", "astute.yaml", NEW_CONTENT, original)
     assert (node_dir / TARGET).read_bytes() == ASTUTE
-    rpc.path = ShellRpc().path
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
     assert_no_temp_files(node_dir)
 

@@ -260,7 +260,7 @@ def _run_process(
             yield Keystone(url, directory)
         finally:
             process.terminate()
-            process.wait(timeout=10)
+            process.wait(timeout=START_TIMEOUT_SECONDS)
 
 
 def _wait_until_ready(server: subprocess.Popen[bytes], url: str, log_path: Path) -> None:

@@ -98,7 +98,7 @@ def run_server(*scripts: Script) -> Iterator[ScriptedServer]:
             server.stopped.set()
             accept_thread.join()
             for thread in threads:
-                thread.join(5)
+                thread.join(60)
 
 
 def _serve_connection(server: ScriptedServer, connection: socket.socket) -> None:

@@ -55,7 +55,7 @@ def run_server(database_url: str, prefix: str = "") -> Iterator[str]:
             yield url
         finally:
             server.terminate()
-            server.wait(timeout=10)
+            server.wait(timeout=START_TIMEOUT_SECONDS)
 
 
 def _wait_until_ready(server: subprocess.Popen[bytes], url: str) -> None:

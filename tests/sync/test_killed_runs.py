@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import socket
 import subprocess
-import time
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -24,6 +25,23 @@ from tests.support.processes import fork, wait_for_child
 from tests.support.trees import create_node_trees
 
 OVERRIDE_OPTIONS = ("--env", 5, "-r", "astute", "--level", "nodes=2", "--key", "nova.debug")
+MAIN_WITH_MANUAL_WATCHDOG = """
+import sys
+from configdb_sync.__main__ import run
+from configdb_sync.cli import execution
+
+class ManualWatchdog(execution.Watchdog):
+    def _exit_on_timeout(self):
+        sys.stderr.write(f"the watchdog waits {self._seconds} s\\n")
+        sys.stdin.read()
+        self._seconds = 0
+        super()._exit_on_timeout()
+
+execution.Watchdog = ManualWatchdog
+execution.CLEANUP_TIMEOUT_SECONDS = None
+run()
+"""
+"""The command line with a watchdog whose time is up when standard input is closed."""
 
 
 def pop_put_paths(cli: CommandLine) -> list[str]:
@@ -50,6 +68,14 @@ def start_paused_run(
     finally:
         process.kill()
         process.communicate()
+
+
+def skip_sleeps(monkeypatch: pytest.MonkeyPatch) -> list[float]:
+    """Let time pass only in sleeps, which return at once. Return the list that receives their seconds."""
+    sleeps: list[float] = []
+    monkeypatch.setattr(SystemClock, "sleep", lambda _, seconds: sleeps.append(seconds))
+    monkeypatch.setattr(SystemClock, "monotonic", lambda _: sum(sleeps))
+    return sleeps
 
 
 def test_killed_first_sync_is_resumed(cli: CommandLine, tmp_path: Path) -> None:
@@ -115,12 +141,15 @@ def test_active_run_blocks_others_and_appears_in_history(cli: CommandLine, tmp_p
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     arguments = ("sync", "--env", 5, "--from", nodes_dir)
     with start_paused_run(cli.state, nodes_dir, "after-upload") as process:
-        start_time = time.monotonic()
-        result = cli(*arguments, "--wait", 1)
-        assert result.code == ExitCode.BUSY
-        assert time.monotonic() - start_time > 0.9
-        assert "--wait" in result.err
-        assert cli(*arguments, "--wait", 600, "--time-limit", 1).code == ExitCode.BUSY
+        with pytest.MonkeyPatch.context() as patch:
+            sleeps = skip_sleeps(patch)
+            result = cli(*arguments, "--wait", 1)
+            assert result.code == ExitCode.BUSY
+            assert sum(sleeps) > 0.9
+            assert "--wait" in result.err
+            sleeps.clear()
+            assert cli(*arguments, "--wait", 600, "--time-limit", 120).code == ExitCode.BUSY
+            assert 100 < sum(sleeps) < 120
         assert cli("history", "list", "--format", "json").json["entries"][0]["outcome"] == "RUNNING"
         assert cli("plan", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
         process.send_signal(signal.SIGCONT)
@@ -148,9 +177,7 @@ def test_masters_that_share_the_database_wait_for_each_other(
         process.wait()
         # This master cannot know that the other one died, so it must wait for the lease to expire.
         assert cli(*arguments, "--wait", 0).code == ExitCode.BUSY
-        sleeps: list[float] = []
-        monkeypatch.setattr(SystemClock, "sleep", lambda _, seconds: sleeps.append(seconds))
-        monkeypatch.setattr(SystemClock, "monotonic", lambda _: time.monotonic() + sum(sleeps))
+        sleeps = skip_sleeps(monkeypatch)
         assert cli(*arguments, "--wait", LEASE_SECONDS + 2).code == ExitCode.OK
         assert LEASE_SECONDS - 2 < sum(sleeps) < LEASE_SECONDS + 2
 
@@ -164,18 +191,30 @@ def test_hung_run_ends_in_time_with_a_report(cli: CommandLine, tmp_path: Path, s
     token.write_text("0123456789abcdef")
     with socket.create_server(("127.0.0.1", 0)) as server:
         url = f"http://127.0.0.1:{server.getsockname()[1]}"
-        start_time = time.monotonic()
-        result = processes.run(
-            cli.state,
-            *("sync", "--env", 5, "--from", nodes_dir, "--configdb", url, "--configdb-token-file", token),
-            *("--time-limit", 2, "--report", report, *stage),
+        arguments = (
+            *("sync", "--env", "5", "--from", str(nodes_dir), "--configdb", url, "--configdb-token-file", str(token)),
+            *("--time-limit", "3600", "--report", str(report), *stage),
         )
-        assert time.monotonic() - start_time < 40
-    assert result.returncode == ExitCode.OUT_OF_TIME, result.stdout + result.stderr
-    assert "Traceback" not in result.stderr
+        server.settimeout(processes.TIMEOUT_SECONDS)
+        with (
+            subprocess.Popen(
+                [sys.executable, "-c", MAIN_WITH_MANUAL_WATCHDOG, *arguments],
+                env=processes.build_environ(cli.state),
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+                text=True,
+            ) as process,
+            server.accept()[0],
+        ):
+            out, err = process.communicate(timeout=processes.TIMEOUT_SECONDS)
+    assert process.returncode == ExitCode.OUT_OF_TIME, out + err
+    (watchdog_seconds,) = re.findall(r"the watchdog waits ([\d.]+) s", err)
+    assert 3000 < float(watchdog_seconds) < 3600
+    assert "Traceback" not in err
     assert '"kind": "OutOfTime"' in report.read_text()
     if stage:
-        assert result.stdout.splitlines()[-1].startswith("failed: the time limit was reached")
+        assert out.splitlines()[-1].startswith("failed: the time limit was reached")
     assert "OUT_OF_TIME" in cli("history", "list").out
 
 

@@ -16,7 +16,7 @@ from configdb_sync.configdb import changes
 from configdb_sync.errors import BusyError
 from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.store.lease import Lease
-from tests.support.clocks import FastForwardClock
+from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine, Result, snapshot_contents
 from tests.support.nailgun import Nailgun
 from tests.support.trees import create_node_tree, create_node_trees
@@ -254,7 +254,7 @@ class TestTimeLimit:
         nodes_dir = create_node_trees(tmp_path / "many", *node_ids)
         # One node at a time: threads that share the clock would make a node's duration depend on their scheduling.
         arguments = ("sync", "--env", 5, "--from", nodes_dir, "--parallel", 1)
-        clock = FastForwardClock()
+        clock = ManualClock()
         monkeypatch.setattr(session, "SystemClock", lambda: clock)
 
         def advance_clock(request: HttpRequest) -> HttpResponse | None:

@@ -48,7 +48,7 @@ def serve_once(response: bytes) -> Iterator[int]:
         thread = threading.Thread(target=respond)
         thread.start()
         yield server.getsockname()[1]
-        thread.join(20)
+        thread.join(120)
 
 
 @pytest.mark.parametrize(

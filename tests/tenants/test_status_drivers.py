@@ -185,7 +185,7 @@ def test_hanging_driver_uses_a_bounded_number_of_threads(registry: Registry) -> 
     for _ in range(8):
         chain.refresh(PATH)
         clock.advance(SUSPEND_SECONDS + 1)
-    wait_until(lambda: len(set(threading.enumerate()) - old_threads) == MAX_CONCURRENT_POLLS, timeout=20)
+    wait_until(lambda: len(set(threading.enumerate()) - old_threads) == MAX_CONCURRENT_POLLS)
     release.set()
     assert failures == ["hanging"] * 8
     assert working_driver.call_count == 8
@@ -227,6 +227,6 @@ def test_unusable_driver_prevents_startup(
 ) -> None:
     entry_point = SimpleNamespace(name="broken", load=lambda: create_driver)
     monkeypatch.setattr(status_drivers, "entry_points", lambda group: [entry_point])
-    monkeypatch.setattr(status_drivers, "_LOAD_SECONDS", 0.5)
+    monkeypatch.setattr(status_drivers, "_LOAD_SECONDS", 0.5 if "0.5 s" in reason else 120)
     with pytest.raises(SettingsError, match=f"'broken'.*{reason}"):
         load_drivers(["broken"], Mock(spec=DriverServices))
