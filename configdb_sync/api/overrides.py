@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, datetime, timedelta
 from functools import cache
@@ -201,7 +201,6 @@ class Overrides:
         node: Names | None = None,
         role: Names | None = None,
         expiring: str | timedelta | None = None,
-        data_sources: Collection[str] | None = None,
         show_secrets: bool = False,
         include_removed: bool = False,
         refresh: bool = True,
@@ -211,7 +210,6 @@ class Overrides:
         Args:
             node, role: Only the overrides that apply to these nodes.
             expiring: Only the rules that have expired, or expire within this time.
-            data_sources: Only the overrides that apply to these data sources.
             show_secrets: Do not mask the values.
             include_removed: Append a ``RemovedOverride`` for each key whose override was removed or has expired, until
                 the nodes' files have lost it and the nodes are deployed.
@@ -225,7 +223,7 @@ class Overrides:
         with open_manager(session, self.environment_id) as manager:
             expiry_cutoff = _compute_expiry(None, expiring, manager.now)
             nodes = manager.inventory.select(names, roles) if names or roles else None
-            statuses = manager.list_overrides(nodes, data_sources, include_removed=include_removed)
+            statuses = manager.list_overrides(nodes, include_removed=include_removed)
             if expiry_cutoff is None:
                 history_provider = get_history_provider(manager.storage.client, session.versions)
                 return _add_last_write_to_raw_overrides(statuses, RawDocuments(manager), history_provider)

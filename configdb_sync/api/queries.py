@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from itertools import islice
@@ -89,9 +89,9 @@ class _StoredNodes:
             documents_by_node[node.node] = node.documents if key is None else node.select_key(key[0])
         return documents_by_node, masker
 
-    def load_masker(self, base: Masker, data_sources: Collection[str] | None = None) -> Masker:
+    def load_masker(self, base: Masker) -> Masker:
         """Return the environment's masker. Raises ``DamagedRulesError``, since any value might be sensitive."""
-        return _load_masker(self.client, self.environment.id, base, [node.levels for node in self.nodes], data_sources)
+        return _load_masker(self.client, self.environment.id, base, [node.levels for node in self.nodes])
 
 
 @dataclass(frozen=True)
@@ -158,20 +158,17 @@ class Queries:
                 ) from None
         return replace(lookup, notes=tuple(notes))
 
-    def find(
-        self, pattern: Pattern, data_sources: Collection[str] | None = None, *, max_matches: int | None = None
-    ) -> SearchResult[KeyMatch]:
-        """Return the keys that match a pattern, in all data sources or the given ones.
+    def find(self, pattern: Pattern, *, max_matches: int | None = None) -> SearchResult[KeyMatch]:
+        """Return the keys that match a pattern.
 
         Raises ``SettingsError`` if the nodes have more than ``max_matches`` in total.
         """
         with self._open_stored_nodes() as stored_nodes:
-            search = Search(pattern, stored_nodes.load_masker(self.session.masker, data_sources))
+            search = Search(pattern, stored_nodes.load_masker(self.session.masker))
             node_matches = (
                 (node.node, layer.name, path, value)
                 for node in stored_nodes.iter_settings_and_note_gaps()
                 for layer in node.all_layers
-                if data_sources is None or layer.name in data_sources
                 for path, value in search.find_matches(layer.name, layer.document)
             )
             matches = group_matches(islice(node_matches, max_matches))
@@ -372,13 +369,12 @@ def _load_masker(
     environment_id: int,
     base: Masker,
     level_paths: Sequence[LevelPath],
-    data_sources: Collection[str] | None = None,
 ) -> Masker:
     """Return the masker for the documents at these levels, which knows the secrets at the first of them."""
     if base.show_secrets:
         return base
     storage = OverrideStorage.open(client, environment_id)
-    return storage.load_masker(base, storage.read_rules_for_levels(level_paths), level_paths[:1], data_sources)
+    return storage.load_masker(base, storage.read_rules_for_levels(level_paths), level_paths[:1])
 
 
 def _mask_matches(matches: Iterable[MatchT], pattern: Pattern, masker: Masker) -> tuple[MatchT, ...]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from configdb_sync.api.arguments import Selection
@@ -63,10 +63,10 @@ class ServiceApi:
             documents = RawDocuments(manager)
             return replace(address, levels=documents.resolve_levels(address.levels))
 
-    def load_masker(self, environment_id: int, levels: LevelPath, data_sources: Collection[str]) -> Masker:
-        """Return the masker for the documents at a level, which knows the secrets in ``data_sources``."""
+    def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
+        """Return the masker for the documents at a level, which knows the secrets that are stored there."""
         storage = OverrideStorage.open(self.get_client(), environment_id)
-        return storage.load_masker(self.session.masker, storage.read_rules_for_levels([levels]), [levels], data_sources)
+        return storage.load_masker(self.session.masker, storage.read_rules_for_levels([levels]), [levels])
 
     def get_history_provider(self) -> HistoryProvider:
         """Return the source of document versions."""
@@ -77,13 +77,10 @@ class ServiceApi:
         environment_id: int,
         *,
         expiring: str | None,
-        data_sources: Collection[str] | None,
         node: str | None = None,
     ) -> Sequence[OverrideStatus]:
         """Return the rules and raw overrides with their states, or those that apply to the node with this ID."""
-        return self.environment(environment_id).overrides.list(
-            node=node, expiring=expiring, data_sources=data_sources, refresh=False
-        )
+        return self.environment(environment_id).overrides.list(node=node, expiring=expiring, refresh=False)
 
     def list_outstanding(self, environment_id: int) -> Sequence[OutstandingKey]:
         """Return the keys whose overrides still need a sync or a deployment."""
@@ -94,12 +91,10 @@ class ServiceApi:
         """Return an environment's nodes."""
         return self.session.load_inventory(self.get_client(), environment_id)
 
-    def find(
-        self, environment_id: int, pattern: Pattern, data_sources: Collection[str] | None
-    ) -> SearchResult[KeyMatch]:
+    def find(self, environment_id: int, pattern: Pattern) -> SearchResult[KeyMatch]:
         """Return the matching keys of all nodes. Whether a key matches never depends on a secret."""
         queries = Queries(self.environment(environment_id).session, environment_id, Selection())
-        result = queries.find(pattern, data_sources, max_matches=_MAX_MATCHES)
+        result = queries.find(pattern, max_matches=_MAX_MATCHES)
         return replace(result, matches=tuple(match for match in result.matches if not pattern.probes_secret(match)))
 
     def explain(self, environment_id: int, query: LookupQuery) -> Explanation:
@@ -145,7 +140,10 @@ class ServiceApi:
     def _read_plain_and_masked(self, address: DocumentAddress) -> tuple[Document, Document]:
         """Return a document's effective data twice: unmasked, and with the values of sensitive rules masked."""
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
-        return effective, self.load_masker(address.env, address.levels, ()).mask_sensitive((), effective)
+        # This masker knows no stored secrets. Masking a copy of one would confirm a tenant's guess at it.
+        storage = OverrideStorage.open(self.get_client(), address.env)
+        masker = storage.load_masker(self.session.masker, storage.read_rules_for_levels([address.levels]))
+        return effective, masker.mask_sensitive((), effective)
 
 
 def _select_raw_blocks(

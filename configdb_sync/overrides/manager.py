@@ -23,7 +23,7 @@ from configdb_sync.overrides import validation
 from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.node_data import NodeData, RawAddress, RawOverride
 from configdb_sync.overrides.outstanding import OutstandingKey, iter_outstanding_keys
-from configdb_sync.overrides.rendering import Rendering, find_target_sources, render
+from configdb_sync.overrides.rendering import Rendering, render
 from configdb_sync.overrides.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
 from configdb_sync.overrides.rule_readers import find_reader_warnings, list_reading_tasks
 from configdb_sync.overrides.rules import NO_RULES, BlockChange, Change, DamagedRulesError, Rule, RuleSet, Scope
@@ -113,14 +113,12 @@ class OverrideManager:
     def list_overrides(
         self,
         nodes: Sequence[Node] | None = None,
-        sources: Collection[str] | None = None,
         *,
         include_removed: bool = False,
     ) -> list[OverrideStatus]:
-        """Return all rules and then all raw overrides, or only those that apply to ``nodes`` and ``sources``.
+        """Return all rules and then all raw overrides, or only those that apply to ``nodes``.
 
-        ``include_removed`` appends the removed overrides whose old values are still in use. They have no data source,
-        so ``sources`` excludes them.
+        ``include_removed`` appends the removed overrides whose old values are still in use.
         """
         rule_set = self.storage.read_rules()
         masker = self.storage.load_masker(self.base_masker, rule_set)
@@ -131,28 +129,19 @@ class OverrideManager:
             check_rules_exist(rule_set, data.ledger)
             rendering = render(data, rule_set.rules, self.now)
             if rule_set.rules or data.raw:
-                documents = [*data.values.items(), *rendering.effective.items()]
-                masker = masker.with_secrets_in(
-                    document for source, document in documents if sources is None or source in sources
-                )
+                masker = masker.with_secrets_in([*data.values.values(), *rendering.effective.values()])
             for rule in rendering.rules:
-                if sources is None or any(source in sources for source in find_target_sources(data, rule)):
-                    node_states[rule][data.node.id] = self._compute_state(rendering, rule)
+                node_states[rule][data.node.id] = self._compute_state(rendering, rule)
             for override in data.raw:
                 raw_overrides[override.address] = replace(override, hidden_by=None)
                 node_states[override.address][data.node.id] = self._compute_state(rendering, override)
-            if include_removed and sources is None and data.node.id not in self.inventory.missing_ids:
+            if include_removed and data.node.id not in self.inventory.missing_ids:
                 for key, state in compute_removed_states(rendering, self._deployments.get(data.node.id, ())).items():
                     removed_states[key][data.node.id] = state
         if nodes is None:
             for levels in ((), *self.inventory.vacant_levels):
                 raw_overrides |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
         rules = [rule for rule in rule_set.rules if nodes is None or any(map(rule.scope.matches, nodes))]
-        if sources is not None:
-            rules = [rule for rule in rules if node_states[rule] or rule.data_source in sources]
-            raw_overrides = {
-                address: override for address, override in raw_overrides.items() if address.data_source in sources
-            }
         return (
             [self._build_status(rule, node_states[rule], masker) for rule in rules]
             + [

@@ -21,7 +21,7 @@ from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.service_options import ServiceOption
 from configdb_sync.readers.model import CONFIGURATION_KEY
 
-OWN_LEVEL = "the node's own level"
+_OWN_LEVEL = "the node's own level"
 """The cause for a raw override that is shadowed by the same key at the node's level."""
 
 NO_OVERRIDE = ""
@@ -251,7 +251,7 @@ def _get_raw_shadowed_state(rendering: Rendering, override: RawOverride) -> Node
     data, (source, _, top_key) = rendering.data, override.address
     if override.hidden_by is not None:
         is_node_level = override.hidden_by == data.node.levels
-        return NodeState(State.SHADOWED, OWN_LEVEL if is_node_level else format_level_path(override.hidden_by))
+        return NodeState(State.SHADOWED, _OWN_LEVEL if is_node_level else format_level_path(override.hidden_by))
     blocks = get_blocks(rendering.effective, top_key)
     keys = find_changed_paths(data.values[source].get(top_key, {}), override.value, (top_key,))
     hiding_sources = [_find_hiding_sources(data, blocks, source, key) for key in keys]

@@ -93,25 +93,20 @@ class OverrideStorage:
         base: Masker,
         rule_set: RuleSet,
         level_paths: Iterable[LevelPath] = (),
-        data_sources: Collection[str] | None = None,
     ) -> Masker:
-        """Return the environment's masker, which also masks copies of the secrets that are stored at these levels.
-
-        A tenant's masker must search only its own ``data_sources``: it would confirm a guess at any other secret.
-        """
+        """Return the environment's masker, which also masks copies of the secrets that are stored at these levels."""
         if base.show_secrets:
             return base
         records_id = self.definitions.get(RECORDS_DATA_SOURCE)
         records = {} if records_id is None else self.client.get_values(self.environment_id, (), records_id)
-        sources = [name for name in self.data_sources if data_sources is None or name in data_sources]
-        return build_masker(base, records, rule_set, self._iter_documents(level_paths if sources else (), sources))
+        return build_masker(base, records, rule_set, self._iter_documents(level_paths))
 
-    def _iter_documents(self, level_paths: Iterable[LevelPath], data_sources: Collection[str]) -> Iterator[Document]:
+    def _iter_documents(self, level_paths: Iterable[LevelPath]) -> Iterator[Document]:
         """Yield the values and overrides at these levels and above them."""
         documents = DocumentCache(self.client, self.environment_id)
         for levels in dict.fromkeys(path[:depth] for path in level_paths for depth in range(len(path) + 1)):
             etags = self.client.get_etags(self.environment_id, levels)
-            for name in data_sources:
+            for name in self.data_sources:
                 yield documents.read(levels, self.definitions[name], "values", etags)
                 yield documents.read(levels, self.definitions[name], "overrides", etags)
 

@@ -45,12 +45,12 @@ _OPERATOR = f"rule:{OPERATOR_RULE}"
 _OWN_TENANT = f"rule:{OWN_TENANT_RULE}"
 _READER = "rule:reader"
 _READER_OR_NODE = "rule:reader or rule:node"
-_VALUES_DESCRIPTION = "Read the values of a data source, including passwords (level and show, nodes, and search)."
+_VALUES_DESCRIPTION = "Read the values of a data source, including passwords."
 
 _ROUTE_RULES = (
     ("admin:list_tenants", _OPERATOR, "List the tenants, including those that can be recovered."),
     ("admin:get", _OPERATOR, "Read any tenant, its environments and its data sources."),
-    ("admin:get_values", _OPERATOR, _VALUES_DESCRIPTION),
+    ("admin:get_values", _OPERATOR, f"{_VALUES_DESCRIPTION} This includes the status of a node, and the search."),
     (
         "admin:get_status",
         _OPERATOR,
@@ -64,11 +64,7 @@ _ROUTE_RULES = (
     ("admin:move", _OPERATOR, "Move a data source, an environment, or everything a tenant owns."),
     ("admin:audit", _OPERATOR, "Read the audit trail of one tenant or of all."),
     ("admin:metrics", f"{_OPERATOR} or rule:monitor", "Read the metrics, which contain tenant IDs."),
-    (
-        "public:get",
-        _OWN_TENANT,
-        "Read a tenant, its environments and its data sources; with --public-page, also nodes and runs.",
-    ),
+    ("public:get", _OWN_TENANT, "Read a tenant, its environments and its data sources."),
     ("public:get_values", _OWN_TENANT, _VALUES_DESCRIPTION),
     (
         ConfigDBRule.LIST_COMPONENTS,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from configdb_sync.common.masking import Masker
@@ -32,15 +32,14 @@ class DocumentReader(Protocol):
     def resolve(self, address: DocumentAddress) -> DocumentAddress:
         """Resolve the node name in an address."""
 
-    def load_masker(self, environment_id: int, levels: LevelPath, data_sources: Collection[str]) -> Masker:
-        """Return the masker for the documents at a level, which knows the secrets in ``data_sources``."""
+    def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
+        """Return the masker for the documents at a level, which knows the secrets that are stored there."""
 
     def list_overrides(
         self,
         environment_id: int,
         *,
         expiring: str | None,
-        data_sources: Collection[str] | None,
         node: str | None = None,
     ) -> Sequence[OverrideStatus]:
         """Return the rules and raw overrides with their states, or those that apply to the node with this ID."""
@@ -51,9 +50,7 @@ class DocumentReader(Protocol):
     def load_inventory(self, environment_id: int) -> Inventory:
         """Return an environment's nodes."""
 
-    def find(
-        self, environment_id: int, pattern: Pattern, data_sources: Collection[str] | None
-    ) -> SearchResult[KeyMatch]:
+    def find(self, environment_id: int, pattern: Pattern) -> SearchResult[KeyMatch]:
         """Return the matching keys of all nodes. Whether a key matches never depends on a secret."""
 
     def explain(self, environment_id: int, query: LookupQuery) -> Explanation:

@@ -1,15 +1,9 @@
-"""Builds, filters and redacts the lists of an environment's overrides and findings (U25, U27, U29).
-
-A tenant sees only what concerns its own data sources (T12). ``visible_sources`` has their names, or is None for
-operators.
-"""
+"""Builds and filters the lists of an environment's overrides and findings (U25, U27, U29)."""
 
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import replace
 
 import msgspec
 
@@ -17,11 +11,10 @@ from configdb_sync.common.names import format_level_path, parse_level_path
 from configdb_sync.configdb.addresses import Addresses
 from configdb_sync.configdb.model import OverrideSummary
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.hiera.layers import BASE_SOURCES
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.outstanding import OutstandingKey
 from configdb_sync.overrides.results import OverrideStatus
-from configdb_sync.overrides.states import OWN_LEVEL, DeploymentState, State
+from configdb_sync.overrides.states import DeploymentState, State
 from configdb_sync.status.parameters import OverridesQuery
 from configdb_sync.status.queries import SourceOwner
 from configdb_sync.status.representations import FindingItem, NodeItem, NodeMark, OverrideItem, RemovedOverrideItem
@@ -29,22 +22,11 @@ from configdb_sync.store.findings import FindingKind, StoredFinding
 from configdb_sync.store.sync_states import NodeRow
 
 _DRIFT_KINDS = frozenset({FindingKind.DRIFT, FindingKind.WITHHELD})
-_CAUSE = re.compile(r"(?P<prefix> is (?:blocked|shadowed) by )(?P<cause>.*)", re.DOTALL)
 
 
-def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner], *, is_tenant: bool) -> OverrideItem:
-    """Return the representation of a rule or raw override. For a tenant, ``owners`` has only its own data sources."""
+def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner]) -> OverrideItem:
+    """Return the representation of a rule or raw override."""
     record = status.to_record()
-    if is_tenant:
-        states = {
-            node_id: replace(state, cause=state.cause and _redact_cause(state.cause, owners), winner=None)
-            for node_id, state in status.nodes.items()
-        }
-        # Keep the original ``ineffective`` flag. It cannot be recomputed, because the redacted states omit which rule
-        # wins.
-        record = msgspec.structs.replace(
-            replace(status, nodes=states).to_record(), ineffective=record.ineffective, manager=None
-        )
     owner = owners.get(record.data_source or "")
     return OverrideItem(**msgspec.structs.asdict(record), tenant=owner.tenant if owner else None)
 
@@ -97,14 +79,13 @@ def matches_removed_override(item: RemovedOverrideItem, query: OverridesQuery) -
 
 def build_finding_items(
     stored_findings: Iterable[StoredFinding],
-    visible_sources: Collection[str] | None,
     changes_by_finding: Mapping[str, Sequence[str]],
 ) -> list[FindingItem]:
-    """Return the representations of the visible findings, with the file differences from ``changes_by_finding``."""
+    """Return the representations of the findings, with the file differences from ``changes_by_finding``."""
     return [
         FindingItem(
             kind=stored.finding.kind.value,
-            text=_redact_finding(stored.finding.text, visible_sources),
+            text=stored.finding.text,
             node=stored.finding.node or None,
             data_source=stored.finding.data_source or None,
             level=stored.finding.level or None,
@@ -116,7 +97,6 @@ def build_finding_items(
             resolved_at=stored.resolved_at,
         )
         for stored in stored_findings
-        if _is_source_visible(stored.finding.data_source, visible_sources)
     ]
 
 
@@ -145,9 +125,9 @@ def filter_findings(findings: Iterable[FindingItem], text: str | None) -> list[F
     ]
 
 
-def build_node_item(row: NodeRow, node: Node | None, visible_sources: Collection[str] | None) -> NodeItem:
+def build_node_item(row: NodeRow, node: Node | None) -> NodeItem:
     """Return the representation of a node. ``node`` has its name and roles, if ConfigDB knows them."""
-    if node is None or not any(_is_source_visible(source, visible_sources) for source in BASE_SOURCES):
+    if node is None:
         return NodeItem(node=row.node, fqdn=row.fqdn, name=None, roles=())
     return NodeItem(node=row.node, fqdn=row.fqdn, name=node.name, roles=node.roles)
 
@@ -162,25 +142,17 @@ def format_marker(fields: Sequence[object]) -> str:
     return json.dumps(fields, separators=(",", ":"))
 
 
-def find_overridden_levels(
-    overrides: Iterable[OverrideSummary], visible_sources: Collection[str] | None
-) -> frozenset[str]:
-    """Return the innermost level of each visible override as a path, such as ``/nodes/46/``."""
-    return frozenset(
-        format_level_path(parse_level_path(override.level_path)[-1:])
-        for override in overrides
-        if _is_source_visible(override.data_source, visible_sources)
-    )
+def find_overridden_levels(overrides: Iterable[OverrideSummary]) -> frozenset[str]:
+    """Return the innermost level of each override as a path, such as ``/nodes/46/``."""
+    return frozenset(format_level_path(parse_level_path(override.level_path)[-1:]) for override in overrides)
 
 
-def find_drifted_files(
-    open_findings: Iterable[StoredFinding], visible_sources: Collection[str] | None
-) -> frozenset[tuple[str, str]]:
-    """Return the node ID and data source of each visible file that differs from ConfigDB, according to the watch."""
+def find_drifted_files(open_findings: Iterable[StoredFinding]) -> frozenset[tuple[str, str]]:
+    """Return the node ID and data source of each file that differs from ConfigDB, according to the watch."""
     return frozenset(
         (stored.finding.node, stored.finding.data_source)
         for stored in open_findings
-        if stored.finding.kind in _DRIFT_KINDS and _is_source_visible(stored.finding.data_source, visible_sources)
+        if stored.finding.kind in _DRIFT_KINDS
     )
 
 
@@ -210,19 +182,3 @@ def compute_node_marks(
 
 def _any_field_contains(fields: Iterable[str | None], text: str | None) -> bool:
     return not text or any(text.casefold() in field.casefold() for field in fields if field)
-
-
-def _is_source_visible(data_source: str, visible_sources: Collection[str] | None) -> bool:
-    return visible_sources is None or data_source in visible_sources
-
-
-def _redact_finding(text: str, visible_sources: Collection[str] | None) -> str:
-    """Return a finding's text, hiding what follows "is blocked by" or "is shadowed by" if a tenant may not see it."""
-    if visible_sources is None:
-        return text
-    return _CAUSE.sub(lambda match: match["prefix"] + _redact_cause(match["cause"], visible_sources), text)
-
-
-def _redact_cause(cause: str, visible_sources: Collection[str]) -> str:
-    """Hide a cause that might name another tenant's data source or rule (T12)."""
-    return cause if cause in visible_sources or cause == OWN_LEVEL else "another data source or override"

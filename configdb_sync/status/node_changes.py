@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from datetime import datetime
 
 from configdb_sync.common.jsonvalues import ABSENT
@@ -12,6 +12,7 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import sanitize_line
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.errors import NotFoundError
+from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.rules import Rule, RuleSet
 from configdb_sync.overrides.storage import RENDER_COMMENT
 from configdb_sync.status.queries import list_version_changes
@@ -23,8 +24,8 @@ _MAX_KEYS_PER_CHANGE = 5
 _MAX_VALUE_LENGTH = 100
 
 
-def iter_rule_changes(rule_set: RuleSet, is_shown: Callable[[Rule], bool], masker: Masker) -> Iterator[NodeChangeItem]:
-    """Yield the changes of the rules for which ``is_shown`` returns true, newest first."""
+def iter_rule_changes(rule_set: RuleSet, node: Node, masker: Masker) -> Iterator[NodeChangeItem]:
+    """Yield the changes of the rules in whose scope a node is, newest first."""
 
     def describe(rule: Rule | None) -> str | None:
         if rule is None:
@@ -36,7 +37,7 @@ def iter_rule_changes(rule_set: RuleSet, is_shown: Callable[[Rule], bool], maske
 
     for change in reversed(rule_set.history):
         old_rules, new_rules = (
-            {rule.id: rule for rule in rules if is_shown(rule)} for rules in (change.removed, change.added)
+            {rule.id: rule for rule in rules if rule.scope.matches(node)} for rules in (change.removed, change.added)
         )
         if rules := old_rules | new_rules:
             yield NodeChangeItem(

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal
+
+from msgspec import Meta
 
 from configdb_sync.hiera.lookup import MergeStrategy
 from configdb_sync.status.representations import FileProgress
-from configdb_sync.tenants.parameters import PageQuery, Query, RequiredText, Text
+from configdb_sync.tenants.parameters import Level, Limit, PageQuery, Query, RequiredText, Text
 
 
 class MatrixQuery(PageQuery, frozen=True, kw_only=True):
@@ -34,6 +36,19 @@ class OverridesQuery(SearchQuery, frozen=True, kw_only=True):
 
     only: Literal["ineffective", "temporary"] | None = None
     expiring: Text | None = None
+
+
+class DocumentQuery(Query, frozen=True, kw_only=True):
+    """A page of a data source's keys at a level, or of the versions of its overrides or values there."""
+
+    limit: Limit | None = None
+    level: Level = ""
+    show: Literal["layers", "history"] = "layers"
+    kind: Literal["overrides", "values"] = "overrides"
+    key: Text | None = None
+    marker: Annotated[Text, Meta(description="A key with show=layers, a version number with show=history.")] | None = (
+        None
+    )
 
 
 class LookupQuery(Query, frozen=True, kw_only=True):

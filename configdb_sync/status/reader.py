@@ -1,14 +1,14 @@
 """The status queries. The JSON routes return their results; the pages and the ``status`` command render them.
 
-The methods take validated queries and let domain errors propagate. ``tenant_id`` limits a result to the data that this
-tenant may see, and is None for operators.
+The methods take validated queries and let domain errors propagate. The results cover all tenants, so only operators
+may see them (T12).
 """
 
 from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import timedelta
 from itertools import islice
@@ -17,15 +17,13 @@ from typing import TypeVar
 import msgspec
 
 from configdb_sync.common.clock import Clock, SystemClock
-from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.addresses import Addresses
-from configdb_sync.configdb.model import OVERRIDES, DocumentAddress
+from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.errors import NotFoundError, SettingsError
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.overrides.outstanding import OutstandingKey
 from configdb_sync.overrides.results import OverrideStatus
-from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries.results import SearchResult
 from configdb_sync.queries.search import KeyMatch, parse_pattern
@@ -35,8 +33,15 @@ from configdb_sync.status.errors import StatusNotFoundError
 from configdb_sync.status.file_states import OverrideProgress, ProgressReader, compute_file_states, count_file_states
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.status.node_changes import MAX_CHANGES, iter_document_changes, iter_rule_changes
-from configdb_sync.status.parameters import FindQuery, LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
-from configdb_sync.status.queries import EnvironmentRuns, SourceOwner
+from configdb_sync.status.parameters import (
+    DocumentQuery,
+    FindQuery,
+    LookupQuery,
+    MatrixQuery,
+    OverridesQuery,
+    SearchQuery,
+)
+from configdb_sync.status.queries import SourceOwner
 from configdb_sync.status.representations import (
     EnvironmentPage,
     FileProgress,
@@ -53,13 +58,13 @@ from configdb_sync.status.representations import (
     NodeItem,
     NodeMark,
     NodeView,
-    OverrideItem,
     OverridePage,
     RemovedOverrideItem,
     RunItem,
     RunPage,
     RunView,
     SearchView,
+    build_document_url,
     build_environment_url,
 )
 from configdb_sync.store.findings import FindingKind, FindingStore
@@ -68,14 +73,13 @@ from configdb_sync.store.runs import StoredRun
 from configdb_sync.store.sync_states import NodeRow, SyncMatrix
 from configdb_sync.sync.effective_leaves import list_leaves, read_levels
 from configdb_sync.sync.render.outputs import ReportOutput
-from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery, PageLimits, Query, parse_level
+from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits, Query, parse_level
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import Page, build_document_address, build_page
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.representations import build_data_source_view
-from configdb_sync.tenants.rows import Resource
 from configdb_sync.tenants.status_chain import DriverChain
-from configdb_sync.tenants.urls import build_next_url, build_url
+from configdb_sync.tenants.urls import build_next_url
 
 _VERSIONS_PER_PAGE = 10
 _RESOLVED_FINDINGS_PERIOD = timedelta(days=7)
@@ -103,7 +107,7 @@ class MatrixResult:
 
 @dataclass(frozen=True)
 class _EnvironmentFiles:
-    """The visible files of an environment's nodes. ``stamp`` changes whenever the other fields may have changed."""
+    """The files of an environment's nodes. ``stamp`` changes whenever the other fields may have changed."""
 
     owners: dict[str, SourceOwner]
     matrix: SyncMatrix
@@ -136,13 +140,11 @@ class StatusReader:
     def _findings(self) -> FindingStore:
         return FindingStore(self.history.database, self.clock)
 
-    def list_environments(self, query: NumberedPageQuery, tenant_id: str | None = None) -> EnvironmentPage:
+    def list_environments(self, query: NumberedPageQuery) -> EnvironmentPage:
         """Return a page of environments with their last runs."""
         limit = self.limits.select_page_size(query.limit)
-        page = self.registry.read(
-            lambda connection: queries.list_environments(connection, tenant_id, query.marker, limit)
-        )
-        last_runs = self._read_last_runs([environment.environment_id for environment in page.items], tenant_id)
+        page = self.registry.read(lambda connection: queries.list_environments(connection, query.marker, limit))
+        last_runs = self._read_last_runs([environment.environment_id for environment in page.items])
         finding_counts = {
             environment_id: sum(count for count, _ in counts_by_kind.values())
             for environment_id, counts_by_kind in self._findings.count_open().items()
@@ -152,7 +154,6 @@ class StatusReader:
                 environment,
                 last_runs.get(environment.environment_id),
                 finding_counts.get(environment.environment_id, 0),
-                tenant_id,
             )
             for environment in page.items
         ]
@@ -160,11 +161,11 @@ class StatusReader:
             environments=environments, environments_next=build_next_url("/environments", page.marker, limit=limit)
         )
 
-    def get_matrix(self, tenant_id: str | None, environment_id: int, query: MatrixQuery) -> MatrixResult:
+    def get_matrix(self, environment_id: int, query: MatrixQuery) -> MatrixResult:
         """Return the status of each node and data source. Without ``limit``, the largest allowed page is returned."""
         limit = self.limits.select_page_size(query.limit, self.limits.max_page_size)
-        is_fresh = self._poll_status_drivers(tenant_id, environment_id)
-        files = self._read_files(tenant_id, environment_id)
+        is_fresh = self._poll_status_drivers(environment_id)
+        files = self._read_files(environment_id)
 
         def build_page_rows() -> tuple[list[MatrixRow], str | None]:
             rows = [
@@ -180,36 +181,34 @@ class StatusReader:
             return items, page.marker
 
         nodes, next_marker = self.history.cache.get_or_compute(
-            ("nodes", environment_id, tenant_id, limit, query), files.stamp, build_page_rows
+            ("nodes", environment_id, limit, query), files.stamp, build_page_rows
         )
         view = MatrixView(
             environment=environment_id,
             node_count=len(files.matrix.rows),
             document_counts=files.document_counts,
             state_counts=files.state_counts,
-            last_run=self._read_last_runs([environment_id], tenant_id).get(environment_id),
+            last_run=self._read_last_runs([environment_id]).get(environment_id),
             data_sources=[
                 representations.build_matrix_column(name, files.owners.get(name)) for name in files.matrix.data_sources
             ],
             nodes=nodes,
-            nodes_next=_build_next_url(
-                f"{build_environment_url(tenant_id, environment_id)}/matrix", query, next_marker
-            ),
+            nodes_next=_build_next_url(f"{build_environment_url(environment_id)}/matrix", query, next_marker),
         )
         return MatrixResult(view, is_fresh, (files.stamp, limit, query))
 
-    def count_file_states(self, tenant_id: str | None, environment_id: int) -> dict[str, int]:
+    def count_file_states(self, environment_id: int) -> dict[str, int]:
         """Return the number of an environment's files in each state, as the matrix has them."""
-        return self._read_files(tenant_id, environment_id).state_counts
+        return self._read_files(environment_id).state_counts
 
-    def get_node(self, tenant_id: str | None, environment_id: int, node_id: str) -> NodeView:
+    def get_node(self, environment_id: int, node_id: str) -> NodeView:
         """Return a node with its files, overrides, findings and recent changes."""
-        files = self._read_files(tenant_id, environment_id)
+        files = self._read_files(environment_id)
         stored_row = next((row for row in files.matrix.rows if row.node == node_id), None)
         if stored_row is None:
             raise StatusNotFoundError(f"node not found in environment {environment_id}")
         (row,) = representations.build_matrix_rows([stored_row], files.addresses, {}, files.states_by_node)
-        owners, visible_sources = files.owners, None if tenant_id is None else files.owners
+        owners = files.owners
         file_items = [
             NodeFileItem(data_source=name, tenant=owners[name].tenant if name in owners else None, state=state)
             for name, state in zip(files.matrix.data_sources, row.states, strict=True)
@@ -218,18 +217,12 @@ class StatusReader:
         node = self._load_nodes(environment_id).get(node_id)
         overrides, changes = [], []
         if node is not None:
-            statuses = self.require_document_reader().list_overrides(
-                environment_id, expiring=None, data_sources=visible_sources, node=node_id
-            )
-            overrides = [
-                environment_lists.build_override_item(status, owners, is_tenant=tenant_id is not None)
-                for status in statuses
-                if status.nodes
-            ]
-            changes = self._list_node_changes(environment_id, node, file_items, visible_sources, overrides)
+            statuses = self.require_document_reader().list_overrides(environment_id, expiring=None, node=node_id)
+            overrides = [environment_lists.build_override_item(status, owners) for status in statuses if status.nodes]
+            changes = self._list_node_changes(environment_id, node, file_items)
         findings = [stored for stored in self._findings.list_open(environment_id) if stored.finding.node == node_id]
         return NodeView(
-            **msgspec.structs.asdict(environment_lists.build_node_item(stored_row, node, visible_sources)),
+            **msgspec.structs.asdict(environment_lists.build_node_item(stored_row, node)),
             environment=environment_id,
             level=row.level,
             run=row.run,
@@ -237,23 +230,19 @@ class StatusReader:
             problems=row.problems,
             files=file_items,
             overrides=overrides,
-            removed=self._list_removed_overrides(tenant_id, environment_id, files, node_id),
-            findings=environment_lists.build_finding_items(findings, visible_sources, {}),
+            removed=self._list_removed_overrides(files, node_id),
+            findings=environment_lists.build_finding_items(findings, {}),
             changes=changes,
         )
 
-    def search(self, tenant_id: str | None, environment_id: int, query: FindQuery) -> SearchView:
+    def search(self, environment_id: int, query: FindQuery) -> SearchView:
         """Return the nodes whose names or roles contain a text, and the keys that match it, on all nodes (U26)."""
-        owners, matrix, _ = self._read_matrix(tenant_id, environment_id)
-        visible_sources = None if tenant_id is None else owners
+        _, matrix, _ = self._read_matrix(environment_id)
         nodes: list[NodeItem] = []
         if query.text and not query.value:
             known_nodes = self._load_nodes(environment_id)
             nodes = environment_lists.filter_nodes(
-                (
-                    environment_lists.build_node_item(row, known_nodes.get(row.node), visible_sources)
-                    for row in matrix.rows
-                ),
+                (environment_lists.build_node_item(row, known_nodes.get(row.node)) for row in matrix.rows),
                 query.text,
             )
         result: SearchResult[KeyMatch] = SearchResult(())
@@ -262,10 +251,8 @@ class StatusReader:
         is_host_name = any(query.text in {node.fqdn, (node.fqdn or "").partition(".")[0]} for node in nodes)
         if (query.text or query.value) and not is_host_name and self.documents is not None:
             try:
-                result = self.documents.find(
-                    environment_id, parse_pattern(query.text or "*", query.value), visible_sources
-                )
-                notes = result.notes if tenant_id is None else ()
+                result = self.documents.find(environment_id, parse_pattern(query.text or "*", query.value))
+                notes = result.notes
             except NotFoundError:
                 pass
             except SettingsError as error:
@@ -288,84 +275,70 @@ class StatusReader:
             nodes=nodes[:_MAX_FOUND_NODES],
             key_count=len(matches),
             keys=list(page.items),
-            keys_next=_build_next_url(f"{build_environment_url(tenant_id, environment_id)}/search", query, page.marker),
+            keys_next=_build_next_url(f"{build_environment_url(environment_id)}/search", query, page.marker),
             notes=list(notes),
         )
 
-    def list_runs(self, tenant_id: str | None, environment_id: int, query: NumberedPageQuery) -> RunPage:
+    def list_runs(self, environment_id: int, query: NumberedPageQuery) -> RunPage:
         """Return a page of an environment's runs, newest first."""
         limit = self.limits.select_page_size(query.limit)
-        visible_runs = self._get_visible_runs(environment_id, tenant_id)
-        page = build_page(visible_runs.list_newest(limit + 1, query.marker), limit, lambda run: str(run.number))
-        if not page.items and tenant_id is None:
+        runs = self.history.runs.list_recent(environment_id, limit + 1, query.marker)
+        page = build_page(runs, limit, lambda run: str(run.number))
+        if not page.items:
             self._check_environment_exists(environment_id)
-        failure_counts = visible_runs.count_failed_nodes(page.items)
         return RunPage(
-            runs=[representations.build_run_item(run, failure_counts, tenant_id) for run in page.items],
-            runs_next=_build_next_url(f"{build_environment_url(tenant_id, environment_id)}/runs", query, page.marker),
+            runs=self._build_run_items(page.items),
+            runs_next=_build_next_url(f"{build_environment_url(environment_id)}/runs", query, page.marker),
         )
 
-    def get_run(self, tenant_id: str | None, environment_id: int, run_id: str) -> RunView:
+    def get_run(self, environment_id: int, run_id: str) -> RunView:
         """Return one run of an environment."""
-        visible_runs = self._get_visible_runs(environment_id, tenant_id)
-        stored_run = self._find_run(environment_id, run_id)
-        run_with_nodes = None if stored_run is None else visible_runs.get_run_with_visible_nodes(stored_run)
-        if run_with_nodes is None:
+        run = self._find_run(environment_id, run_id)
+        if run is None:
             raise StatusNotFoundError(f"run not found in environment {environment_id}")
-        run, node_results = run_with_nodes
-        stored_report = self.history.runs.get_report(run_id) if tenant_id is None else None
+        stored_report = self.history.runs.get_report(run_id)
         report = None if stored_report is None else ReportOutput.from_stored(stored_report["json"])
-        run_item = representations.build_run_item(run, visible_runs.count_failed_nodes([run]), tenant_id)
+        (run_item,) = self._build_run_items([run])
         return representations.build_run_view(
-            run_item, node_results, report, load_fqdns(self.history.database, environment_id), tenant_id
+            run_item, self.history.runs.list_nodes(run_id), report, load_fqdns(self.history.database, environment_id)
         )
 
-    def list_overrides(self, tenant_id: str | None, environment_id: int, query: OverridesQuery) -> OverridePage:
+    def list_overrides(self, environment_id: int, query: OverridesQuery) -> OverridePage:
         """Return a page of an environment's rules and raw overrides with their states (U25, U27).
 
         This reads the documents of every node.
         """
-        owners = self.read_owners(environment_id, tenant_id)
-        if tenant_id is None and not owners:
+        owners = self.read_owners(environment_id)
+        if not owners:
             self._check_environment_exists(environment_id)
         statuses: Sequence[OverrideStatus] = ()
         if self.documents is not None:
             with contextlib.suppress(NotFoundError):
-                statuses = self.documents.list_overrides(
-                    environment_id, expiring=query.expiring or None, data_sources=None if tenant_id is None else owners
-                )
+                statuses = self.documents.list_overrides(environment_id, expiring=query.expiring or None)
         overrides = environment_lists.filter_overrides(
-            (
-                environment_lists.build_override_item(status, owners, is_tenant=tenant_id is not None)
-                for status in statuses
-            ),
+            (environment_lists.build_override_item(status, owners) for status in statuses),
             query,
         )
         limit = self.limits.select_page_size(query.limit)
-        files = self._read_files(tenant_id, environment_id, wait=True)
-        removed = self._list_removed_overrides(tenant_id, environment_id, files)
+        files = self._read_files(environment_id, wait=True)
+        removed = self._list_removed_overrides(files)
         page = _paginate(overrides, query.marker, limit, environment_lists.format_override_marker)
         return OverridePage(
             environment=environment_id,
             count=len(overrides),
             overrides=list(page.items),
             removed=[item for item in removed if environment_lists.matches_removed_override(item, query)],
-            overrides_next=_build_next_url(
-                f"{build_environment_url(tenant_id, environment_id)}/overrides", query, page.marker
-            ),
+            overrides_next=_build_next_url(f"{build_environment_url(environment_id)}/overrides", query, page.marker),
         )
 
-    def list_findings(self, tenant_id: str | None, environment_id: int, query: SearchQuery) -> FindingPage:
+    def list_findings(self, environment_id: int, query: SearchQuery) -> FindingPage:
         """Return a page of open findings, and those resolved in the last seven days (U29)."""
-        owners = self.read_owners(environment_id, tenant_id)
-        last_round = self._findings.read_rounds().get(environment_id) if tenant_id is None else None
-        if tenant_id is None and not owners and last_round is None:
+        owners = self.read_owners(environment_id)
+        last_round = self._findings.read_rounds().get(environment_id)
+        if not owners and last_round is None:
             self._check_environment_exists(environment_id)
-        visible_sources = None if tenant_id is None else owners
         changes = self._findings.read_changes(environment_id)
-        findings = environment_lists.build_finding_items(
-            self._findings.list_open(environment_id), visible_sources, changes
-        )
+        findings = environment_lists.build_finding_items(self._findings.list_open(environment_id), changes)
         findings = environment_lists.filter_findings(findings, query.text)
         limit = self.limits.select_page_size(query.limit)
         page = _paginate(findings, query.marker, limit, environment_lists.format_finding_marker)
@@ -376,23 +349,21 @@ class StatusReader:
             count=len(findings),
             last_round=None if last_round is None else representations.build_round_item(last_round),
             findings=list(page.items),
-            findings_next=_build_next_url(
-                f"{build_environment_url(tenant_id, environment_id)}/findings", query, page.marker
-            ),
-            resolved=environment_lists.build_finding_items(resolved_findings, visible_sources, changes),
+            findings_next=_build_next_url(f"{build_environment_url(environment_id)}/findings", query, page.marker),
+            resolved=environment_lists.build_finding_items(resolved_findings, changes),
         )
 
     def lookup(self, environment_id: int, query: LookupQuery) -> LookupView:
-        """Return the value that Puppet reads for a key on a node, and where it comes from (U24). For operators only."""
+        """Return the value that Puppet reads for a key on a node, and where it comes from (U24)."""
         explanation = self.require_document_reader().explain(environment_id, query)
         return LookupView(**msgspec.structs.asdict(explanation), environment=environment_id)
 
-    def get_layers(self, path: ResourcePath, resource: Resource, query: DataSourceQuery) -> LayersView:
+    def get_layers(self, environment_id: int, data_source: str, query: DocumentQuery) -> LayersView:
         """Return a page of a data source's keys at a level, each with its value, override and effective value."""
-        address = self._resolve_document_address(resource, query)
+        owner, address = self._locate_document(environment_id, data_source, query)
         client = self.require_document_reader().get_client()
         all_leaves = list_leaves(*read_levels(client, address.env, address.levels, address.definition))
-        masker = self._load_masker(path, address)
+        masker = self.require_document_reader().load_masker(address.env, address.levels)
         # Paths are masked first, because they also appear in the marker and could be searched letter by letter.
         leaves = [(masker.mask_path(leaf.path), leaf) for leaf in all_leaves]
         if query.key:
@@ -400,18 +371,17 @@ class StatusReader:
         limit = self.limits.select_page_size(query.limit, self.limits.max_page_size)
         page = _paginate(leaves, query.marker, limit, lambda item: environment_lists.format_marker(item[0]))
         return LayersView(
-            **msgspec.structs.asdict(build_data_source_view(path.tenant, resource)),
+            **msgspec.structs.asdict(build_data_source_view(owner.tenant, owner.resource)),
             level=dict(address.levels),
             key_count=len(all_leaves),
             overridden_count=sum(leaf.is_overridden for leaf in all_leaves),
             leaves=[representations.build_leaf_item(leaf, masker) for _, leaf in page.items],
-            leaves_next=_build_next_url(build_url(path), query, page.marker),
+            leaves_next=_build_next_url(build_document_url(environment_id, data_source), query, page.marker),
         )
 
-    def get_history(self, path: ResourcePath, resource: Resource, query: DataSourceQuery) -> HistoryView:
+    def get_history(self, environment_id: int, data_source: str, query: DocumentQuery) -> HistoryView:
         """Return a page of the versions of a data source's overrides or values at a level."""
-        address = self._resolve_document_address(resource, query)
-        kind = query.kind or OVERRIDES
+        owner, address = self._locate_document(environment_id, data_source, query)
         if query.marker is not None and not _VERSION_NUMBER.fullmatch(query.marker):
             raise SettingsError(
                 "the 'marker' parameter of a version history must be a version number",
@@ -420,22 +390,22 @@ class StatusReader:
         page = queries.list_version_changes(
             self.require_document_reader().get_history_provider(),
             address,
-            kind,
-            masker=self._load_masker(path, address),
+            query.kind,
+            masker=self.require_document_reader().load_masker(address.env, address.levels),
             before_version=None if query.marker is None else int(query.marker),
             limit=self.limits.select_page_size(query.limit, _VERSIONS_PER_PAGE),
         )
         return HistoryView(
-            **msgspec.structs.asdict(build_data_source_view(path.tenant, resource)),
+            **msgspec.structs.asdict(build_data_source_view(owner.tenant, owner.resource)),
             level=dict(address.levels),
-            kind=kind,
+            kind=query.kind,
             versions=[representations.build_version_item(version) for version in page.items],
-            versions_next=_build_next_url(build_url(path), query, page.marker),
+            versions_next=_build_next_url(build_document_url(environment_id, data_source), query, page.marker),
         )
 
-    def read_owners(self, environment_id: int, tenant_id: str | None) -> dict[str, SourceOwner]:
+    def read_owners(self, environment_id: int) -> dict[str, SourceOwner]:
         """Return the owners of an environment's data sources, by data source name."""
-        return self.registry.read(lambda connection: queries.read_owners(connection, environment_id, tenant_id))
+        return self.registry.read(lambda connection: queries.read_owners(connection, environment_id))
 
     def require_document_reader(self) -> DocumentReader:
         """Return ``documents``. Raises ``StatusNotFoundError`` if there is no connection to ConfigDB."""
@@ -443,31 +413,25 @@ class StatusReader:
             raise StatusNotFoundError("this service is not connected to ConfigDB")
         return self.documents
 
-    def _load_masker(self, path: ResourcePath, address: DocumentAddress) -> Masker:
-        data_sources = self.read_owners(address.env, path.tenant)
-        return self.require_document_reader().load_masker(address.env, address.levels, data_sources)
+    def _locate_document(
+        self, environment_id: int, data_source: str, query: DocumentQuery
+    ) -> tuple[SourceOwner, DocumentAddress]:
+        owner = self.read_owners(environment_id).get(data_source)
+        if owner is None:
+            raise StatusNotFoundError(f"data source not found in environment {environment_id}")
+        address = build_document_address(owner.resource, parse_level(query.level))
+        return owner, self.require_document_reader().resolve(address)
 
-    def _resolve_document_address(self, resource: Resource, query: DataSourceQuery) -> DocumentAddress:
-        if query.level is None:
-            raise SettingsError(
-                "the 'level' parameter is missing; add 'level=nodes=46' for node 46, or an empty 'level=' for the root",
-                hint="pass `level`",
-            )
-        return self.require_document_reader().resolve(build_document_address(resource, parse_level(query.level)))
-
-    def _read_matrix(
-        self, tenant_id: str | None, environment_id: int
-    ) -> tuple[dict[str, SourceOwner], SyncMatrix, object]:
-        """Return the owners by data source, the visible part of the matrix, and its stamp."""
-        owners = self.read_owners(environment_id, tenant_id)
-        matrix, stamp = queries.read_node_matrix(self.history, owners, environment_id, tenant_id)
-        if tenant_id is None and not matrix.data_sources and matrix.latest_run is None:
+    def _read_matrix(self, environment_id: int) -> tuple[dict[str, SourceOwner], SyncMatrix, object]:
+        """Return the owners by data source, the matrix, and its stamp."""
+        owners = self.read_owners(environment_id)
+        matrix, stamp = queries.read_node_matrix(self.history, owners, environment_id)
+        if not matrix.data_sources and matrix.latest_run is None:
             self._check_environment_exists(environment_id)
         return owners, matrix, stamp
 
-    def _read_files(self, tenant_id: str | None, environment_id: int, *, wait: bool = False) -> _EnvironmentFiles:
-        owners, matrix, matrix_stamp = self._read_matrix(tenant_id, environment_id)
-        visible_sources = None if tenant_id is None else owners
+    def _read_files(self, environment_id: int, *, wait: bool = False) -> _EnvironmentFiles:
+        owners, matrix, matrix_stamp = self._read_matrix(environment_id)
         get_client, progress = None, OverrideProgress()
         if self.documents is not None:
             get_client = self.documents.get_client
@@ -476,13 +440,13 @@ class StatusReader:
             )
         addresses = self.history.get_addresses(environment_id, get_client, matrix_stamp)
         findings = self._findings.list_open(environment_id)
-        drifted_files = environment_lists.find_drifted_files(findings, visible_sources)
+        drifted_files = environment_lists.find_drifted_files(findings)
         unreadable_ids = {stored.finding.node for stored in findings if stored.finding.kind is FindingKind.NODE_FAILED}
         stamp = (matrix_stamp, owners, addresses.levels, progress.stamp, drifted_files, unreadable_ids)
 
         def build() -> _EnvironmentFiles:
             states_by_node = compute_file_states(matrix, progress.outstanding, drifted_files, unreadable_ids)
-            overridden_levels = environment_lists.find_overridden_levels(progress.summaries, visible_sources)
+            overridden_levels = environment_lists.find_overridden_levels(progress.summaries)
             return _EnvironmentFiles(
                 owners,
                 matrix,
@@ -495,15 +459,12 @@ class StatusReader:
                 stamp,
             )
 
-        return self.history.cache.get_or_compute(("files", environment_id, tenant_id), stamp, build)
+        return self.history.cache.get_or_compute(("files", environment_id), stamp, build)
 
     def _list_removed_overrides(
-        self, tenant_id: str | None, environment_id: int, files: _EnvironmentFiles, node_id: str | None = None
+        self, files: _EnvironmentFiles, node_id: str | None = None
     ) -> list[RemovedOverrideItem]:
         """Return the removed overrides that still need a sync or a deployment, on all nodes or on one."""
-        # It is not always known which data source had the override, so a tenant must own all of them (T12).
-        if tenant_id is not None and files.owners.keys() != self.read_owners(environment_id, None).keys():
-            return []
         return environment_lists.build_removed_items(
             key for key in files.outstanding or () if key.is_removed and node_id in {None, key.node}
         )
@@ -516,25 +477,12 @@ class StatusReader:
         return {}
 
     def _list_node_changes(
-        self,
-        environment_id: int,
-        node: Node,
-        files: Iterable[NodeFileItem],
-        visible_sources: Collection[str] | None,
-        overrides: Iterable[OverrideItem],
+        self, environment_id: int, node: Node, files: Iterable[NodeFileItem]
     ) -> list[NodeChangeItem]:
-        """Return a node's newest changes. ``overrides`` are those that the caller sees on it."""
+        """Return a node's newest changes."""
         documents = self.require_document_reader()
         storage = OverrideStorage.open(documents.get_client(), environment_id)
-        sources = storage.data_sources if visible_sources is None else visible_sources
-        masker = documents.load_masker(environment_id, node.levels, sources)
-        visible_rules = {(override.scope, override.key, override.data_source) for override in overrides}
-
-        def is_shown(rule: Rule) -> bool:
-            # The history does not say which data sources a rule has changed, unless the rule names one.
-            is_visible = rule.data_source in sources or (rule.scope, rule.key, rule.data_source) in visible_rules
-            return rule.scope.matches(node) and (visible_sources is None or is_visible)
-
+        masker = documents.load_masker(environment_id, node.levels)
         addresses = [
             DocumentAddress(
                 environment_id, node.levels, file.data_source, storage.definitions[file.data_source], innermost=True
@@ -543,16 +491,16 @@ class StatusReader:
             if file.data_source in storage.definitions
         ]
         changes = [
-            *islice(iter_rule_changes(storage.read_rules(), is_shown, masker), MAX_CHANGES),
+            *islice(iter_rule_changes(storage.read_rules(), node, masker), MAX_CHANGES),
             *iter_document_changes(documents.get_history_provider(), addresses, masker),
         ]
         return sorted(changes, key=lambda change: change.time, reverse=True)[:MAX_CHANGES]
 
-    def _poll_status_drivers(self, tenant_id: str | None, environment_id: int) -> bool:
+    def _poll_status_drivers(self, environment_id: int) -> bool:
         """Ask the status drivers about the environment, and return whether all of them responded."""
         if self.drivers is None:
             return True
-        owner_ids = self._list_owner_ids(environment_id) if tenant_id is None else [tenant_id]
+        owner_ids = self._list_owner_ids(environment_id)
         # Build a list, so that all() cannot stop before every tenant has been refreshed.
         refresh_results = [self.drivers.refresh(ResourcePath(owner_id, environment_id)) for owner_id in owner_ids]
         return all(refresh_results)
@@ -561,7 +509,7 @@ class StatusReader:
         """Return the IDs of the tenants that own a share of an environment."""
         page = self.registry.read(
             lambda connection: queries.list_environments(
-                connection, tenant_id=None, marker=None, limit=1, only_environment_id=environment_id
+                connection, marker=None, limit=1, only_environment_id=environment_id
             )
         )
         return [owner_id for environment in page.items for owner_id in environment.holdings]
@@ -569,10 +517,6 @@ class StatusReader:
     def _check_environment_exists(self, environment_id: int) -> None:
         if not self._list_owner_ids(environment_id):
             raise StatusNotFoundError(f"environment {environment_id} not found")
-
-    def _get_visible_runs(self, environment_id: int, tenant_id: str | None) -> EnvironmentRuns:
-        visible_sources = None if tenant_id is None else self.read_owners(environment_id, tenant_id)
-        return EnvironmentRuns(self.history.runs, self.history.database, environment_id, visible_sources)
 
     def _find_run(self, environment_id: int, run_id: str) -> StoredRun | None:
         # The store also accepts ID prefixes and "last", but a URL must name the run exactly.
@@ -584,19 +528,14 @@ class StatusReader:
             return None
         return run if run.environment == environment_id else None
 
-    def _read_last_runs(self, environment_ids: list[int], tenant_id: str | None) -> dict[int, RunItem]:
-        """Return the last visible run of each environment that has one."""
-        if tenant_id is None:
-            runs = list(self.history.runs.get_latest_by_environment(environment_ids).values())
-            failure_counts = self.history.runs.count_failed_nodes([run.id for run in runs])
-        else:
-            runs, failure_counts = [], {}
-            for environment_id in environment_ids:
-                visible_runs = self._get_visible_runs(environment_id, tenant_id)
-                newest_runs = visible_runs.list_newest(1)
-                runs += newest_runs
-                failure_counts |= visible_runs.count_failed_nodes(newest_runs)
-        return {run.environment: representations.build_run_item(run, failure_counts, tenant_id) for run in runs}
+    def _read_last_runs(self, environment_ids: list[int]) -> dict[int, RunItem]:
+        """Return the last run of each environment that has one."""
+        runs = list(self.history.runs.get_latest_by_environment(environment_ids).values())
+        return {item.environment: item for item in self._build_run_items(runs)}
+
+    def _build_run_items(self, runs: Sequence[StoredRun]) -> list[RunItem]:
+        failure_counts = self.history.runs.count_failed_nodes([run.id for run in runs])
+        return [representations.build_run_item(run, failure_counts.get(run.id, 0)) for run in runs]
 
 
 def _rank_node_by_urgency(row: NodeRow, files: _EnvironmentFiles) -> tuple[bool, ...]:

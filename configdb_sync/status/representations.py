@@ -1,8 +1,4 @@
-"""The response bodies of the status API, which the HTML pages render too.
-
-``tenant_id`` names the tenant that a body is built for, and is None for operators. Fields that default to ``UNSET`` are
-shown only to operators, unless their class says otherwise.
-"""
+"""The response bodies of the status API, which the HTML pages render too."""
 
 from __future__ import annotations
 
@@ -14,7 +10,7 @@ from functools import cache
 from typing import Literal
 
 import msgspec
-from msgspec import UNSET, UnsetType
+from msgspec import UNSET
 
 from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.masking import Masker
@@ -30,7 +26,7 @@ from configdb_sync.sync.render.outputs import ProblemOutput, ReportOutput, Unsaf
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.representations import Body, Count, DataSourceView, SelfLink
 from configdb_sync.tenants.status import StatusName, format_status
-from configdb_sync.tenants.urls import build_url
+from configdb_sync.tenants.urls import build_url, quote_path
 
 NodeMark = Literal["drifted", "overridden"]
 
@@ -52,7 +48,7 @@ FileStates = tuple[FileProgress | None, ...]
 
 
 class RunItem(Body, kw_only=True):
-    """A run. A tenant's counts and outcome cover only its own nodes."""
+    """The summary of a run."""
 
     id: str
     environment: Count
@@ -65,15 +61,15 @@ class RunItem(Body, kw_only=True):
     node_count: Count | None
     failed_node_count: Count
     links: SelfLink
-    author: str | UnsetType = UNSET
-    host: str | UnsetType = UNSET
-    source: str | UnsetType = UNSET
-    exit_code: int | UnsetType | None = UNSET
-    uploads: Count | UnsetType | None = UNSET
-    writes: Count | UnsetType | None = UNSET
-    problem_count: Count | UnsetType | None = UNSET
-    transferred_bytes: Count | UnsetType | None = UNSET
-    digest: str | UnsetType | None = UNSET
+    author: str
+    host: str
+    source: str
+    exit_code: int | None
+    uploads: Count | None
+    writes: Count | None
+    problem_count: Count | None
+    transferred_bytes: Count | None
+    digest: str | None
 
 
 class RunPage(Body, kw_only=True):
@@ -89,9 +85,9 @@ class RunNodeItem(Body, kw_only=True):
     node: str
     fqdn: str | None
     outcome: str
-    uploads: Count | UnsetType = UNSET
-    writes: Count | UnsetType = UNSET
-    problem_count: Count | UnsetType = UNSET
+    uploads: Count
+    writes: Count
+    problem_count: Count
 
 
 class UnsafeChangeItem(UnsafeChangeOutput, frozen=True):
@@ -104,11 +100,11 @@ class RunView(RunItem, kw_only=True):
     """A run with its result on each node."""
 
     nodes: list[RunNodeItem]
-    fatal_error: ProblemOutput | UnsetType | None = UNSET
-    problems: list[ProblemOutput] | UnsetType = UNSET
-    unsafe_changes: list[UnsafeChangeItem] | UnsetType = UNSET
-    unsafe_digest: str | UnsetType | None = UNSET
-    unattempted_nodes: list[str] | UnsetType = UNSET
+    fatal_error: ProblemOutput | None
+    problems: list[ProblemOutput]
+    unsafe_changes: list[UnsafeChangeItem]
+    unsafe_digest: str | None
+    unattempted_nodes: list[str]
 
 
 class TenantShare(Body, kw_only=True):
@@ -140,7 +136,7 @@ class EnvironmentStatus(Body, kw_only=True):
     tenants: list[TenantShare]
     last_run: RunItem | None
     links: EnvironmentLinks
-    finding_count: Count | UnsetType = UNSET
+    finding_count: Count
 
 
 class EnvironmentPage(Body, kw_only=True):
@@ -249,7 +245,7 @@ class WatchRoundItem(Body, kw_only=True):
 
 
 class FindingPage(Body, kw_only=True):
-    """A page of open findings, and those resolved recently. Only operators see the last round."""
+    """A page of open findings, and those resolved recently."""
 
     environment: Count
     count: Count
@@ -317,7 +313,7 @@ class HistoryView(DataSourceView, kw_only=True):
 
 
 class NodeItem(Body, kw_only=True):
-    """A node. A tenant sees its name in the Fuel UI and its roles only if it owns the data source that has them."""
+    """A node, with its name in the Fuel UI and its roles if ConfigDB has them."""
 
     node: str
     fqdn: str | None
@@ -381,19 +377,22 @@ class SearchView(Body, kw_only=True):
     notes: list[str]
 
 
-def build_environment_url(tenant_id: str | None, environment_id: int) -> str:
-    """Return the base URL of an environment's status resources, for operators or for a tenant."""
-    return (
-        f"/environments/{environment_id}" if tenant_id is None else build_url(ResourcePath(tenant_id, environment_id))
-    )
+def build_environment_url(environment_id: int) -> str:
+    """Return the base URL of an environment's status resources."""
+    return f"/environments/{environment_id}"
+
+
+def build_document_url(environment_id: int, data_source: str) -> str:
+    """Return the URL of a data source's layers and history."""
+    return f"{build_environment_url(environment_id)}/resources/{quote_path(data_source)}"
 
 
 def build_environment_status(
-    environment: EnvironmentHoldings, last_run: RunItem | None, finding_count: int, tenant_id: str | None
+    environment: EnvironmentHoldings, last_run: RunItem | None, finding_count: int
 ) -> EnvironmentStatus:
     """Return the status of an environment."""
     environment_id, counts = environment.environment_id, environment.counts
-    url = build_environment_url(tenant_id, environment_id)
+    url = build_environment_url(environment_id)
     return EnvironmentStatus(
         environment=environment_id,
         status=format_status(counts.status),
@@ -405,7 +404,7 @@ def build_environment_status(
                 home=holding.home,
                 data_source_count=holding.counts.size,
                 status=format_status(holding.status),
-                links=SelfLink(self=build_environment_url(owner_id, environment_id)),
+                links=SelfLink(self=build_url(ResourcePath(owner_id, environment_id))),
             )
             for owner_id, holding in environment.holdings.items()
         ],
@@ -413,13 +412,13 @@ def build_environment_status(
         links=EnvironmentLinks(
             matrix=f"{url}/matrix", runs=f"{url}/runs", overrides=f"{url}/overrides", findings=f"{url}/findings"
         ),
-        finding_count=finding_count if tenant_id is None else UNSET,
+        finding_count=finding_count,
     )
 
 
-def build_run_item(run: StoredRun, failure_counts: Mapping[str, int], tenant_id: str | None) -> RunItem:
-    """Return the summary of a run. ``failure_counts`` has the number of failed nodes by run ID."""
-    tenant_item = RunItem(
+def build_run_item(run: StoredRun, failed_node_count: int) -> RunItem:
+    """Return the summary of a run."""
+    return RunItem(
         id=run.id,
         environment=run.environment,
         kind=run.kind,
@@ -429,13 +428,8 @@ def build_run_item(run: StoredRun, failure_counts: Mapping[str, int], tenant_id:
         duration_seconds=run.seconds,
         outcome=run.outcome,
         node_count=run.nodes,
-        failed_node_count=failure_counts.get(run.id, 0),
-        links=SelfLink(self=f"{build_environment_url(tenant_id, run.environment)}/runs/{run.id}"),
-    )
-    if tenant_id is not None:
-        return tenant_item
-    return msgspec.structs.replace(
-        tenant_item,
+        failed_node_count=failed_node_count,
+        links=SelfLink(self=f"{build_environment_url(run.environment)}/runs/{run.id}"),
         author=run.author,
         host=run.host,
         source=run.source,
@@ -453,7 +447,6 @@ def build_run_view(
     node_results: Sequence[RunNode],
     report: ReportOutput | None,
     fqdns_by_node: Mapping[str, Sequence[str]],
-    tenant_id: str | None,
 ) -> RunView:
     """Return a run with its result on each node. ``fqdns_by_node`` has the known names of each node."""
     node_items = [
@@ -461,18 +454,16 @@ def build_run_view(
             node=node.node,
             fqdn=next(iter(fqdns_by_node.get(node.node, ())), None),
             outcome=node.outcome,
-            uploads=node.uploads if tenant_id is None else UNSET,
-            writes=node.writes if tenant_id is None else UNSET,
-            problem_count=node.problems if tenant_id is None else UNSET,
+            uploads=node.uploads,
+            writes=node.writes,
+            problem_count=node.problems,
         )
         for node in node_results
     ]
-    tenant_view = RunView(**msgspec.structs.asdict(run), nodes=node_items)
-    if tenant_id is not None:
-        return tenant_view
     node_reports = report.nodes if report else []
-    return msgspec.structs.replace(
-        tenant_view,
+    return RunView(
+        **msgspec.structs.asdict(run),
+        nodes=node_items,
         fatal_error=report.fatal_error if report else None,
         problems=[problem for node in node_reports for problem in node.problems],
         unsafe_changes=[

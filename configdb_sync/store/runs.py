@@ -290,22 +290,17 @@ class RunStore:
         limit: int = 20,
         before: int | None = None,
         *,
-        nodes: sa.Select[Any] | None = None,
         since: datetime | None = None,
     ) -> list[StoredRun]:
         """Return the latest runs of one or all environments, newest first.
 
         Args:
             before: Only runs with a lower number.
-            nodes: Only runs that processed one of the nodes that this query selects.
             since: Only runs that started at or after this time.
         """
         query = sa.select(RUNS).order_by(RUNS.c.number.desc(), RUNS.c.id).limit(limit)
         if environment_id is not None:
             query = query.where(RUNS.c.environment == environment_id)
-        if nodes is not None:
-            has_matching_node = sa.exists().where(RUN_NODES.c.run == RUNS.c.id, RUN_NODES.c.node.in_(nodes))
-            query = query.where(has_matching_node)
         if before is not None:
             query = query.where(RUNS.c.number < before)
         if since is not None:

@@ -140,31 +140,26 @@ def read_matrix(
     run_store: RunStore,
     environment_id: int,
     data_sources: Collection[str],
-    *,
-    include_recorded: bool,
 ) -> SyncMatrix:
-    """Return an environment's matrix for ``data_sources``, and with ``include_recorded`` for all that have records."""
+    """Return an environment's matrix for ``data_sources`` and all others that have records."""
     fqdns, documents, problems = database.read(
         lambda connection: _read_fqdns_sources_and_problems(connection, environment_id)
     )
     records = MatrixRecords(fqdns, documents, problems, _list_last_runs_of_nodes(run_store, environment_id, set(fqdns)))
-    return build_matrix(environment_id, records, data_sources, include_recorded=include_recorded)
+    return build_matrix(environment_id, records, data_sources)
 
 
-def build_matrix(
-    environment_id: int, records: MatrixRecords, data_sources: Collection[str] = (), *, include_recorded: bool = True
-) -> SyncMatrix:
+def build_matrix(environment_id: int, records: MatrixRecords, data_sources: Collection[str] = ()) -> SyncMatrix:
     """Build the matrix from an environment's records.
 
     A document is BUILD if an active run has not processed its node yet. It is ERROR if the document or its node failed
     when last processed, or if the latest run died before reaching the node. Otherwise it is ACTIVE.
     """
     data_source_names = set(data_sources)
-    if include_recorded:
-        data_source_names |= {name for documents in set(records.documents.values()) for name in documents}
-        data_source_names |= {
-            problem.data_source for problems in records.problems.values() for problem in problems if problem.data_source
-        }
+    data_source_names |= {name for documents in set(records.documents.values()) for name in documents}
+    data_source_names |= {
+        problem.data_source for problems in records.problems.values() for problem in problems if problem.data_source
+    }
     columns = tuple(sorted(data_source_names))
 
     @cache  # most nodes have the same states

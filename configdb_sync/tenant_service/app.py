@@ -135,9 +135,10 @@ class TenantsApplication:
         self._authorize(caller, route, match, parameters)
         is_operator = not self.public and self.policy.is_allowed(OPERATOR_RULE, caller)
         if route.is_page and route.rules is not None:
-            if match.tenant is None and not is_operator:
-                raise http_error(404, NOT_FOUND_MESSAGE)  # These pages show all tenants.
-            pages.enable_navigation(environ, match, is_operator=is_operator)
+            # The pages show all tenants, so a policy file cannot open them to anyone else.
+            if not is_operator:
+                raise build_forbidden_error(OPERATOR_RULE, caller)
+            pages.enable_navigation(environ, match)
         query = convert_query(parameters, route.query)
         conditions = read_preconditions(environ) if route.is_conditional else Preconditions()
         request = Request(

@@ -32,9 +32,9 @@ class ApiLimits(PageLimits):
 
 
 class SignInFlow(Protocol):
-    """How browsers sign in to an endpoint's pages. ``status_page.sign_in.SignIn`` implements it."""
+    """How browsers sign in to the pages. ``status_page.sign_in.SignIn`` implements it."""
 
-    def authenticate(self, environ: Environ, resource: ResourcePath | None) -> Caller:
+    def authenticate(self, environ: Environ) -> Caller:
         """Return the caller that the session cookie identifies."""
 
     def render_form(self, next_url: str | None) -> ApiResponse:

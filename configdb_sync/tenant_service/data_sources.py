@@ -17,7 +17,6 @@ from configdb_sync.tenant_service.messages import encode_body, read_json, respon
 from configdb_sync.tenant_service.parameters import LevelQuery
 from configdb_sync.tenant_service.representations import EffectiveView, build_metadata_headers, compute_row_etag
 from configdb_sync.tenant_service.routing import Request
-from configdb_sync.tenant_service.status_page import handlers as status_handlers
 from configdb_sync.tenants.ownership import MAX_AUDITED_NAMES
 from configdb_sync.tenants.parameters import DataSourceQuery, parse_level
 from configdb_sync.tenants.queries import build_document_address
@@ -29,12 +28,8 @@ from configdb_sync.web.responses import ApiResponse
 
 
 def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:
-    """Show a data source, optionally with its effective data, layers or history at a level."""
+    """Show a data source, optionally with its effective data at a level."""
     context, query, path = request.context, request.query, request.resource
-    if query.show is not None:
-        return status_handlers.show_document(request)
-    if (query.kind, query.key, query.marker) != (None, None, None):
-        raise http_error(400, "'kind', 'key' and 'marker' are only allowed with 'show=layers' or 'show=history'")
     if query.level is not None and context.documents is not None:
         return _show_effective_data(request, context.documents, query.level)
     is_fresh = refresh_status(request, query.fields)

@@ -52,7 +52,7 @@ class TenantTokenAccess:
     key: bytes = field(repr=False)
     registry: Registry
 
-    def read_token(self, tenant_id: str) -> str:
+    def _read_token(self, tenant_id: str) -> str:
         """Return a tenant's token, or one that nobody has if the tenant does not exist."""
         try:
             tenant = self.registry.find_tenant(validate_tenant_id(tenant_id))
@@ -65,5 +65,5 @@ class TenantTokenAccess:
         if resource is None:
             challenge = ("WWW-Authenticate", 'Bearer realm="tenants"')
             raise http_error(401, "a tenant's token is only valid for that tenant's URLs", challenge)
-        check_token(environ, self.read_token(resource.tenant))
+        check_token(environ, self._read_token(resource.tenant))
         return Caller("token", tenant=resource.tenant)

@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 from configdb_sync.status import representations as views
-from configdb_sync.status.parameters import FindQuery, LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
+from configdb_sync.status.parameters import (
+    DocumentQuery,
+    FindQuery,
+    LookupQuery,
+    MatrixQuery,
+    OverridesQuery,
+    SearchQuery,
+)
 from configdb_sync.tenant_service import data_sources, handlers, move_xml, openapi, wadl
 from configdb_sync.tenant_service import representations as bodies
 from configdb_sync.tenant_service.parameters import (
@@ -27,13 +33,12 @@ _TENANT = "/v1.0/{tenantId}"
 _ENVIRONMENT = _TENANT + "/environments/{environment}"
 _DATA_SOURCE = _ENVIRONMENT + "/resources/{dataSource}"
 _ANY_ENVIRONMENT = "/environments/{environment}"
-_TENANT_PAGE = "/status/tenants/{tenantId}"
 
 _LIST_TENANTS = PolicyRules("admin:list_tenants")
 _READ = PolicyRules("admin:get", "public:get")
 _READ_VALUES = PolicyRules("admin:get_values", "public:get_values")
 _READ_STATUS = PolicyRules("admin:get_status")
-_READ_TENANT_STATUS = PolicyRules("admin:get_status", "public:get")
+_READ_STATUS_VALUES = PolicyRules("admin:get_values")
 _READ_AUDIT = PolicyRules("admin:audit")
 
 _TENANT_ERRORS = (404, 410)
@@ -67,37 +72,24 @@ def _build_move_routes(path: str, error_statuses: tuple[int, ...]) -> list[Route
     ]
 
 
-def _build_status_routes(
+def _build_status_route(
     subpath: str,
     handler: Handler,
     query_type: type[Query],
     responses: dict[int, Any],
-    rules: PolicyRules = _READ_TENANT_STATUS,
-) -> list[Route]:
-    """Return a status route of an environment twice: for operators, and below a tenant."""
-    route = Route(
-        "GET",
-        _ANY_ENVIRONMENT + subpath,
-        handler,
-        PolicyRules(rules.admin),
-        query_type,
-        responses,
-        errors=(404,),
-        is_conditional=True,
+    rules: PolicyRules = _READ_STATUS,
+) -> Route:
+    """Return a JSON route of an environment's status."""
+    return Route(
+        "GET", _ANY_ENVIRONMENT + subpath, handler, rules, query_type, responses, errors=(404,), is_conditional=True
     )
-    return [route, replace(route, path=_ENVIRONMENT + subpath, rules=rules, errors=_RESOURCE_ERRORS)]
 
 
-def _build_environment_page_routes(
-    subpath: str, handler: Handler, query_type: type[Query], rules: PolicyRules = _READ_TENANT_STATUS
-) -> list[Route]:
-    """Return a page of an environment twice: for operators, and below a tenant."""
-    return [
-        Route(
-            "GET", "/status" + _ANY_ENVIRONMENT + subpath, handler, PolicyRules(rules.admin), query_type, is_page=True
-        ),
-        Route("GET", _TENANT_PAGE + _ANY_ENVIRONMENT + subpath, handler, rules, query_type, is_page=True),
-    ]
+def _build_page_route(
+    subpath: str, handler: Handler, query_type: type[Query], rules: PolicyRules = _READ_STATUS
+) -> Route:
+    """Return the route of a page about an environment."""
+    return Route("GET", "/status" + _ANY_ENVIRONMENT + subpath, handler, rules, query_type, is_page=True)
 
 
 ROUTES = (
@@ -186,7 +178,7 @@ ROUTES = (
         DataSourceQuery,
         value_rules=_READ_VALUES,
         responses={
-            200: DataSourceView | bodies.EffectiveView | views.LayersView | views.HistoryView,
+            200: DataSourceView | bodies.EffectiveView,
             203: DataSourceView | bodies.EffectiveView,
         },
         errors=_RESOURCE_ERRORS,
@@ -223,54 +215,37 @@ ROUTES = (
         errors=(404,),
         is_conditional=True,
     ),
-    *_build_status_routes("/matrix", status.show_matrix, MatrixQuery, {200: views.MatrixView, 203: views.MatrixView}),
-    *_build_status_routes("/nodes/{node}", status.show_node, Query, {200: views.NodeView}, _READ_VALUES),
-    *_build_status_routes("/search", status.search, FindQuery, {200: views.SearchView}, _READ_VALUES),
-    *_build_status_routes("/runs", status.list_runs, NumberedPageQuery, {200: views.RunPage}),
-    *_build_status_routes("/runs/{run}", status.show_run, Query, {200: views.RunView}),
-    *_build_status_routes("/overrides", status.list_overrides, OverridesQuery, {200: views.OverridePage}),
-    *_build_status_routes("/findings", status.list_findings, SearchQuery, {200: views.FindingPage}),
-    Route(
-        "GET",
-        _ANY_ENVIRONMENT + "/lookup",
-        status.look_up_key,
-        _READ_STATUS,
-        LookupQuery,
-        responses={200: views.LookupView},
-        errors=(404,),
-        is_conditional=True,
+    _build_status_route("/matrix", status.show_matrix, MatrixQuery, {200: views.MatrixView, 203: views.MatrixView}),
+    _build_status_route("/nodes/{node}", status.show_node, Query, {200: views.NodeView}, _READ_STATUS_VALUES),
+    _build_status_route("/search", status.search, FindQuery, {200: views.SearchView}, _READ_STATUS_VALUES),
+    _build_status_route("/runs", status.list_runs, NumberedPageQuery, {200: views.RunPage}),
+    _build_status_route("/runs/{run}", status.show_run, Query, {200: views.RunView}),
+    _build_status_route("/overrides", status.list_overrides, OverridesQuery, {200: views.OverridePage}),
+    _build_status_route("/findings", status.list_findings, SearchQuery, {200: views.FindingPage}),
+    _build_status_route("/lookup", status.look_up_key, LookupQuery, {200: views.LookupView}),
+    _build_status_route(
+        "/resources/{dataSource}",
+        status.show_document,
+        DocumentQuery,
+        {200: views.LayersView | views.HistoryView},
+        _READ_STATUS_VALUES,
     ),
-    # Status as HTML. The public endpoint has the start page too, because it leads visitors to the sign-in form.
+    # Status as HTML
     *(
-        Route("GET", path, pages.list_environments, _READ_TENANT_STATUS, NumberedPageQuery, is_page=True)
+        Route("GET", path, pages.list_environments, _READ_STATUS, NumberedPageQuery, is_page=True)
         for path in ("/status", "/status/")
     ),
     Route("GET", "/status/tenants", pages.list_tenants, _LIST_TENANTS, TenantListQuery, is_page=True),
     Route("GET", "/status/audit", pages.list_audit_entries, _READ_AUDIT, NumberedPageQuery, is_page=True),
-    Route("GET", _TENANT_PAGE, pages.list_environments, _READ, NumberedPageQuery, is_page=True),
-    *_build_environment_page_routes("", pages.show_matrix, MatrixQuery),
-    *_build_environment_page_routes("/nodes/{node}", pages.show_node, Query, _READ_VALUES),
-    *_build_environment_page_routes("/search", pages.search, FindQuery, _READ_VALUES),
-    *_build_environment_page_routes("/runs", pages.list_runs, NumberedPageQuery),
-    *_build_environment_page_routes("/runs/{run}", pages.show_run, Query),
-    *_build_environment_page_routes("/overrides", pages.list_overrides, OverridesQuery),
-    *_build_environment_page_routes("/findings", pages.list_findings, SearchQuery),
-    Route(
-        "GET",
-        "/status/environments/{environment}/lookup",
-        pages.look_up_key,
-        _READ_STATUS,
-        LookupFormQuery,
-        is_page=True,
-    ),
-    Route(
-        "GET",
-        _TENANT_PAGE + "/environments/{environment}/resources/{dataSource}",
-        pages.show_document,
-        _READ_VALUES,
-        DataSourceQuery,
-        is_page=True,
-    ),
+    _build_page_route("", pages.show_matrix, MatrixQuery),
+    _build_page_route("/nodes/{node}", pages.show_node, Query, _READ_STATUS_VALUES),
+    _build_page_route("/search", pages.search, FindQuery, _READ_STATUS_VALUES),
+    _build_page_route("/runs", pages.list_runs, NumberedPageQuery),
+    _build_page_route("/runs/{run}", pages.show_run, Query),
+    _build_page_route("/overrides", pages.list_overrides, OverridesQuery),
+    _build_page_route("/findings", pages.list_findings, SearchQuery),
+    _build_page_route("/lookup", pages.look_up_key, LookupFormQuery),
+    _build_page_route("/resources/{dataSource}", pages.show_document, DocumentQuery, _READ_STATUS_VALUES),
     Route("GET", "/status/sign-in", pages.show_sign_in_form, None, SignInQuery, is_page=True),
     Route("POST", "/status/sign-in", pages.sign_in, None, SignInQuery, is_page=True),
     Route("POST", "/status/sign-out", pages.sign_out, None, is_page=True),

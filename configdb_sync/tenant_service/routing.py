@@ -23,8 +23,6 @@ from configdb_sync.web.responses import ApiResponse
 
 ENVIRONMENT_PATTERN = "0|[1-9][0-9]{0,18}"
 _MAX_ENVIRONMENT_ID = 2**63 - 1
-_VALUE_PARAMETERS = frozenset({"level", "show"})
-_TENANT_PREFIXES = (("v1.0",), ("status", "tenants"))
 
 Handler = Callable[["Request[Any]"], ApiResponse]
 
@@ -74,7 +72,7 @@ class Route:
 
     def select_rule(self, parameter_names: Collection[str] = (), *, public: bool) -> str | None:
         """Return the policy rule for a request with these query parameters, or None if the route is open."""
-        shows_values = self.value_rules is not None and not _VALUE_PARAMETERS.isdisjoint(parameter_names)
+        shows_values = self.value_rules is not None and "level" in parameter_names
         rules = self.value_rules if shows_values else self.rules
         if rules is None:
             return None
@@ -149,10 +147,8 @@ class Router:
 
         Raises ``InvalidNameError`` for an invalid tenant ID or data source name, and ``HTTPError`` 404.
         """
-        for prefix in _TENANT_PREFIXES:
-            if len(segments) > len(prefix) and tuple(segments[: len(prefix)]) == prefix:
-                tenant_id = segments[len(prefix)]
-                paths.validate_tenant_id(tenant_id)
+        if len(segments) > 1 and segments[0] == "v1.0":
+            paths.validate_tenant_id(segments[1])
         if not segments[0]:
             raise http_error(404, NOT_FOUND_MESSAGE)  # Werkzeug would strip the extra leading slashes.
         try:
@@ -201,6 +197,12 @@ class Request(Generic[QueryT]):
         """The environment in the URL."""
         assert self.match.environment is not None
         return self.match.environment
+
+    @property
+    def data_source(self) -> str:
+        """The data source in the URL."""
+        assert self.match.data_source is not None
+        return self.match.data_source
 
     @property
     def run(self) -> str:

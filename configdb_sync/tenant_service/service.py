@@ -113,10 +113,8 @@ def _open_application(service: TenantsService, metrics_directory: Path, ports: l
 
     def create_endpoint(access: Access, *, public: bool) -> TenantsApplication:
         endpoint_context = context
-        if status_page is not None:
-            endpoint_context = status_page.enable_in_context(
-                context, access, public=public, workers=service.transport.workers
-            )
+        if status_page is not None and not public:
+            endpoint_context = status_page.enable_in_context(context, access, workers=service.transport.workers)
         buckets = create_rate_limiter(context.clock, service.rate if public else service.admin_rate)
         return TenantsApplication(endpoint_context, access, policy, public, buckets, service.transport.behind_proxy)
 

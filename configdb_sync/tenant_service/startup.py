@@ -44,7 +44,6 @@ class TenantServiceOptions(ServiceOptions):
 
     admin: str = "127.0.0.1:8083"
     public: str | None = None
-    public_page: bool = False
     admin_role: str = "admin"
     public_cloud: str | None = None
     retention: float = DEFAULT_RETENTION_DAYS
@@ -89,8 +88,7 @@ def run_tenant_service(
     def create_status_page(registry: Registry) -> StatusPage:
         return StatusPage(
             history=StatusHistory(registry.database, session.clock, session.settings.levels),
-            sessions=authentication.create_admin_sessions,
-            public_sessions=partial(authentication.create_public_sessions, registry) if options.public_page else None,
+            sessions=authentication.create_sessions,
             secure=options.tls_cert is not None or options.behind_proxy,
         )
 
@@ -125,7 +123,7 @@ def run_tenant_service(
 
 @dataclass(frozen=True)
 class _Authentication:
-    """Creates the authentication of the two endpoints and of their status pages."""
+    """Creates the authentication of the two endpoints and of the status page."""
 
     session: Session
     options: TenantServiceOptions
@@ -144,23 +142,13 @@ class _Authentication:
             access = TenantTokenAccess(self.session.state.read_tenants_key(), registry)
         return self.options.limit_invalid_tokens(access, self.session)
 
-    def create_admin_sessions(self, access: Access) -> Sessions | None:
+    def create_sessions(self, access: Access) -> Sessions | None:
         """Return the sign-in for operators, or None if the pages need none."""
         if self.options.auth == "keystone":
-            return _create_keystone_sessions(self.session.environ, access, self.admin_bulkhead, per_tenant=False)
+            environ, in_slot = self.session.environ, self.admin_bulkhead.take_slot()
+            return KeystoneSessions(clouds.read(environ), access, in_slot(log_in), in_slot(partial(revoke, environ)))
         operator_access = self._create_operator_access()
-        return (
-            TokenSessions(operator_access, lambda _: operator_access.token)
-            if isinstance(operator_access, TokenAccess)
-            else None
-        )
-
-    def create_public_sessions(self, registry: Registry, access: Access) -> Sessions:
-        """Return the sign-in for the users of tenants."""
-        if self.options.auth == "keystone":
-            return _create_keystone_sessions(self._get_public_environ(), access, self.public_bulkhead, per_tenant=True)
-        tenant_access = TenantTokenAccess(self.session.state.read_tenants_key(), registry)
-        return TokenSessions(tenant_access, lambda tenant: tenant_access.read_token(tenant or ""), per_tenant=True)
+        return TokenSessions(operator_access) if isinstance(operator_access, TokenAccess) else None
 
     def _create_operator_access(self) -> Access:
         options, session = self.options, self.session
@@ -182,12 +170,3 @@ class _Authentication:
             if name == "OS_CLIENT_CONFIG_FILE" or not name.startswith("OS_")
         }
         return unrelated_variables | {"OS_CLOUD": self.options.public_cloud}
-
-
-def _create_keystone_sessions(
-    environ: Mapping[str, str], access: Access, bulkhead: Bulkhead, *, per_tenant: bool
-) -> Sessions:
-    in_slot = bulkhead.take_slot()
-    return KeystoneSessions(
-        clouds.read(environ), access, in_slot(log_in), per_tenant, in_slot(partial(revoke, environ))
-    )

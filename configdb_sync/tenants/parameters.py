@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Annotated, Literal
+from typing import Annotated
 
 import msgspec
 from msgspec import Meta
@@ -75,15 +75,9 @@ class ShowQuery(Query, frozen=True, kw_only=True):
 
 
 class DataSourceQuery(ShowQuery, frozen=True, kw_only=True):
-    """``level`` adds the effective data. With ``show``, the layers or the history at that level are listed instead."""
+    """``level`` adds the effective data at that level."""
 
     level: Level | None = None
-    show: Literal["layers", "history"] | None = None
-    kind: Literal["overrides", "values"] | None = None
-    key: Text | None = None
-    marker: Annotated[Text, Meta(description="A key with show=layers, a version number with show=history.")] | None = (
-        None
-    )
 
 
 def parse_level(text: str) -> LevelPath:

@@ -257,8 +257,8 @@ def test_pages_and_their_api_show_no_secret(site: Site) -> None:
             body = bodies_by_url[url] = reply.body.decode()
             assert_no_canary(body, url)
             if "/environments/5/" in url and not url.endswith("/lookup"):
-                api_url = url.replace("/status/tenants", "/v1.0").removeprefix("/status")
-                reply = api("GET", api_url + ("&show=layers" if "level=" in url and "show=" not in url else ""))
+                api_url = url.removeprefix("/status")
+                reply = api("GET", api_url)
                 assert reply.status == 200, api_url
                 assert_no_canary(reply.body.decode(), api_url)
             links = {html.unescape(link) for link in re.findall(r'href="(/status[^"#]*)', body)}

@@ -43,7 +43,8 @@ from tests.tenants.support import Reply
 ENVIRONMENTS = {"blue": 1, "scarlet": 2, "missing": 99}
 """Each tenant's environment. The last pair does not exist."""
 
-_OPEN_URLS = {"/healthz", "/openapi.json", "/application.wadl", "/status/sign-in", "/status/sign-out"}
+_OPEN_URLS = {"/healthz", "/openapi.json", "/application.wadl"}
+_SIGN_IN_URLS = {"/status/sign-in", "/status/sign-out"}
 _VARYING_TEXT = re.compile(rb"req-[0-9a-f-]{36}|<time .*?</time>")
 _FAILING_REQUEST = re.compile(r"/(empty|recover|sign-in|sign-out)$|/keys/|values\?version")
 """Requests that a permitted caller cannot expect to succeed, because of the stored data or the body."""
@@ -130,7 +131,7 @@ class Databases:
 
 @dataclass(frozen=True)
 class Services:
-    """Both services in this process, with the default policy."""
+    """Both services in this process."""
 
     session: Session
     configdb: WSGIApplication
@@ -140,10 +141,12 @@ class Services:
 
 
 @contextlib.contextmanager
-def open_services(state: Path, access: Access, public_access: Access | None = None) -> Iterator[Services]:
+def open_services(
+    state: Path, access: Access, public_access: Access | None = None, policy_file: Path | None = None
+) -> Iterator[Services]:
     """Yield the services of a state. A session cookie holds a token, as it does with Keystone."""
     session = Session(read_settings({"state": str(state)}, {}))
-    policy = Policy(session.clock, build_default_rules(read_role=READ_ROLE))
+    policy = Policy(session.clock, build_default_rules(read_role=READ_ROLE), policy_file)
     cloud = Cloud("password", {"auth_url": "http://keystone/v3"})
     with contextlib.ExitStack() as stack:
         configdb = create_app(session.configdb_database_url, access=access, policy=policy, render_metrics=bytes)
@@ -151,16 +154,10 @@ def open_services(state: Path, access: Access, public_access: Access | None = No
         registry = stack.enter_context(contextlib.closing(session.open_registry()))
         client = stack.enter_context(session.open_client())
         context = ServiceContext(registry, documents=ServiceApi(session, lambda: client))
-
-        def create_endpoint(access: Access, *, public: bool) -> TenantsApplication:
-            sessions = KeystoneSessions(cloud, access, log_in, per_tenant=public)
-            history = StatusHistory(registry.database, session.clock, session.settings.levels)
-            page = StatusPage(history, lambda _: sessions, lambda _: sessions)
-            return TenantsApplication(
-                page.enable_in_context(context, access, public=public, workers=1), access, policy, public
-            )
-
-        admin, public = create_endpoint(access, public=False), create_endpoint(public_access or access, public=True)
+        history = StatusHistory(registry.database, session.clock, session.settings.levels)
+        page = StatusPage(history, lambda _: KeystoneSessions(cloud, access, log_in))
+        admin = TenantsApplication(page.enable_in_context(context, access, workers=1), access, policy)
+        public = TenantsApplication(context, public_access or access, policy, public=True)
         yield Services(session, configdb, admin, public, Databases(state, stack))
 
 
@@ -240,7 +237,9 @@ def _iter_tenant_probes(services: Services, operator: Credential) -> Iterator[Pr
             elif "merge" in fields:
                 queries = ["?node=2&key=motto"]
             elif "show" in fields:
-                queries += ["?level=nodes=2", "?level=nodes=2&show=layers", "?level=nodes=2&show=history"]
+                queries += ["?level=nodes=2", "?level=nodes=2&show=history"]
+            elif "level" in fields and route.method == "GET":
+                queries += ["?level=nodes=2"]
             elif "level" in fields:
                 queries = ["?level=nodes=2"]
             body = {"metadata": {"new": "new"}} if route.method == "PUT" else None
@@ -250,11 +249,11 @@ def _iter_tenant_probes(services: Services, operator: Credential) -> Iterator[Pr
 
 
 def _may_use_admin_endpoint(kind: str, probe: Probe) -> bool:
-    return probe.url in _OPEN_URLS or kind == "operator" or (kind, probe.url) == ("monitor", "/metrics")
+    return probe.url in _OPEN_URLS | _SIGN_IN_URLS or kind == "operator" or (kind, probe.url) == ("monitor", "/metrics")
 
 
 def _may_use_public_endpoint(kind: str, probe: Probe) -> bool:
-    is_own_url = re.match(rf"/(v1\.0|status/tenants)/{kind}\b", probe.url) is not None
+    is_own_url = re.match(rf"/v1\.0/{kind}\b", probe.url) is not None
     is_admin_call = "/action/" in probe.url or probe.url.endswith("/audit")
     return probe.url in _OPEN_URLS or (is_own_url and probe.is_read and not is_admin_call)
 
@@ -323,6 +322,6 @@ def build_credentials(tokens: Mapping[str, tuple[str, str]]) -> dict[str, Creden
 
 
 def to_cookie(credential: Credential) -> Credential:
-    """Return the credential of a browser that has signed in to both endpoints."""
+    """Return the credential of a browser that has signed in."""
     token = credential.environ["HTTP_X_AUTH_TOKEN"]
-    return Credential(credential.kind, {"HTTP_COOKIE": f"configdb-sync-admin={token}; configdb-sync-tenant={token}"})
+    return Credential(credential.kind, {"HTTP_COOKIE": f"configdb-sync-admin={token}"})

@@ -17,7 +17,6 @@ from configdb_sync.tenant_service.policy import TenantTokenAccess
 from configdb_sync.tenants.rows import ChangeInfo
 from tests.isolation.callers import KnownCallers, build_caller
 from tests.isolation.matrix import open_services, send
-from tests.status_page.test_pages import get_cookie_header, sign_in, without_token
 from tests.support.command_line import CommandLine
 from tests.tenants.support import Reply, open_state_registry, run_service
 
@@ -42,27 +41,21 @@ def get_status(state: Path, token: str) -> int:
         return send(application, "GET", "/v1.0/blue", {"HTTP_X_AUTH_TOKEN": token}).status
 
 
-def test_token_and_session_end_with_the_purge_in_a_running_service(state: Path) -> None:
-    with run_service(state, "--public", "127.0.0.1:0", "--public-page", "--workers", "1") as service:
+def test_token_ends_with_the_purge_in_a_running_service(state: Path) -> None:
+    with run_service(state, "--public", "127.0.0.1:0", "--workers", "1") as service:
         user = service.connect_as_user("blue")
-        cookie = get_cookie_header(sign_in(user, tenant="blue", token=user.token))
-
-        def get_statuses() -> tuple[int, int]:
-            return user.get("/v1.0/blue").status, without_token(user).get("/status/tenants/blue", cookie).status
-
-        assert get_statuses() == (200, 200)
+        assert user.get("/v1.0/blue").status == 200
         run(state, "tenant", "delete", "blue")
-        assert get_statuses() == (410, 410)
+        assert user.get("/v1.0/blue").status == 410
         run(state, "tenant", "recover", "blue")
-        assert get_statuses() == (200, 200)
+        assert user.get("/v1.0/blue").status == 200
         run(state, "tenant", "delete", "blue")
         service.registry.purge(ChangeInfo("test", "here", "req-test", 2**62), "blue")
-        assert get_statuses() == (401, 303)
+        assert user.get("/v1.0/blue").status == 401
         unknown_tenant_error = user.get("/v1.0/blue").json["error"]["message"]
         run(state, "tenant", "create", "blue")
-        assert get_statuses() == (401, 303)
+        assert user.get("/v1.0/blue").status == 401
         assert user.get("/v1.0/blue").json["error"]["message"] == unknown_tenant_error
-        assert sign_in(user, tenant="blue", token=user.token).status == 401
         assert service.connect_as_user("blue").get("/v1.0/blue").status == 200
 
 

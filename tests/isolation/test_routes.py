@@ -48,6 +48,20 @@ def test_token_holders_get_exactly_their_access(state: Path, endpoint: str) -> N
             check_endpoint(services, endpoint, build_credentials(tokens))
 
 
+def test_policy_file_does_not_open_the_status_to_a_tenant(state: Path, tmp_path: Path) -> None:
+    assert CommandLine(state)("tenant", "set", "blue", "--metadata", "project_id=fuel/blue").code == 0
+    policy_file = tmp_path / "policy.yaml"
+    policy_file.touch(mode=0o600)
+    policy_file.write_text('"admin:get_values": "rule:own_tenant"\n"admin:get_status": "@"\n')
+    document = "/environments/1/resources/globals?level=nodes=2"
+    with open_services(state, KEYSTONE, policy_file=policy_file) as services:
+        statuses = [
+            send(services.admin, "GET", url, {"HTTP_X_AUTH_TOKEN": "tenant-admin"}).status
+            for url in (f"/v1.0/blue{document}", document, f"/status{document}", "/status")
+        ]
+    assert statuses == [200, 403, 403, 403]
+
+
 def test_only_the_health_check_of_configdb_is_open() -> None:
     assert {"/healthz"} == OPEN_PATHS
 

@@ -20,8 +20,9 @@ sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 ASTUTE = build_url(ResourcePath("admin", ENVIRONMENT_ID, "astute"))
 NODE = f"{ASTUTE}?level=nodes=2"
 OVERRIDES = "/environments/5/overrides"
-API_VIEWS = (NODE, f"{NODE}&show=layers", f"{NODE}&show=history", OVERRIDES, "/environments/5/lookup?node=2&key=nova")
-VIEWS = (*API_VIEWS, *(f"/status{url.replace('/v1.0', '/tenants')}" for url in API_VIEWS))
+DOCUMENT = "/environments/5/resources/astute?level=nodes=2"
+STATUS_VIEWS = (DOCUMENT, f"{DOCUMENT}&show=history", OVERRIDES, "/environments/5/lookup?node=2&key=nova")
+VIEWS = (NODE, *STATUS_VIEWS, *(f"/status{url}" for url in STATUS_VIEWS))
 
 
 @pytest.fixture
@@ -78,7 +79,7 @@ def test_put_resolves_node_names_and_records_the_caller(cloud: Cloud, api: Api) 
     cloud.sync()
     assert cloud.read_key("workers") == [2, 7]
     assert list_overrides(cloud) == [("raw", "workers")]
-    assert [version["author"] for version in api.get(f"{NODE}&show=history").json["versions"]] == ["token"] * 3
+    assert [version["author"] for version in api.get(f"{DOCUMENT}&show=history").json["versions"]] == ["token"] * 3
     with open_manager(cloud.env.session, ENVIRONMENT_ID, lock=True) as manager:
         assert [change.author for change in manager.read_rules().history] == ["token"] * 3
         assert api.put(NODE, json={}).status == 409
@@ -129,17 +130,6 @@ def test_damaged_or_missing_rules_give_a_clear_error(cloud: Cloud, api: Api) -> 
             assert b"rules are damaged" in response.body, url
         assert api.put(NODE, json={}).status == 503
         assert api.get("/status/environments/5").status == 200
-
-
-@sqlite_only
-def test_tenant_sees_only_the_overrides_of_its_data_sources(cloud: Cloud, api: Api) -> None:
-    set_rules_and_move_globals_to_other_tenant(cloud)
-    cloud.put_overrides(2, "astute", cloud.read_overrides(2) | {"workers": 9})
-    response = api.get(f"/v1.0/other{OVERRIDES}")
-    states = {item["key"][0]: item["states"][0]["state"] for item in response.json["overrides"]}
-    assert states == {"banner": "synced", "extra": "synced", "workers": "blocked"}
-    assert b"astute" not in response.body
-    assert b"banner" not in api.get(f"/v1.0/admin{OVERRIDES}").body
 
 
 @sqlite_only

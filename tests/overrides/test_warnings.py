@@ -94,7 +94,7 @@ def test_plan_list_and_status_page_report_the_same_ineffective_rules(cloud: Clou
     warnings = [warning for node in cloud.env.plan().nodes for warning in node.warnings]
     assert [warning.key for warning in warnings if warning.kind is WarningKind.SHADOWED] == [("nova", "port")]
     list_items = cloud.cli("override", "list", "--format", "json").json["overrides"]
-    page_items = [build_override_item(status, {}, is_tenant=True) for status in cloud.env.overrides.list()]
+    page_items = [build_override_item(status, {}) for status in cloud.env.overrides.list()]
     assert [item["key"] for item in list_items if item["ineffective"]] == [["nova", "port"]]
     assert [item.key for item in page_items if item.ineffective] == [("nova", "port")]
 

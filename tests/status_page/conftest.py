@@ -74,5 +74,5 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StatusSite]:
     directory = tmp_path_factory.mktemp("pages")
     state = directory / "state"
     populate_state(state, directory / "cloud")
-    with run_tenant_service(state, "--public", "127.0.0.1:0", "--public-page") as (admin, process):
+    with run_tenant_service(state, "--public", "127.0.0.1:0") as (admin, process):
         yield StatusSite(admin, Api(read_public_port(process), ""), state)

@@ -17,7 +17,7 @@ from tests.tenants.support import Api
 MATRIX, RUNS = "/environments/1/matrix", "/environments/1/runs"
 LOOKUP = "/environments/1/lookup"
 OVERRIDES, FINDINGS = "/environments/1/overrides", "/environments/1/findings"
-GLOBALS = "/v1.0/admin/environments/1/resources/globals?level=nodes=2"
+GLOBALS = "/environments/1/resources/globals?level=nodes=2"
 
 
 def create_tenant_client(site: StatusSite, tenant: str) -> Api:
@@ -213,8 +213,6 @@ URLS_WITH_ETAGS = [
     "/environments",
     MATRIX,
     RUNS,
-    "/v1.0/admin/environments/1/matrix",
-    "/v1.0/admin/environments/1/runs",
     f"{GLOBALS}&show=layers",
     f"{GLOBALS}&show=history",
 ]
@@ -243,8 +241,6 @@ def test_route_supports_etags_and_head(site: StatusSite, target: str) -> None:
         ("/environments/1/runs/req-x", 404),
         ("/environments/1/runs/last", 404),
         ("/environments/1/runs/req-00000000-0000-0000-0000-000000000000", 404),
-        ("/v1.0/never/environments/1/matrix", 404),
-        ("/v1.0/admin/environments/2/runs", 404),
         (f"{MATRIX}?status=x", 400),
         (f"{MATRIX}?x=1", 400),
         (f"{MATRIX}?limit=0", 400),
@@ -255,11 +251,8 @@ def test_route_supports_etags_and_head(site: StatusSite, target: str) -> None:
         (f"{LOOKUP}?node=%2F&key=a", 404),
         (f"{LOOKUP}?node=77&key=a", 404),
         ("/environments/99/lookup?node=1&key=a", 404),
-        ("/v1.0/admin/environments/1/lookup?node=1&key=a", 404),
         ("/environments/99/overrides", 404),
         ("/environments/99/findings", 404),
-        ("/v1.0/admin/environments/2/overrides", 404),
-        ("/v1.0/never/environments/1/findings", 404),
         (f"{OVERRIDES}?only=x", 400),
         (f"{OVERRIDES}?expiring=soon", 400),
         (f"{OVERRIDES}?limit=0", 400),
@@ -270,15 +263,14 @@ def test_route_supports_etags_and_head(site: StatusSite, target: str) -> None:
         (f"{GLOBALS}&show=x", 400),
         (f"{GLOBALS}&show=history&kind=x", 400),
         (f"{GLOBALS}&show=history&marker=x", 400),
-        ("/v1.0/admin/environments/1/resources/globals?show=layers", 400),
-        ("/v1.0/admin/environments/1/resources/globals?show=layers&level=x", 400),
-        ("/v1.0/admin/environments/1/resources/globals?show=layers&level=nodes=%2F", 400),
-        ("/v1.0/admin/environments/1/resources/globals?show=history&level=nodes=..", 400),
-        (f"/v1.0/admin/environments/1/resources/globals?level=nodes={'a' * 129}", 400),
-        ("/v1.0/admin/environments/1/resources/globals?level=n%2F=1", 400),
-        ("/v1.0/admin/environments/1/resources/globals?show=layers&level=zone=1", 404),
-        ("/v1.0/admin/environments/1/resources/never?show=layers&level=", 404),
-        (f"{build_url(ResourcePath('admin', 1, SOURCE))}?show=layers&level=", 301),
+        ("/environments/1/resources/globals?show=layers&level=x", 400),
+        ("/environments/1/resources/globals?show=layers&level=nodes=%2F", 400),
+        ("/environments/1/resources/globals?show=history&level=nodes=..", 400),
+        (f"/environments/1/resources/globals?level=nodes={'a' * 129}", 400),
+        ("/environments/1/resources/globals?level=n%2F=1", 400),
+        ("/environments/1/resources/globals?show=layers&level=zone=1", 404),
+        ("/environments/1/resources/records", 404),
+        ("/environments/1/resources/never?show=layers&level=", 404),
     ],
 )
 def test_invalid_request_is_rejected(site: StatusSite, target: str, status: int) -> None:
@@ -288,33 +280,10 @@ def test_invalid_request_is_rejected(site: StatusSite, target: str, status: int)
         assert set(response.json["error"]) == {"code", "title", "message", "request_id"}
 
 
-def test_tenant_sees_only_its_own_data(site: StatusSite) -> None:
-    tenant_client, base_url = create_tenant_client(site, TENANT), build_url(ResourcePath(TENANT, 1))
-    matrix = tenant_client.get(f"{base_url}/matrix").json
-    assert [source["name"] for source in matrix["data_sources"]] == [SOURCE]
-    assert [(node["node"], node["statuses"]) for node in matrix["nodes"]] == [("1", ["ACTIVE"])]
-    runs = tenant_client.get(f"{base_url}/runs").json["runs"]
-    newer_run, older_run = runs
-    assert not {"author", "host", "source", "uploads", "transferred_bytes", "digest"} & newer_run.keys()
-    run = tenant_client.get(newer_run["links"]["self"]).json
-    assert run["nodes"][0] == {"node": "1", "fqdn": "node-1.cloud.example.com", "outcome": "done"}
-    assert "problems" not in run
-    for name in ("overrides", "findings"):
-        page = tenant_client.get(f"{base_url}/{name}").json
-        assert (page[name], page["count"]) == ([], 0), name
-    assert tenant_client.get(f"{base_url}/findings").json["last_round"] is None
-    assert matrix["nodes"][0]["marks"] == []
-    for run_body in (newer_run, older_run, run):
-        assert (run_body["node_count"], run_body["failed_node_count"], run_body["outcome"]) == (1, 0, "OK")
-    assert matrix["last_run"]["node_count"] == 1
-    layers = tenant_client.get(f"{build_url(ResourcePath(TENANT, 1, SOURCE))}?level=nodes=1&show=layers").json
-    assert [leaf["key"] for leaf in layers["leaves"]] == [["a"]]
-    assert "admin" not in json.dumps([matrix, runs, run, layers])
-
-
-@pytest.mark.parametrize("target", ["/environments", MATRIX, RUNS, "/v1.0/admin/environments/1/matrix"])
-def test_tenant_token_cannot_read_operator_or_other_tenant_routes(site: StatusSite, target: str) -> None:
-    assert create_tenant_client(site, TENANT).get(target).status in {401, 404}
+@pytest.mark.parametrize("target", ["/environments", MATRIX, RUNS, GLOBALS])
+def test_tenant_token_cannot_read_the_status(site: StatusSite, target: str) -> None:
+    assert create_tenant_client(site, TENANT).get(target).status == 404
+    assert Api(site.admin.port, site.get_tenant_token(TENANT)).get(target).status == 401
     assert site.admin.get(target, "X-Auth-Token: x").status == 401
 
 

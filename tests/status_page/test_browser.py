@@ -19,7 +19,7 @@ from tests.peers import browser
 from tests.status_page.conftest import StatusSite
 from tests.status_page.filled_environment import create_environment_records
 
-GLOBALS = "/status/tenants/admin/environments/1/resources/globals?level=nodes=2"
+GLOBALS = "/status/environments/1/resources/globals?level=nodes=2"
 ENVIRONMENT_PAGES = [
     "/status/environments/1",
     "/status/environments/7",

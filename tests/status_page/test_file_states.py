@@ -51,7 +51,7 @@ class WatchedCloud:
 
     def list_unfinished_files(self) -> dict[str, str]:
         """Return the state of each file that is not current, by ``<node>/<data source>``."""
-        view = self.reader.get_matrix(None, 1, MatrixQuery()).view
+        view = self.reader.get_matrix(1, MatrixQuery()).view
         return {
             f"{row.node}/{column.name}": state
             for row in view.nodes
@@ -83,7 +83,7 @@ def test_override_is_pending_then_synced_and_so_is_its_removal(cloud: WatchedClo
     assert cloud.list_unfinished_files() == {}
     cloud.run("override", "set", "max_overflow=40", "--node", 3)
     assert cloud.list_unfinished_files() == {"3/globals": "pending"}
-    matrix = cloud.reader.get_matrix(None, 1, MatrixQuery(state=FileProgress.PENDING)).view
+    matrix = cloud.reader.get_matrix(1, MatrixQuery(state=FileProgress.PENDING)).view
     assert [(row.node, set(row.statuses)) for row in matrix.nodes] == [("3", {"ACTIVE", None})]
     environment_table = cloud.render_file().partition("</table>")[0]
     assert "1 pending" in environment_table
@@ -92,13 +92,10 @@ def test_override_is_pending_then_synced_and_so_is_its_removal(cloud: WatchedClo
     assert cloud.list_unfinished_files() == {"3/globals": "synced"}
     cloud.run("override", "unset", "max_overflow", "--node", 3)
     assert cloud.list_unfinished_files() == {"3/globals": "pending"}
-    (removed,) = cloud.reader.get_node(None, 1, "3").removed
+    (removed,) = cloud.reader.get_node(1, "3").removed
     assert (removed.key, removed.pending_nodes) == (["max_overflow"], ["3"])
-    assert cloud.reader.get_node(None, 1, "2").removed == []
-    assert cloud.reader.list_overrides("admin", 1, OverridesQuery()).removed == [removed]
-    cloud.cli("tenant", "create", "other")
-    cloud.run("tenant", "move", "admin", "other", "--data-source", "astute")
-    assert cloud.reader.list_overrides("other", 1, OverridesQuery()).removed == []
+    assert cloud.reader.get_node(1, "2").removed == []
+    assert cloud.reader.list_overrides(1, OverridesQuery()).removed == [removed]
 
     cloud.run("sync")
     assert cloud.list_unfinished_files() == {}, "without Nailgun, nothing else would end the removal"
@@ -116,7 +113,7 @@ def test_files_of_a_missing_node_are_not_current(cloud: WatchedCloud) -> None:
     shutil.rmtree(cloud.nodes / "node-3")
     cloud.run("sync")
     cloud.run("override", "set", "max_overflow=40", "--role", "compute")
-    assert cloud.reader.count_file_states(None, 1)["pending"] == 1
+    assert cloud.reader.count_file_states(1)["pending"] == 1
     assert cloud.list_unfinished_files().get("3/globals") == "unknown"
 
 
@@ -137,9 +134,9 @@ def test_file_is_current_once_its_node_is_deployed(cloud: WatchedCloud, deployed
     tracker = DeploymentTracker(cloud.reader.history.database, 1)
     tracker.store.update(store_verdicts)
     assert cloud.list_unfinished_files() == {"3/globals": "synced"}
-    view = cloud.reader.list_overrides(None, 1, OverridesQuery())
+    view = cloud.reader.list_overrides(1, OverridesQuery())
     macros: Any = get_jinja_environment().get_template("macros.html").module
-    assert "deployed on 1 of 2" in macros.override_table(view.overrides, 1, Links(None))
+    assert "deployed on 1 of 2" in macros.override_table(view.overrides, 1, Links())
 
 
 def test_expired_override_and_one_for_a_new_file_are_pending(cloud: WatchedCloud) -> None:
@@ -178,7 +175,7 @@ def test_files_are_unknown_until_the_overrides_have_been_read(
         return list_outstanding(api, environment_id)
 
     monkeypatch.setattr(ServiceApi, "list_outstanding", fail_and_then_block)
-    assert cloud.reader.count_file_states(None, 1)["current"] == 0
+    assert cloud.reader.count_file_states(1)["current"] == 0
     monkeypatch.setattr(file_states, "MAX_AWAITED_NODES", 2)
     try:
         assert set(cloud.list_unfinished_files().values()) == {"unknown"}

@@ -36,6 +36,20 @@ RUN = RunView(
     node_count=1,
     failed_node_count=0,
     links=SelfLink(self="/"),
+    author="root",
+    host="fuel",
+    source="cloud",
+    exit_code=0,
+    uploads=0,
+    writes=0,
+    problem_count=0,
+    transferred_bytes=0,
+    digest=None,
+    fatal_error=None,
+    problems=[],
+    unsafe_changes=[],
+    unsafe_digest=None,
+    unattempted_nodes=[],
     nodes=[RunNodeItem(node="1", fqdn=None, outcome="failed", uploads=0, writes=0, problem_count=1)],
 )
 
@@ -102,19 +116,13 @@ def test_run_page_shows_problems_and_withheld_changes() -> None:
     problem = ProblemOutput("Node", "disk is full", "free some space", "1", "globals", None, None, None)
     run = msgspec.structs.replace(
         RUN,
-        author="root",
-        host="fuel",
-        source="cloud",
-        uploads=0,
-        writes=0,
-        transferred_bytes=0,
         fatal_error=msgspec.structs.replace(problem, message="connection lost"),
         problems=[problem],
         unsafe_changes=[UnsafeChangeItem("astute", "astute.yaml", ["a", "b"], 3, "1")],
         unsafe_digest="abc123",
         unattempted_nodes=["2", "3"],
     )
-    page = html.render("run.html", **html.build_base_context(NOW), view=run, environment=1, links=Links(None), fqdns={})
+    page = html.render("run.html", **html.build_base_context(NOW), view=run, environment=1, links=Links(), fqdns={})
     for text in ("connection lost", "disk is full", "free some space", "2 of 3 keys", "approve abc123", "2 nodes"):
         assert text in page
 

@@ -7,19 +7,16 @@ from pathlib import Path
 from tests.peers import keystone as peer
 from tests.status_page.test_pages import get_cookie_header, sign_in, without_token
 from tests.support.waiting import wait_until
-from tests.tenants.support import Api, read_public_port, run_tenant_service
-from tests.tenants.test_keystone import get_admin_project_id
+from tests.tenants.support import run_tenant_service
 
 MEMBER = {"username": "onlooker", "password": "member-password", "project": "admin", "domain": "Default"}
 ADMIN = {"username": "admin", "password": peer.PASSWORD, "project": "admin", "domain": ""}
 
 
 def test_keystone_users_sign_in_and_out(keystone: peer.Keystone, tmp_path: Path) -> None:
-    arguments = (*peer.AUTH_OPTIONS, "--public", "127.0.0.1:0", "--public-page", "--drivers", "none")
+    arguments = (*peer.AUTH_OPTIONS, "--drivers", "none")
     keystone.add_user("onlooker", "member-password", "member")
-    with run_tenant_service(tmp_path / "state", *arguments, **keystone.environ) as (admin, process):
-        public, project_id = Api(read_public_port(process), ""), get_admin_project_id(keystone)
-        Api(admin.port, keystone.issue_token()).put(f"/v1.0/{project_id}")
+    with run_tenant_service(tmp_path / "state", *arguments, **keystone.environ) as (admin, _):
         admin_login = sign_in(admin, **ADMIN)
         assert (admin_login.status, admin_login.headers["location"]) == (303, "/status")
         page = without_token(admin).get("/status", get_cookie_header(admin_login))
@@ -28,24 +25,17 @@ def test_keystone_users_sign_in_and_out(keystone: peer.Keystone, tmp_path: Path)
         # A user without the admin role can sign in, but sees no more than through the API.
         member_login = sign_in(admin, **MEMBER)
         assert without_token(admin).get("/status", get_cookie_header(member_login)).status == 403
-        tenant_login = sign_in(public, tenant=project_id, **MEMBER)
-        assert (tenant_login.status, tenant_login.headers["location"]) == (303, f"/status/tenants/{project_id}")
-        assert without_token(public).get(f"/status/tenants/{project_id}", get_cookie_header(tenant_login)).status == 200
-        assert without_token(public).get("/status/tenants/other", get_cookie_header(tenant_login)).status == 403
         for wrong_field in ({"password": "no"}, {"username": "nobody"}, {"project": "none"}, {"domain": "none"}):
             failed_login = sign_in(admin, **{**ADMIN, **wrong_field})
             assert failed_login.status == 401
             assert "set-cookie" not in failed_login.headers
             assert peer.PASSWORD not in failed_login.body.decode()
-        sign_out = without_token(public).post("/status/sign-out", get_cookie_header(tenant_login))
+        sign_out = without_token(admin).post("/status/sign-out", get_cookie_header(member_login))
         assert sign_out.status == 303
         # Repeat the request so that it reaches every worker.
-        assert {
-            without_token(public).get(f"/status/tenants/{project_id}", get_cookie_header(tenant_login)).status
-            for _ in range(6)
-        } == {303}
-        _, _, tenant_token = get_cookie_header(tenant_login).partition("=")
-        assert not keystone.is_valid(tenant_token), "the token must be revoked in Keystone too"
+        assert {without_token(admin).get("/status", get_cookie_header(member_login)).status for _ in range(6)} == {303}
+        _, _, member_token = get_cookie_header(member_login).partition("=")
+        assert not keystone.is_valid(member_token), "the token must be revoked in Keystone too"
         _, _, token = get_cookie_header(admin_login).partition("=")
         keystone.revoke(token)
         wait_until(

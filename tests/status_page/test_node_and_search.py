@@ -1,4 +1,4 @@
-"""The page of a node, the search over all nodes, and the navigation (T12, U26)."""
+"""The page of a node, the search over all nodes, and the navigation (U26)."""
 
 from __future__ import annotations
 
@@ -9,22 +9,14 @@ from urllib.parse import quote, urlencode
 import pytest
 
 from configdb_sync.queries.search import KeyMatch, parse_pattern
-from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.urls import build_url
-from tests.status_page.conftest import SCRIPT, SOURCE, TENANT, StatusSite
+from tests.status_page.conftest import SCRIPT, StatusSite
 from tests.tenants.support import Api
 
 ENVIRONMENT = "/environments/1"
-TENANT_ENVIRONMENT = build_url(ResourcePath(TENANT, 1))
 
 
-@pytest.fixture(scope="module")
-def tenant_client(site: StatusSite) -> Api:
-    return Api(site.public.port, site.get_tenant_token(TENANT))
-
-
-def search(api: Api, base_url: str = ENVIRONMENT, **parameters: object) -> Any:
-    reply = api.get(f"{base_url}/search?{urlencode(parameters, quote_via=quote)}")
+def search(api: Api, **parameters: object) -> Any:
+    reply = api.get(f"{ENVIRONMENT}/search?{urlencode(parameters, quote_via=quote)}")
     assert reply.status == 200, reply.body
     return reply.json
 
@@ -49,14 +41,6 @@ def test_node_has_roles_files_overrides_and_changes(site: StatusSite) -> None:
     assert (other_node["overrides"], {change["kind"] for change in other_node["changes"]}) == ([], {"values"})
 
 
-def test_tenant_sees_only_its_own_part_of_its_own_nodes(tenant_client: Api) -> None:
-    node = tenant_client.get(f"{TENANT_ENVIRONMENT}/nodes/1").json
-    assert (node["name"], node["roles"]) == (None, [])
-    assert {item["data_source"] for item in (*node["files"], *node["changes"])} == {SOURCE}
-    hidden, missing = (tenant_client.get(f"{TENANT_ENVIRONMENT}/nodes/{node_id}") for node_id in (2, 99))
-    assert (hidden.status, hidden.json["error"]["message"]) == (404, missing.json["error"]["message"])
-
-
 def test_search_finds_nodes_and_keys(site: StatusSite) -> None:
     for text, node_ids in (("compute", ["2", "3"]), ("NODE-1.", ["1"]), ("a..b", [])):
         assert [node["node"] for node in search(site.admin, text=text)["nodes"]] == node_ids
@@ -64,13 +48,6 @@ def test_search_finds_nodes_and_keys(site: StatusSite) -> None:
     matches = first_page["keys"] + site.admin.get(first_page["keys_next"]).json["keys"]
     assert [(match["value"], match["nodes"]) for match in matches] == [(True, ["2"]), (False, ["1", "3"])]
     assert ["master_ip"] in [match["key"] for match in search(site.admin, value="10.20.0.?")["keys"]]
-
-
-def test_tenant_searches_only_its_own_nodes_and_data_sources(tenant_client: Api) -> None:
-    assert [node["node"] for node in search(tenant_client, TENANT_ENVIRONMENT, text="node")["nodes"]] == ["1"]
-    assert search(tenant_client, TENANT_ENVIRONMENT, text="controller")["nodes"] == []
-    (match,) = search(tenant_client, TENANT_ENVIRONMENT, text="*")["keys"]
-    assert match == {"data_source": SOURCE, "key": ["a"], "value": 1, "nodes": ["1"]}
 
 
 def test_search_does_not_confirm_a_guess_at_a_secret(site: StatusSite) -> None:

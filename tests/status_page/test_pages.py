@@ -12,7 +12,6 @@ from urllib.parse import urlencode
 import pytest
 import sqlalchemy as sa
 
-from configdb_sync.common.names import percent_encode
 from configdb_sync.settings.state_directory import StateDirectory
 from configdb_sync.status.render.html import build_security_policy
 from configdb_sync.store.tenant_schema import REVOKED_SESSIONS
@@ -21,24 +20,22 @@ from tests.status_page.conftest import HOSTILE_VALUES, SCRIPT, TENANT, StatusSit
 from tests.tenants.support import Api, Reply, read_public_port, run_tenant_service
 
 FORM_CONTENT_TYPE = "Content-Type: application/x-www-form-urlencoded"
-TENANT_PAGE = f"/status/tenants/{percent_encode(TENANT)}"
-GLOBALS = "/status/tenants/admin/environments/1/resources/globals?level=nodes=2"
+GLOBALS = "/status/environments/1/resources/globals?level=nodes=2"
 PAGES = [
     "/status",
     "/status/",
     "/status/environments/1",
     "/status/environments/1?node=2&status=ACTIVE",
     "/status/environments/1/runs",
-    "/status/tenants/admin",
-    "/status/tenants/admin/environments/1",
     GLOBALS,
     f"{GLOBALS}&show=history",
     f"{GLOBALS}&show=history&kind=values",
-    f"{TENANT_PAGE}/environments/1",
+    "/status/tenants",
+    "/status/environments/1/resources/plugins/%3Ci%3Ex%26y?level=nodes=1",
     "/status/environments/1/overrides",
     "/status/environments/1/findings",
     "/status/environments/1/nodes/2",
-    f"{TENANT_PAGE}/environments/1/nodes/1",
+    "/status/environments/1/nodes/1",
     "/status/environments/1/search?text=hostile.*",
     "/status/environments/1/search?text=%22%3E%3Cimg&value=%3Cscript%3E",
     "/status/environments/1/lookup",
@@ -133,7 +130,13 @@ def test_hostile_values_and_names_are_displayed_literally(site: StatusSite) -> N
 
 
 @pytest.mark.parametrize(
-    "target", ["/status/", "/status/environments/1?node=2&status=ACTIVE", GLOBALS, f"{TENANT_PAGE}/environments/1"]
+    "target",
+    [
+        "/status/",
+        "/status/environments/1?node=2&status=ACTIVE",
+        GLOBALS,
+        "/status/environments/1/resources/plugins/%3Ci%3Ex%26y",
+    ],
 )
 def test_visitor_is_redirected_to_sign_in_and_back(site: StatusSite, target: str) -> None:
     reply = without_token(site.admin).get(target)
@@ -161,13 +164,12 @@ def test_session_cookie_is_accepted_for_pages_but_not_for_the_api(site: StatusSi
     for method in ("POST", "PUT", "DELETE"):
         assert api(method, "/status", cookie).status == 405
         assert api(method, "/status/environments/1", cookie).status == 405
-    assert without_token(site.public).get(TENANT_PAGE, cookie).status == 303
+    assert without_token(site.public).get("/status", cookie).status == 404
 
 
 @pytest.mark.parametrize("cookie", ["", "x", "a.b.c", ".1.", "..", "configdb-sync-admin=", "%00", '"', "\xe9"])
 def test_invalid_cookie_redirects_to_sign_in(site: StatusSite, cookie: str) -> None:
-    for name in ("configdb-sync-admin", "configdb-sync-tenant"):
-        assert without_token(site.admin).get("/status", f"Cookie: {name}={cookie}").status == 303
+    assert without_token(site.admin).get("/status", f"Cookie: configdb-sync-admin={cookie}").status == 303
 
 
 @pytest.mark.parametrize(
@@ -220,12 +222,9 @@ def test_revoked_cookie_is_rejected_even_with_quotes_or_padding(site: StatusSite
     assert {api.get("/status", variant).status for variant in variants} == {303}
 
 
-def test_run_page_renders_for_operators_and_tenants(site: StatusSite) -> None:
+def test_run_page_names_the_user(site: StatusSite) -> None:
     run_id = site.admin.get("/environments/1/runs").json["runs"][0]["id"]
-    for prefix, shows_user in (("/status", True), (TENANT_PAGE, False)):
-        reply = site.admin.get(f"{prefix}/environments/1/runs/{run_id}")
-        assert reply.status == 200
-        assert ("<dt>User</dt>" in reply.body.decode()) is shows_user
+    assert "<dt>User</dt>" in site.admin.get(f"/status/environments/1/runs/{run_id}").body.decode()
 
 
 def test_signing_out_clears_the_cookie(site: StatusSite) -> None:
@@ -236,15 +235,10 @@ def test_signing_out_clears_the_cookie(site: StatusSite) -> None:
     assert api.get("/status/sign-out").status == 405
 
 
-@pytest.mark.parametrize("role", ["operator", "tenant"])
-def test_signing_out_invalidates_copies_of_the_cookie(site: StatusSite, role: str) -> None:
+def test_signing_out_invalidates_copies_of_the_cookie(site: StatusSite) -> None:
     """Each request uses a new connection, so the requests reach every worker."""
-    if role == "operator":
-        api, page, fields = site.admin, "/status", {"token": site.admin.token}
-    else:
-        api, page = site.public, TENANT_PAGE
-        fields = {"token": site.get_tenant_token(TENANT), "tenant": TENANT}
-    stolen_cookie, other_cookie = (get_cookie_header(sign_in(api, **fields)) for _ in range(2))
+    api, page = site.admin, "/status"
+    stolen_cookie, other_cookie = (get_cookie_header(sign_in(api, token=api.token)) for _ in range(2))
     assert {without_token(api).get(page, stolen_cookie).status for _ in range(8)} == {200}
     assert without_token(api).post("/status/sign-out", stolen_cookie).status == 303
     assert {without_token(api).get(page, stolen_cookie).status for _ in range(8)} == {303}
@@ -305,12 +299,12 @@ def test_malformed_form_is_rejected(site: StatusSite) -> None:
     ("target", "status"),
     [
         ("/status/environments/99", 404),
-        ("/status/tenants/never", 404),
+        ("/status/environments/1/resources/never", 404),
         ("/status/nothing", 404),
         ("/status/environments/1?x=1", 400),
         ("/status/environments/1?status=%3Cscript%3E", 400),
         (f"{GLOBALS}&level=nodes=3", 400),
-        ("/status/tenants/admin/environments/1/resources/globals?level=%3Cscript%3E", 400),
+        ("/status/environments/1/resources/globals?level=%3Cscript%3E", 400),
     ],
 )
 def test_errors_are_rendered_as_pages(site: StatusSite, target: str, status: int) -> None:
@@ -320,25 +314,16 @@ def test_errors_are_rendered_as_pages(site: StatusSite, target: str, status: int
     assert parse_page(reply).unsafe_attributes == []
 
 
-def test_moved_data_source_redirects_to_its_new_tenant(site: StatusSite) -> None:
-    reply = site.admin.get("/status/tenants/admin/environments/1/resources/plugins/%3Ci%3Ex%26y?level=nodes=1")
-    assert reply.status == 301
-    new_url = f"{TENANT_PAGE}/environments/1/resources/plugins/%3Ci%3Ex%26y?level=nodes=1"
-    assert reply.headers["location"] == new_url
-    assert site.admin.get(new_url).status == 200
-
-
 def test_operator_sees_all_tenants_and_the_audit_trail(site: StatusSite) -> None:
     tenants_page = site.admin.get("/status/tenants").body.decode()
-    assert f'href="{TENANT_PAGE}"' in tenants_page
-    assert '<a href="/status/tenants/admin">' in tenants_page
+    assert "<bdi>admin</bdi>" in tenants_page
     assert "No recoverable tenants" in site.admin.get("/status/tenants?recoverable=true").body.decode()
     assert site.command_line("tenant", "create", "gone").code == 0
     assert site.command_line("tenant", "delete", "gone").code == 0
     recoverable_page = site.admin.get("/status/tenants?recoverable=true").body.decode()
     assert "<bdi>gone</bdi>" in recoverable_page
     assert "Recoverable until" in recoverable_page
-    assert "tenants/admin" not in recoverable_page
+    assert "<bdi>admin</bdi>" not in recoverable_page
     audit_page = site.admin.get("/status/audit?limit=1").body.decode()
     assert "<bdi>gone</bdi>" in audit_page
     next_link = re.search(r'<a href="(/status/audit\?[^"]+)">Older', audit_page)
@@ -349,25 +334,9 @@ def test_operator_sees_all_tenants_and_the_audit_trail(site: StatusSite) -> None
     assert without_token(site.admin).get("/status/audit").status == 303
 
 
-def test_tenant_user_sees_only_its_own_pages(site: StatusSite) -> None:
+def test_tenant_token_does_not_sign_in(site: StatusSite) -> None:
     token = site.get_tenant_token(TENANT)
-    reply = sign_in(site.public, tenant=TENANT, token=token)
-    assert (reply.status, reply.headers["location"]) == (303, TENANT_PAGE)
-    api, cookie = without_token(site.public), get_cookie_header(reply)
-    for target in (
-        TENANT_PAGE,
-        f"{TENANT_PAGE}/environments/1",
-        f"{TENANT_PAGE}/environments/1/runs",
-        f"{TENANT_PAGE}/environments/1/nodes/1",
-    ):
-        page = api.get(target, cookie)
-        assert page.status == 200
-        assert "admin" not in page.body.decode().replace("system-ui", "")
-    operator_pages = ("/status/tenants", "/status/audit", "/status/environments/1/lookup?node=1&key=debug")
-    for target in ("/status", "/status/environments/1", "/status/tenants/admin", GLOBALS, *operator_pages):
-        assert api.get(target, cookie).status in {303, 404}
-    assert without_token(site.admin).get("/status", cookie).status == 303
-    assert sign_in(site.public, tenant="admin", token=token).status == 401
+    assert [sign_in(api, token=token).status for api in (site.admin, site.public)] == [401, 404]
 
 
 @pytest.fixture(scope="module")
@@ -397,12 +366,11 @@ def no_auth_service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[
         yield admin, Api(read_public_port(process), "")
 
 
-def test_public_endpoint_has_no_pages_by_default(no_auth_service: tuple[Api, Api]) -> None:
+def test_public_endpoint_has_no_pages(no_auth_service: tuple[Api, Api]) -> None:
     _, public = no_auth_service
-    for target in ("/status", "/status/sign-in", "/status/tenants/a"):
+    for target in ("/status", "/status/sign-in", GLOBALS):
         reply = public.get(target)
         assert (reply.status, reply.headers["content-type"]) == (404, "application/json")
-    assert public.get("/v1.0/a/environments/1/matrix").status in {401, 404}
 
 
 def test_without_authentication_pages_require_a_loopback_host(no_auth_service: tuple[Api, Api]) -> None:
@@ -424,10 +392,8 @@ def test_cookie_is_secure_behind_a_tls_proxy(proxied_api: Api) -> None:
 
 
 def test_page_views_are_recorded_in_the_usage_log(tmp_path: Path) -> None:
-    """The record names the tenant in the URL (T14)."""
     log = tmp_path / "usage.jsonl"
     arguments = ("--drivers", "none", "--workers", "1", "--usage-log", str(log))
     with run_tenant_service(tmp_path / "state", *arguments) as (api, _):
-        api.get("/status/tenants/a%20b")
-    assert '"tenant":"a b"' in log.read_text()
-    assert '"route":"/status/tenants/{tenantId}"' in log.read_text()
+        api.get("/status/environments/1")
+    assert '"route":"/status/environments/{environment}"' in log.read_text()

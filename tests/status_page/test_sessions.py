@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
@@ -14,36 +13,23 @@ from itsdangerous import base64_decode, base64_encode
 
 from configdb_sync.errors import AccessError, UnavailableError
 from configdb_sync.keystone.clouds import Cloud
-from configdb_sync.tenant_service.policy import TenantTokenAccess
 from configdb_sync.tenant_service.status_page.sessions import SESSION_SECONDS, KeystoneSessions, TokenSessions
 from configdb_sync.tenant_service.status_page.sign_in import SignIn, SignInFailures
-from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.web.access import Caller, OpenAccess, TokenAccess
 from configdb_sync.web.errors import HTTPError
 from configdb_sync.web.requests import Environ
 from tests.support.clocks import ManualClock
-from tests.tenants.support import VALID_TENANT_IDS, create_change_info, open_state_registry
+from tests.tenants.support import open_state_registry
 
 TOKEN = "t" * 43
-OPERATOR_SESSIONS = TokenSessions(TokenAccess(TOKEN), lambda _: TOKEN)
+OPERATOR_SESSIONS = TokenSessions(TokenAccess(TOKEN))
 NOW = 1_800_000_000.0
-
-
-@pytest.fixture(scope="module")
-def tenant_sessions(tmp_path_factory: pytest.TempPathFactory) -> Iterator[TokenSessions]:
-    with closing(open_state_registry(tmp_path_factory.mktemp("sessions"))) as registry:
-        for tenant in VALID_TENANT_IDS:
-            registry.create(create_change_info(), tenant)
-        access = TenantTokenAccess(b"k" * 32, registry)
-        yield TokenSessions(access, lambda tenant: access.read_token(tenant or ""), per_tenant=True)
 
 
 def test_cookie_does_not_contain_the_token_and_is_rejected_if_expired_or_altered() -> None:
     cookie = OPERATOR_SESSIONS.start_session({"token": f" {TOKEN}\n"}, NOW)
     assert TOKEN not in cookie
-    assert OPERATOR_SESSIONS.authenticate(
-        cookie, None, NOW + SESSION_SECONDS - 1, client_address=""
-    ).is_operator_project
+    assert OPERATOR_SESSIONS.authenticate(cookie, NOW + SESSION_SECONDS - 1, client_address="").is_operator_project
     for now, given_cookie in [
         (NOW + SESSION_SECONDS, cookie),
         (NOW, cookie[:-1]),
@@ -51,7 +37,7 @@ def test_cookie_does_not_contain_the_token_and_is_rejected_if_expired_or_altered
         (NOW, f"YQ{cookie}"),
     ]:
         with pytest.raises(HTTPError) as caught:
-            OPERATOR_SESSIONS.authenticate(given_cookie, None, now, client_address="")
+            OPERATOR_SESSIONS.authenticate(given_cookie, now, client_address="")
         assert caught.value.status == 401
 
 
@@ -63,7 +49,7 @@ def test_cookie_with_a_forged_expiry_is_rejected() -> None:
     ).decode()
     assert forged_payload != payload
     with pytest.raises(HTTPError):
-        OPERATOR_SESSIONS.authenticate(f"{forged_payload}.{signature}", None, NOW, client_address="")
+        OPERATOR_SESSIONS.authenticate(f"{forged_payload}.{signature}", NOW, client_address="")
 
 
 def test_sessions_started_in_the_same_second_are_distinct() -> None:
@@ -84,7 +70,7 @@ def test_ending_a_session_requires_a_valid_cookie() -> None:
 def test_changing_the_token_invalidates_all_sessions() -> None:
     cookie = OPERATOR_SESSIONS.start_session({"token": TOKEN}, NOW)
     with pytest.raises(HTTPError):
-        TokenSessions(TokenAccess("another"), lambda _: "another").authenticate(cookie, None, NOW, client_address="")
+        TokenSessions(TokenAccess("another")).authenticate(cookie, NOW, client_address="")
 
 
 @pytest.mark.parametrize("token", ["", "t", TOKEN[:-1], "é", "\ud800"])
@@ -94,35 +80,11 @@ def test_wrong_token_is_rejected(token: str) -> None:
     assert caught.value.status == 401
 
 
-@pytest.mark.parametrize("tenant", VALID_TENANT_IDS, ids=ascii)
-def test_tenant_session_is_valid_only_for_that_tenant(tenant_sessions: TokenSessions, tenant: str) -> None:
-    form = {"tenant": tenant, "token": tenant_sessions.get_token(tenant)}
-    cookie = tenant_sessions.start_session(form, NOW)
-    assert cookie.isascii()
-    assert tenant_sessions.read_tenant_id(form) == tenant
-    caller = tenant_sessions.authenticate(cookie, ResourcePath(tenant, 1), NOW, client_address="")
-    assert (caller.is_operator_project, caller.tenant) == (False, tenant)
-    for resource in (None, ResourcePath(tenant + "x")):
-        with pytest.raises(HTTPError) as caught:
-            tenant_sessions.authenticate(cookie, resource, NOW, client_address="")
-        assert caught.value.status == 401
-    with pytest.raises(HTTPError):
-        OPERATOR_SESSIONS.authenticate(cookie, None, NOW, client_address="")
-
-
-@pytest.mark.parametrize("tenant", ["", "a/b", "x" * 256])
-def test_invalid_tenant_id_is_rejected(tenant_sessions: TokenSessions, tenant: str) -> None:
-    with pytest.raises(HTTPError) as caught:
-        tenant_sessions.start_session({"tenant": tenant, "token": "x"}, NOW)
-    assert caught.value.status == 401
-
-
 @given(cookie=st.text(max_size=80))
-def test_arbitrary_cookie_is_rejected(tenant_sessions: TokenSessions, cookie: str) -> None:
-    for sessions in (OPERATOR_SESSIONS, tenant_sessions):
-        with pytest.raises(HTTPError) as caught:
-            sessions.authenticate(cookie, ResourcePath("a"), NOW, client_address="")
-        assert caught.value.status == 401
+def test_arbitrary_cookie_is_rejected(cookie: str) -> None:
+    with pytest.raises(HTTPError) as caught:
+        OPERATOR_SESSIONS.authenticate(cookie, NOW, client_address="")
+    assert caught.value.status == 401
 
 
 CLOUD = Cloud("password", {"auth_url": "http://keystone/v3", "password": "service", "user_domain_name": "Own"})
@@ -159,11 +121,11 @@ class NamedAccess:
 def test_several_cookies_must_identify_one_user(tmp_path: Path) -> None:
     sessions = replace(create_keystone_sessions("unused"), access=NamedAccess())
     with closing(open_state_registry(tmp_path)) as registry:
-        sign_in = SignIn(sessions, registry, ManualClock(), public=False, secure=False, workers=1)
+        sign_in = SignIn(sessions, registry, ManualClock(), secure=False, workers=1)
 
         def authenticate(*cookies: str) -> Caller:
             header = "; ".join(f"configdb-sync-admin={cookie}" for cookie in cookies)
-            return sign_in.authenticate({"HTTP_COOKIE": header}, None)
+            return sign_in.authenticate({"HTTP_COOKIE": header})
 
         assert authenticate("401", "429", "ann").name == "ann"
         for cookies, status in {("ann", "bob"): 400, ("401", "503"): 503}.items():

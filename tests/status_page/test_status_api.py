@@ -10,7 +10,6 @@ from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 import sqlalchemy as sa
-from msgspec import UNSET
 
 from configdb_sync.common.clock import SystemClock
 from configdb_sync.status import queries
@@ -62,29 +61,26 @@ def test_environments_are_listed_with_their_last_run(reader: StatusReader) -> No
     run = environment.last_run
     assert run is not None
     assert (run.outcome, run.failed_node_count, run.duration_seconds) == ("PARTIAL", 1, 19)
-    assert reader.list_environments(NumberedPageQuery(), "nobody").environments == []
 
 
 def test_matrix_lists_failed_nodes_first(reader: StatusReader) -> None:
-    rows = reader.get_matrix(None, ENV, MatrixQuery()).view.nodes
+    rows = reader.get_matrix(ENV, MatrixQuery()).view.nodes
     assert [row.node for row in rows] == ["3", *(str(number) for number in range(1, 13) if number != 3)]
     statuses = {row.node: dict(zip(SOURCES, row.statuses, strict=True)) for row in rows}
     assert (statuses["3"]["globals"], statuses["3"]["astute"]) == ("ERROR", "ACTIVE")
     assert statuses["7"]["override/node"] is None
-    assert [row.node for row in reader.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view.nodes] == ["3"]
-    assert [row.node for row in reader.get_matrix(None, ENV, MatrixQuery(state=FileProgress.FAILED)).view.nodes] == [
-        "3"
-    ]
-    (problem,) = reader.get_matrix("admin", ENV, MatrixQuery()).view.nodes[0].problems
+    assert [row.node for row in reader.get_matrix(ENV, MatrixQuery(status="ERROR")).view.nodes] == ["3"]
+    assert [row.node for row in reader.get_matrix(ENV, MatrixQuery(state=FileProgress.FAILED)).view.nodes] == ["3"]
+    (problem,) = reader.get_matrix(ENV, MatrixQuery()).view.nodes[0].problems
     assert (problem.data_source, problem.message) == ("globals", "the file changed")
 
 
 def test_runs_are_paginated(reader: StatusReader) -> None:
-    page = reader.list_runs(None, ENV, NumberedPageQuery(limit=3))
+    page = reader.list_runs(ENV, NumberedPageQuery(limit=3))
     runs = page.runs
     while page.runs_next is not None:
         query = convert_query(dict(parse_qsl(urlsplit(page.runs_next).query)), NumberedPageQuery)
-        page = reader.list_runs(None, ENV, query)
+        page = reader.list_runs(ENV, query)
         assert len(page.runs) <= 3
         runs += page.runs
     assert [run.transferred_bytes for run in runs] == [1000 * number for number in range(10, 0, -1)]
@@ -95,8 +91,8 @@ def test_matrix_is_cached_until_the_data_changes(
 ) -> None:
     spy = Mock(wraps=read_matrix)
     monkeypatch.setattr(queries, "read_matrix", spy)
-    first_result = reader.get_matrix(None, ENV, MatrixQuery())
-    second_result = reader.get_matrix(None, ENV, MatrixQuery())
+    first_result = reader.get_matrix(ENV, MatrixQuery())
+    second_result = reader.get_matrix(ENV, MatrixQuery())
     assert spy.call_count == 1
     assert second_result.view.nodes is first_result.view.nodes
     assert second_result.stamp == first_result.stamp
@@ -105,9 +101,9 @@ def test_matrix_is_cached_until_the_data_changes(
         connection.execute(sa.delete(OPEN_PROBLEMS).where(OPEN_PROBLEMS.c.environment == ENV))
 
     database.write(delete_problems)
-    assert reader.get_matrix(None, ENV, MatrixQuery()).stamp != first_result.stamp
+    assert reader.get_matrix(ENV, MatrixQuery()).stamp != first_result.stamp
     assert spy.call_count == 2
-    assert reader.get_matrix(None, ENV, MatrixQuery(status="ERROR")).view.nodes == []
+    assert reader.get_matrix(ENV, MatrixQuery(status="ERROR")).view.nodes == []
 
 
 @pytest.mark.parametrize(
@@ -130,29 +126,17 @@ def test_findings_are_counted_and_listed_after_they_are_resolved(reader: StatusR
     store = FindingStore(database, clock)
     store.save(ENV, [Finding(ENV, FindingKind.RUN_FAILED, "text")], lambda _: True)
     assert reader.list_environments(NumberedPageQuery()).environments[0].finding_count == 1
-    assert reader.list_environments(NumberedPageQuery(), "admin").environments[0].finding_count is UNSET
     store.resolve(ENV, tuple(FindingKind))
     assert reader.list_environments(NumberedPageQuery()).environments[0].finding_count == 0
-    assert reader.list_findings(None, ENV, SearchQuery()).resolved == []
-    (finding,) = replace(reader, clock=clock).list_findings(None, ENV, SearchQuery()).resolved
+    assert reader.list_findings(ENV, SearchQuery()).resolved == []
+    (finding,) = replace(reader, clock=clock).list_findings(ENV, SearchQuery()).resolved
     assert finding.kind == "run-failed"
     store.forget_environment(ENV)
 
 
-def test_findings_do_not_name_another_tenants_data_source(reader: StatusReader, database: Database) -> None:
-    """The cause of a finding is hidden from a tenant that does not own it, and cannot be searched for (T12)."""
-    store, kind = FindingStore(database, ManualClock()), FindingKind.OVERRIDE_WITHOUT_EFFECT
-    prefix = "the raw override is shadowed by "
-    causes = {"a": "globals", "b": "plugins/secret"}
-    findings = [Finding(ENV, kind, prefix + cause, data_source="astute", key=key) for key, cause in causes.items()]
-    store.save(ENV, findings, lambda _: True)
-
-    def list_causes(tenant_id: str | None, text: str | None = None) -> list[str]:
-        page = reader.list_findings(tenant_id, ENV, SearchQuery(text=text))
-        return [finding.text.removeprefix(prefix) for finding in page.findings]
-
-    assert list_causes(None) == ["globals", "plugins/secret"]
-    assert list_causes("admin") == ["globals", "another data source or override"]
-    assert list_causes("admin", "secret") == []
-    assert list_causes(None, "None") == []  # An empty field must not be searched as the text "None".
+def test_findings_are_filtered_by_text(reader: StatusReader, database: Database) -> None:
+    store = FindingStore(database, ManualClock())
+    store.save(ENV, [Finding(ENV, FindingKind.RUN_FAILED, "the bus is down")], lambda _: True)
+    # An empty field must not be searched as the text "None".
+    assert [reader.list_findings(ENV, SearchQuery(text=text)).count for text in ("BUS", "None")] == [1, 0]
     store.forget_environment(ENV)

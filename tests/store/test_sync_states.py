@@ -76,8 +76,7 @@ def test_dead_run_marks_unprocessed_nodes_as_error() -> None:
     assert matrix.rows[1].problems == ()
 
 
-def test_matrix_can_be_limited_to_given_data_sources() -> None:
-    matrix = build_matrix(
-        5, MatrixRecords(FQDNS, DOCUMENTS, problems={}, runs=[]), ["globals", "never"], include_recorded=False
-    )
-    assert get_states(matrix) == {"2": (ACTIVE, None), "10": (None, None)}
+def test_given_data_source_has_a_column_even_without_records() -> None:
+    matrix = build_matrix(5, MatrixRecords(FQDNS, DOCUMENTS, problems={}, runs=[]), ["never"])
+    column = matrix.data_sources.index("never")
+    assert [row.states[column] for row in matrix.rows] == [None, None]

@@ -485,7 +485,7 @@ class TestMove:
             environment_id
         ]
 
-    @pytest.mark.parametrize("subpath", ["/resources?limit=1", "/matrix", "/runs", "/runs/req-1"])
+    @pytest.mark.parametrize("subpath", ["/resources?limit=1", "/resources/q"])
     def test_redirect_keeps_the_rest_of_the_url(
         self, api: Api, registry: Registry, tenant_a: str, tenant_b: str, environment_id: int, subpath: str
     ) -> None:

@@ -72,9 +72,7 @@ def test_public_endpoint_rejects_methods_that_change_data(tenant_client: Api, me
         assert tenant_client(method, url).status == 404
 
 
-@pytest.mark.parametrize(
-    "query", ["level=", "%6Cevel=nodes=1", "fields=id&lev%65l=", "%6c%65%76%65%6c", "show=history"]
-)
+@pytest.mark.parametrize("query", ["level=", "%6Cevel=nodes=1", "fields=id&lev%65l=", "%6c%65%76%65%6c"])
 def test_percent_encoded_query_does_not_bypass_the_rule_for_reading_values(tenant_client: Api, query: str) -> None:
     url = url_for("a", 1, "kept")
     assert [tenant_client(method, f"{url}?{query}").status for method in ("GET", "HEAD")] == [403, 403]

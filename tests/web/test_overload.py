@@ -20,7 +20,7 @@ from tests.peers.keystone import Keystone
 from tests.support.clocks import ManualClock
 from tests.web.servers import TIMEOUT_SECONDS, run_service
 
-_FORM = b"tenant=a&username=a&password=b&project=c"
+_FORM = b"username=a&password=b&project=c"
 _SIGN_IN = (
     b"POST /status/sign-in HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-www-form-urlencoded\r\n"
     b"Content-Length: %d\r\n\r\n%s" % (len(_FORM), _FORM)
@@ -89,12 +89,12 @@ def test_both_endpoints_serve_while_keystone_hangs(tmp_path: Path) -> None:
         keystone.settimeout(TIMEOUT_SECONDS)
         login = Keystone(f"http://127.0.0.1:{keystone.getsockname()[1]}/v3", tmp_path).environ
         setup = f"os.environ.update({login}); bulkhead.MAX_STALL_SECONDS = 0; workers.STOP_SECONDS = 1"
-        arguments = ("--auth", "keystone", "--threads", "2", "--public", "127.0.0.1:0", "--public-page")
+        arguments = ("--auth", "keystone", "--threads", "2", "--public", "127.0.0.1:0")
         admin = stack.enter_context(run_service("tenants", tmp_path, None, *arguments, setup=setup))
         public = replace(admin, port=admin.public_port)
         for server, request in (
-            (admin, replace(admin, token="unknown").build_head("GET", "/v1.0")),
-            (public, _SIGN_IN),
+            (admin, _SIGN_IN),
+            (public, replace(public, token="unknown").build_head("GET", "/v1.0/a")),
         ):
             stack.enter_context(server.connect()).sendall(request)
             stack.enter_context(keystone.accept()[0])

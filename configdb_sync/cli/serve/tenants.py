@@ -23,7 +23,6 @@ _option = functools.partial(field_option, TenantServiceOptions)
 @with_service_options("tenants")
 @_option("--admin", "HOST:PORT", "Address of the admin endpoint.")
 @_option("--public", "HOST:PORT", "Address of the public endpoint, where users read their own tenant.")
-@click.option("--public-page", is_flag=True, help="Also serve the status page on the public endpoint.")
 @shared_options
 @_option("--admin-role", "ROLE", "With --auth keystone, the role of operators.")
 @_option("--public-cloud", "NAME", "The entry in clouds.yaml that validates tokens on the public endpoint.")

@@ -248,7 +248,7 @@ class CellRenderer:
 def render_matrix(view: MatrixView, links: Links) -> Markup:
     """Render the matrix as a table."""
     columns: list[Column] = [
-        (source, None if source.tenant is None else links.data_source(source.tenant, view.environment, source.name))
+        (source, None if source.tenant is None else links.data_source(view.environment, source.name))
         for source in view.data_sources
     ]
     renderer = CellRenderer(columns, {row.states for row in view.nodes}, links.level_separator)

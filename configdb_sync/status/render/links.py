@@ -1,7 +1,4 @@
-"""Links between the pages (T1).
-
-Operators' pages are below ``/status``, and a tenant's below ``/status/tenants/<tenantId>``.
-"""
+"""Links between the pages."""
 
 from __future__ import annotations
 
@@ -19,20 +16,14 @@ SIGN_IN_URL = f"{ROOT_URL}/sign-in"
 class Links:
     """Builds the URLs that templates link to. A method returns None if there is no such page.
 
-    ``tenant_id`` is the tenant whose pages are shown, or None for operators. ``level_separator`` goes between a data
-    source's URL and a level.
+    ``level_separator`` goes between a data source's URL and a level.
     """
 
-    tenant_id: str | None
     level_separator: str = "?level="
-
-    def environments(self) -> str:
-        """Return the URL of the list of environments."""
-        return ROOT_URL if self.tenant_id is None else self.tenant(self.tenant_id)
 
     def environment(self, environment_id: int) -> str:
         """Return the URL of an environment's node matrix."""
-        return f"{self.environments()}/environments/{environment_id}"
+        return f"{ROOT_URL}/environments/{environment_id}"
 
     def node(self, environment_id: int, node_id: str) -> str | None:
         """Return the URL of a node."""
@@ -41,18 +32,6 @@ class Links:
     def search(self, environment_id: int) -> str:
         """Return the URL of the search over an environment's nodes."""
         return self._build_subpage_url(environment_id, "search")
-
-    def tenants(self) -> str:
-        """Return the URL of the list of tenants."""
-        return f"{ROOT_URL}/tenants"
-
-    def audit(self) -> str:
-        """Return the URL of the audit trail."""
-        return f"{ROOT_URL}/audit"
-
-    def tenant(self, tenant_id: str) -> str:
-        """Return the URL of a tenant's environments."""
-        return f"{ROOT_URL}/tenants/{percent_encode(tenant_id)}"
 
     def runs(self, environment_id: int) -> str:
         """Return the URL of an environment's runs."""
@@ -70,16 +49,16 @@ class Links:
         """Return the URL of an environment's findings."""
         return self._build_subpage_url(environment_id, "findings")
 
-    def lookup(self, environment_id: int) -> str | None:
-        """Return the URL of the lookup form. Only operators have it, because a key may be in any tenant's data."""
-        return self._build_subpage_url(environment_id, "lookup") if self.tenant_id is None else None
+    def lookup(self, environment_id: int) -> str:
+        """Return the URL of the lookup form."""
+        return self._build_subpage_url(environment_id, "lookup")
 
-    def data_source(self, tenant_id: str, environment_id: int, name: str) -> str | None:
+    def data_source(self, environment_id: int, name: str) -> str | None:
         """Return the URL of a data source. Append ``level_separator`` and a level to it."""
-        return f"{self.tenant(tenant_id)}/environments/{environment_id}/resources/{quote_path(name)}"
+        return self._build_subpage_url(environment_id, f"resources/{quote_path(name)}")
 
     def _build_subpage_url(self, environment_id: int, subpage: str) -> str:
-        return f"{self.environments()}/environments/{environment_id}/{subpage}"
+        return f"{ROOT_URL}/environments/{environment_id}/{subpage}"
 
 
 @dataclass(frozen=True)
@@ -92,13 +71,12 @@ class Navigation:
     search_url: str = ""
 
 
-def build_navigation(links: Links, environment_id: int | None, *, is_operator: bool) -> Navigation:
-    """Return the menus of a page. They follow from the URL alone, so they do not reveal what exists."""
-    site = {"Environments": links.environments()}
-    if is_operator:
-        site = {"Environments": ROOT_URL, "Tenants": links.tenants(), "Audit trail": links.audit()}
+def build_navigation(environment_id: int | None) -> Navigation:
+    """Return the menus of a page, given the environment in its URL."""
+    site = {"Environments": ROOT_URL, "Tenants": f"{ROOT_URL}/tenants", "Audit trail": f"{ROOT_URL}/audit"}
     if environment_id is None:
         return Navigation(site)
+    links = Links()
     urls = {
         "Nodes": links.environment(environment_id),
         "Overrides": links.overrides(environment_id),
@@ -106,8 +84,7 @@ def build_navigation(links: Links, environment_id: int | None, *, is_operator: b
         "Runs": links.runs(environment_id),
         "Lookup": links.lookup(environment_id),
     }
-    title = f"Environment {environment_id}" + ("" if links.tenant_id is None else f" of {links.tenant_id}")
-    return Navigation(site, {label: url for label, url in urls.items() if url}, title, links.search(environment_id))
+    return Navigation(site, urls, f"Environment {environment_id}", links.search(environment_id))
 
 
 def format_level(level: Mapping[str, str]) -> str:

@@ -9,7 +9,7 @@ from datetime import datetime
 from configdb_sync.common.names import parse_level_path, percent_encode
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
 from configdb_sync.inventory.nodes import UnknownNodeError
-from configdb_sync.status.parameters import MatrixQuery, OverridesQuery
+from configdb_sync.status.parameters import DocumentQuery, MatrixQuery, OverridesQuery
 from configdb_sync.status.queries import SourceOwner
 from configdb_sync.status.reader import StatusReader
 from configdb_sync.status.render import html
@@ -23,8 +23,7 @@ from configdb_sync.status.representations import (
     VersionItem,
 )
 from configdb_sync.tenants.errors import ResourceNotFoundError
-from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery
-from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.parameters import NumberedPageQuery
 
 MAX_DOCUMENTS = 100
 MAX_LEAVES = 5000
@@ -36,7 +35,6 @@ _MAX_RUNS = 50
 class FileLinks(Links):
     """Links to anchors within the file. ``complete_environments`` are those whose documents are all included."""
 
-    tenant_id: str | None = None
     level_separator: str = "-"
     complete_environments: set[int] = field(default_factory=set)
 
@@ -63,9 +61,8 @@ class FileLinks(Links):
         del environment_id
         return ""
 
-    def data_source(self, tenant_id: str, environment_id: int, name: str) -> str | None:
+    def data_source(self, environment_id: int, name: str) -> str | None:
         """Return the anchor prefix of a data source's documents, unless some of them may be missing."""
-        del tenant_id
         return f"#d-{environment_id}-{percent_encode(name)}" if environment_id in self.complete_environments else None
 
 
@@ -103,13 +100,11 @@ def render_single_file(reader: StatusReader, environments: Sequence[EnvironmentS
 
 def _build_section(reader: StatusReader, environment_id: int, links: FileLinks) -> _EnvironmentSection:
     section = _EnvironmentSection(
-        matrix=reader.get_matrix(None, environment_id, MatrixQuery()).view,
-        runs=reader.list_runs(None, environment_id, NumberedPageQuery(limit=_MAX_RUNS)).runs,
+        matrix=reader.get_matrix(environment_id, MatrixQuery()).view,
+        runs=reader.list_runs(environment_id, NumberedPageQuery(limit=_MAX_RUNS)).runs,
     )
     try:
-        section.overrides = reader.list_overrides(
-            None, environment_id, OverridesQuery(limit=reader.limits.max_page_size)
-        )
+        section.overrides = reader.list_overrides(environment_id, OverridesQuery(limit=reader.limits.max_page_size))
         _add_documents(reader, section)
     except ConfigDBSyncError as error:
         section.error_message = str(error)
@@ -135,13 +130,16 @@ def _add_documents(reader: StatusReader, section: _EnvironmentSection) -> None:
 def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _FileDocument | None:
     """Return a data source's keys and override history at a level, or None if ConfigDB has no such document."""
     resource = owner.resource
-    path = ResourcePath(owner.tenant, resource.environment, resource.name)
     try:
-        layers = reader.get_layers(path, resource, DataSourceQuery(level=level, limit=MAX_LEAVES))
+        layers = reader.get_layers(resource.environment, resource.name, DocumentQuery(level=level, limit=MAX_LEAVES))
     except (NotFoundError, ResourceNotFoundError, UnknownNodeError):
         return None  # The node failed before its first upload.
     has_overrides = any(leaf.override_level for leaf in layers.leaves)
-    versions = reader.get_history(path, resource, DataSourceQuery(level=level)).versions if has_overrides else []
+    versions = (
+        reader.get_history(resource.environment, resource.name, DocumentQuery(level=level)).versions
+        if has_overrides
+        else []
+    )
     anchor = f"d-{resource.environment}-{percent_encode(resource.name)}-{percent_encode(level)}"
     return _FileDocument(anchor, level, layers, versions)
 
@@ -149,7 +147,7 @@ def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _Fil
 def _select_documents(reader: StatusReader, matrix: MatrixView) -> Iterator[tuple[SourceOwner, str]]:
     """Yield the owner and level of each owned document: first those with overrides, then those of the nodes."""
     owners = {
-        name: owner for name, owner in reader.read_owners(matrix.environment, None).items() if owner.resource.definition
+        name: owner for name, owner in reader.read_owners(matrix.environment).items() if owner.resource.definition
     }
     try:
         overrides = reader.require_document_reader().get_client().list_overrides(matrix.environment)

@@ -1,7 +1,4 @@
-"""Handlers of the JSON routes for environments, nodes, runs and documents.
-
-Most of them serve two routes: an operator's, and one below a tenant that shows only that tenant's data sources.
-"""
+"""Handlers of the JSON routes for environments, nodes, runs and documents."""
 
 from __future__ import annotations
 
@@ -9,26 +6,29 @@ from typing import Any
 
 import msgspec
 
-from configdb_sync.status.parameters import FindQuery, LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
+from configdb_sync.status.parameters import (
+    DocumentQuery,
+    FindQuery,
+    LookupQuery,
+    MatrixQuery,
+    OverridesQuery,
+    SearchQuery,
+)
 from configdb_sync.status.reader import StatusReader
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
 from configdb_sync.tenant_service.messages import respond_conditionally
 from configdb_sync.tenant_service.routing import Request
-from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery, Query
+from configdb_sync.tenants.parameters import NumberedPageQuery, Query
 from configdb_sync.web.errors import http_error
 from configdb_sync.web.requests import compute_body_etag
 from configdb_sync.web.responses import ApiResponse, encode_json_body
 
 
 def open_status_reader(request: Request[Any]) -> StatusReader:
-    """Return the status reader, after checking that the URL's tenant exists and owns the resource in the URL."""
-    context, path = request.context, request.match.resource
+    """Return the status reader."""
+    context = request.context
     if context.history is None:
         raise http_error(404, NOT_FOUND_MESSAGE)
-    if path is not None and path.environment is not None:
-        context.registry.locate(path)
-    elif path is not None:
-        context.registry.get_tenant(path.tenant)
     return StatusReader(context.registry, context.history, context.documents, context.drivers, context.limits)
 
 
@@ -46,44 +46,44 @@ def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Show the status of each node and data source."""
-    result = open_status_reader(request).get_matrix(request.match.tenant, request.environment, request.query)
+    result = open_status_reader(request).get_matrix(request.environment, request.query)
     return _respond_with_etag(request, result.view, is_fresh=result.is_fresh)
 
 
 def show_node(request: Request[Query]) -> ApiResponse:
     """Show a node with its roles, files, overrides and recent changes."""
     reader = open_status_reader(request)
-    return _respond_with_etag(request, reader.get_node(request.match.tenant, request.environment, request.node))
+    return _respond_with_etag(request, reader.get_node(request.environment, request.node))
 
 
 def search(request: Request[FindQuery]) -> ApiResponse:
     """Search the names, roles and settings of all nodes. Secrets never match (U26)."""
     reader = open_status_reader(request)
-    return _respond_with_etag(request, reader.search(request.match.tenant, request.environment, request.query))
+    return _respond_with_etag(request, reader.search(request.environment, request.query))
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List an environment's runs, newest first."""
     reader = open_status_reader(request)
-    return _respond_with_etag(request, reader.list_runs(request.match.tenant, request.environment, request.query))
+    return _respond_with_etag(request, reader.list_runs(request.environment, request.query))
 
 
 def show_run(request: Request[Query]) -> ApiResponse:
     """Show a run and what it did on each node."""
     reader = open_status_reader(request)
-    return _respond_with_etag(request, reader.get_run(request.match.tenant, request.environment, request.run))
+    return _respond_with_etag(request, reader.get_run(request.environment, request.run))
 
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """List an environment's rules and raw overrides with their states (U25, U27)."""
     reader = open_status_reader(request)
-    return _respond_with_etag(request, reader.list_overrides(request.match.tenant, request.environment, request.query))
+    return _respond_with_etag(request, reader.list_overrides(request.environment, request.query))
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """List the open and the recently resolved problems that the watch command found (U29)."""
     reader = open_status_reader(request)
-    return _respond_with_etag(request, reader.list_findings(request.match.tenant, request.environment, request.query))
+    return _respond_with_etag(request, reader.list_findings(request.environment, request.query))
 
 
 def look_up_key(request: Request[LookupQuery]) -> ApiResponse:
@@ -91,9 +91,8 @@ def look_up_key(request: Request[LookupQuery]) -> ApiResponse:
     return _respond_with_etag(request, open_status_reader(request).lookup(request.environment, request.query))
 
 
-def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
+def show_document(request: Request[DocumentQuery]) -> ApiResponse:
     """Show the layers or the history of a data source at a level."""
     reader = open_status_reader(request)
-    resource = request.context.registry.get_data_source(request.resource)
     get_view = reader.get_history if request.query.show == "history" else reader.get_layers
-    return _respond_with_etag(request, get_view(request.resource, resource, request.query))
+    return _respond_with_etag(request, get_view(request.environment, request.data_source, request.query))

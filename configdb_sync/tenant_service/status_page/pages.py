@@ -15,7 +15,14 @@ import msgspec
 
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.status.history import StatusHistory
-from configdb_sync.status.parameters import FindQuery, LookupQuery, MatrixQuery, OverridesQuery, SearchQuery
+from configdb_sync.status.parameters import (
+    DocumentQuery,
+    FindQuery,
+    LookupQuery,
+    MatrixQuery,
+    OverridesQuery,
+    SearchQuery,
+)
 from configdb_sync.status.render import html
 from configdb_sync.status.render.links import ROOT_URL, SIGN_IN_URL, Links, Navigation, build_navigation
 from configdb_sync.status.representations import HistoryView, LayersView
@@ -26,7 +33,7 @@ from configdb_sync.tenant_service.routing import Match, Request, Router
 from configdb_sync.tenant_service.status_page.handlers import open_status_reader
 from configdb_sync.tenant_service.status_page.sessions import Sessions
 from configdb_sync.tenant_service.status_page.sign_in import SECURITY_HEADERS, SignIn, html_response
-from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery, Query
+from configdb_sync.tenants.parameters import NumberedPageQuery, Query
 from configdb_sync.tenants.urls import add_query
 from configdb_sync.web.access import Access, Caller, get_request_token
 from configdb_sync.web.errors import HTTPError, http_error
@@ -42,27 +49,19 @@ _HOST = re.compile(r"(?P<name>\[[0-9A-Fa-f:.]+\]|[^:\[\]]+)(?::[0-9]+)?")
 class StatusPage:
     """The status page's settings in one process.
 
-    ``sessions`` and ``public_sessions`` create the sign-in method of each endpoint. Without the latter, the public
-    endpoint has no status page. ``secure`` means that browsers connect over TLS.
+    ``sessions`` creates the sign-in method, or None if the pages need none. ``secure`` means that browsers connect
+    over TLS.
     """
 
     history: StatusHistory
     sessions: Callable[[Access], Sessions | None]
-    public_sessions: Callable[[Access], Sessions | None] | None = None
     secure: bool = False
 
-    def enable_in_context(
-        self, context: ServiceContext, access: Access, *, public: bool, workers: int
-    ) -> ServiceContext:
-        """Return an endpoint's context with the status page enabled, if the endpoint has one."""
-        create_sessions = self.public_sessions if public else self.sessions
-        if create_sessions is None:
-            return context
+    def enable_in_context(self, context: ServiceContext, access: Access, *, workers: int) -> ServiceContext:
+        """Return the admin endpoint's context with the status page enabled."""
         sign_in = None
-        if (sessions := create_sessions(access)) is not None:
-            sign_in = SignIn(
-                sessions, context.registry, context.clock, public=public, secure=self.secure, workers=workers
-            )
+        if (sessions := self.sessions(access)) is not None:
+            sign_in = SignIn(sessions, context.registry, context.clock, secure=self.secure, workers=workers)
         return replace(context, history=self.history, sign_in=sign_in)
 
 
@@ -83,11 +82,11 @@ def authenticate(
     """Identify a page's visitor by token or session cookie. Raises ``HTTPError``, with 303 to the sign-in form."""
     if context.sign_in is None:
         _check_loopback_host(environ)
-        return access.authenticate(environ, match.resource)
+        return access.authenticate(environ)
     try:
         if get_request_token(environ) is not None:
-            return access.authenticate(environ, match.resource)
-        return context.sign_in.authenticate(environ, match.resource)
+            return access.authenticate(environ)
+        return context.sign_in.authenticate(environ)
     except HTTPError as error:
         if error.status != 401:
             raise
@@ -107,16 +106,9 @@ def _check_loopback_host(environ: Environ) -> None:
         raise http_error(403, "without sign-in, the pages are only served at localhost or a loopback address")
 
 
-def enable_navigation(environ: WSGIEnvironment, match: Match, *, is_operator: bool) -> None:
+def enable_navigation(environ: WSGIEnvironment, match: Match) -> None:
     """Give the page of an authorized request its menus, which it keeps even if it turns into an error page."""
-    environ[_NAVIGATION_KEY] = build_navigation(
-        _select_links(match, is_operator=is_operator), match.environment, is_operator=is_operator
-    )
-
-
-def _select_links(match: Match, *, is_operator: bool) -> Links:
-    # A data source's URL always names its tenant, but operators arrive there from the pages of all tenants.
-    return Links(None if is_operator and match.data_source is not None else match.tenant)
+    environ[_NAVIGATION_KEY] = build_navigation(match.environment)
 
 
 def render_error(context: ServiceContext, environ: Environ, error: HTTPError, request_id: str) -> ApiResponse:
@@ -140,7 +132,7 @@ def _render_page(request: Request[Any], template: str, view: msgspec.Struct | No
         "view": view,
         "environment": request.match.environment,
         "navigation": request.environ[_NAVIGATION_KEY],
-        "links": _select_links(request.match, is_operator=request.is_operator),
+        "links": Links(),
         "page_url": request.match.build_url(),
         "query": dict.fromkeys(request.query.__struct_fields__, "") | request.query.to_parameters(),
     }
@@ -157,14 +149,12 @@ def _build_next_page_url(request: Request[Any], next_api_url: str | None) -> str
 
 
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
-    """Render all environments, or those of a tenant."""
-    reader, tenant = open_status_reader(request), request.match.tenant
-    view = reader.list_environments(request.query, tenant)
-    state_counts = {item.environment: reader.count_file_states(tenant, item.environment) for item in view.environments}
+    """Render all environments."""
+    reader = open_status_reader(request)
+    view = reader.list_environments(request.query)
+    state_counts = {item.environment: reader.count_file_states(item.environment) for item in view.environments}
     more_url = _build_next_page_url(request, view.environments_next)
-    return _render_page(
-        request, "environments.html", view, state_counts=state_counts, tenant_id=tenant, more_url=more_url
-    )
+    return _render_page(request, "environments.html", view, state_counts=state_counts, more_url=more_url)
 
 
 def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:
@@ -184,13 +174,13 @@ def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Render the status of each node and data source."""
-    reader, tenant = open_status_reader(request), request.match.tenant
+    reader = open_status_reader(request)
     query = msgspec.structs.replace(request.query, limit=request.query.limit or NODES_PER_PAGE)
-    matrix = reader.get_matrix(tenant, request.environment, query)
+    matrix = reader.get_matrix(request.environment, query)
     table = reader.history.cache.get_or_compute(
-        ("table", tenant, request.environment, query),
+        ("table", request.environment, query),
         (matrix.stamp, matrix.view.data_sources),
-        lambda: html.render_matrix(matrix.view, Links(tenant)),
+        lambda: html.render_matrix(matrix.view, Links()),
     )
     more_url = _build_next_page_url(request, matrix.view.nodes_next)
     return _render_page(
@@ -200,40 +190,40 @@ def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
 
 def show_node(request: Request[Query]) -> ApiResponse:
     """Render a node."""
-    view = open_status_reader(request).get_node(request.match.tenant, request.environment, request.node)
+    view = open_status_reader(request).get_node(request.environment, request.node)
     return _render_page(request, "node.html", view)
 
 
 def search(request: Request[FindQuery]) -> ApiResponse:
     """Render the search form, with the matching nodes and keys."""
-    view = open_status_reader(request).search(request.match.tenant, request.environment, request.query)
+    view = open_status_reader(request).search(request.environment, request.query)
     return _render_page(request, "search.html", view, more_url=_build_next_page_url(request, view.keys_next))
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render an environment's runs."""
-    view = open_status_reader(request).list_runs(request.match.tenant, request.environment, request.query)
+    view = open_status_reader(request).list_runs(request.environment, request.query)
     more_url = _build_next_page_url(request, view.runs_next)
     return _render_page(request, "runs.html", view, more_url=more_url)
 
 
 def show_run(request: Request[Query]) -> ApiResponse:
     """Render a run."""
-    view = open_status_reader(request).get_run(request.match.tenant, request.environment, request.run)
+    view = open_status_reader(request).get_run(request.environment, request.run)
     fqdns = {node.node: node.fqdn for node in view.nodes}
     return _render_page(request, "run.html", view, fqdns=fqdns)
 
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """Render an environment's overrides."""
-    view = open_status_reader(request).list_overrides(request.match.tenant, request.environment, request.query)
+    view = open_status_reader(request).list_overrides(request.environment, request.query)
     more_url = _build_next_page_url(request, view.overrides_next)
     return _render_page(request, "overrides.html", view, more_url=more_url)
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """Render the problems that the ``watch`` command found."""
-    view = open_status_reader(request).list_findings(request.match.tenant, request.environment, request.query)
+    view = open_status_reader(request).list_findings(request.environment, request.query)
     more_url = _build_next_page_url(request, view.findings_next)
     return _render_page(request, "findings.html", view, more_url=more_url)
 
@@ -247,17 +237,15 @@ def look_up_key(request: Request[LookupFormQuery]) -> ApiResponse:
     return _render_page(request, "lookup.html", view)
 
 
-def show_document(request: Request[DataSourceQuery]) -> ApiResponse:
+def show_document(request: Request[DocumentQuery]) -> ApiResponse:
     """Render the layers or the history of a data source, by default the layers at the root level."""
-    query = msgspec.structs.replace(request.query, show=request.query.show or "layers", level=request.query.level or "")
-    resource = request.context.registry.get_data_source(request.resource)
-    reader = open_status_reader(request)
+    reader, query = open_status_reader(request), request.query
     view: LayersView | HistoryView
     if query.show == "history":
-        view = reader.get_history(request.resource, resource, query)
+        view = reader.get_history(request.environment, request.data_source, query)
         current_tab, next_api_url = view.kind, view.versions_next
     else:
-        view = reader.get_layers(request.resource, resource, query)
+        view = reader.get_layers(request.environment, request.data_source, query)
         current_tab, next_api_url = "layers", view.leaves_next
     level_url = add_query(request.match.build_url(), {"level": query.level})
     tabs = [

@@ -21,10 +21,7 @@ from configdb_sync.common.clock import generate_message_id
 from configdb_sync.errors import AccessError, ConfigDBSyncError, SettingsError
 from configdb_sync.http.transport import TransferLimits
 from configdb_sync.keystone.clouds import Cloud, Domain
-from configdb_sync.tenants import paths
-from configdb_sync.tenants.errors import InvalidNameError
-from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.web.access import Access, Caller
+from configdb_sync.web.access import Access, Caller, TokenAccess
 from configdb_sync.web.errors import HTTPError, http_error
 
 log = logging.getLogger(__name__)
@@ -49,15 +46,8 @@ class FormField:
     value: str = ""
 
 
-_TENANT_FIELD = FormField("tenant", "Tenant ID")
-
-
 class Sessions(Protocol):
     """A sign-in method. ``now`` is a Unix timestamp, and ``client_address`` is the client's IP address."""
-
-    @property
-    def per_tenant(self) -> bool:
-        """Whether users sign in to one tenant rather than as operators."""
 
     @property
     def fields(self) -> tuple[FormField, ...]:
@@ -66,7 +56,7 @@ class Sessions(Protocol):
     def start_session(self, form: Mapping[str, str], now: float) -> str:
         """Check the submitted credentials and return a cookie value. Raises ``HTTPError`` 401 or 503."""
 
-    def authenticate(self, cookie: str, resource: ResourcePath | None, now: float, client_address: str) -> Caller:
+    def authenticate(self, cookie: str, now: float, client_address: str) -> Caller:
         """Return the caller that a cookie identifies. Raises ``HTTPError`` 401 if it is invalid or expired, or 503."""
 
     def end_session(self, cookie: str, now: float, client_address: str) -> float:
@@ -79,15 +69,6 @@ class Sessions(Protocol):
         """Return the part of a valid cookie that identifies its session."""
         return cookie
 
-    def read_tenant_id(self, form: Mapping[str, str]) -> str | None:
-        """Return the tenant ID from the form, or None for operators."""
-        if not self.per_tenant:
-            return None
-        try:
-            return paths.validate_tenant_id(form.get("tenant", ""))
-        except InvalidNameError as error:
-            raise build_unauthorized_error(error.message) from None
-
 
 def build_unauthorized_error(message: str = "sign in to see this page") -> HTTPError:
     """Return a 401 error."""
@@ -97,42 +78,33 @@ def build_unauthorized_error(message: str = "sign in to see this page") -> HTTPE
 class _SessionPayload(msgspec.Struct, array_like=True):
     """The signed content of a cookie. The nonce separates sessions that start within the same second."""
 
-    tenant: str | None
     expires_at: int
     nonce: str
 
 
 @dataclass(frozen=True)
 class TokenSessions(Sessions):
-    """Sessions for holders of a token. ``get_token`` returns a tenant's token, or the operators' token for None."""
+    """Sessions for holders of the operators' token."""
 
-    access: Access
-    get_token: Callable[[str | None], str] = field(repr=False)
-    per_tenant: bool = False
+    access: TokenAccess
 
     @property
     def fields(self) -> tuple[FormField, ...]:
         """The fields of the sign-in form."""
-        token_field = FormField("token", "Token", is_secret=True)
-        return (_TENANT_FIELD, token_field) if self.per_tenant else (token_field,)
+        return (FormField("token", "Token", is_secret=True),)
 
     def start_session(self, form: Mapping[str, str], now: float) -> str:
         """Check the token and return a signed cookie value."""
-        tenant = self.read_tenant_id(form)
         submitted_token = form.get("token", "").strip().encode("utf-8", "replace")
-        if not hmac.compare_digest(submitted_token, self.get_token(tenant).encode("utf-8")):
+        if not hmac.compare_digest(submitted_token, self.access.token.encode("utf-8")):
             raise build_unauthorized_error("the token is not valid")
-        payload = _SessionPayload(tenant, int(now) + SESSION_SECONDS, generate_message_id())
-        return self._create_signer(tenant).sign(base64_encode(msgspec.json.encode(payload))).decode("ascii")
+        payload = _SessionPayload(int(now) + SESSION_SECONDS, generate_message_id())
+        return self._create_signer().sign(base64_encode(msgspec.json.encode(payload))).decode("ascii")
 
-    def authenticate(self, cookie: str, resource: ResourcePath | None, now: float, client_address: str) -> Caller:
-        """Return the operator or the tenant's user."""
-        tenant = self._verify_cookie(cookie, now).tenant
-        if tenant is not None and (resource is None or resource.tenant != tenant):
-            raise build_unauthorized_error("you are signed in to a different tenant")
-        return self.access.authenticate(
-            {"HTTP_X_AUTH_TOKEN": self.get_token(tenant), "REMOTE_ADDR": client_address}, resource
-        )
+    def authenticate(self, cookie: str, now: float, client_address: str) -> Caller:
+        """Return the operator."""
+        self._verify_cookie(cookie, now)
+        return self.access.authenticate({"HTTP_X_AUTH_TOKEN": self.access.token, "REMOTE_ADDR": client_address})
 
     def end_session(self, cookie: str, now: float, client_address: str) -> float:
         """Return the expiry time of a valid cookie."""
@@ -149,21 +121,15 @@ class TokenSessions(Sessions):
 
     def _verify_cookie(self, cookie: str, now: float) -> _SessionPayload:
         try:
-            # The payload has to be decoded first, because its tenant selects the signing key.
-            payload = msgspec.json.decode(base64_decode(self.get_session_id(cookie)), type=_SessionPayload)
-            self._create_signer(payload.tenant).unsign(cookie)
-        except (BadData, msgspec.DecodeError, UnicodeError, RecursionError):
+            payload = msgspec.json.decode(base64_decode(self._create_signer().unsign(cookie)), type=_SessionPayload)
+        except (BadData, msgspec.DecodeError, UnicodeError):
             raise build_unauthorized_error() from None
-        if self.per_tenant != (payload.tenant is not None):
-            raise build_unauthorized_error()
         if payload.expires_at <= now:
             raise build_unauthorized_error(SESSION_EXPIRED_MESSAGE)
         return payload
 
-    def _create_signer(self, tenant_id: str | None) -> Signer:
-        return Signer(
-            self.get_token(tenant_id), salt="status page", key_derivation="hmac", digest_method=hashlib.sha256
-        )
+    def _create_signer(self) -> Signer:
+        return Signer(self.access.token, salt="status page", key_derivation="hmac", digest_method=hashlib.sha256)
 
 
 LogIn = Callable[[Mapping[str, str]], str]
@@ -179,7 +145,6 @@ class KeystoneSessions(Sessions):
     cloud: Cloud
     access: Access
     log_in: LogIn
-    per_tenant: bool = False
     revoke: Revoke = field(default=lambda _: None)
 
     @property
@@ -187,13 +152,12 @@ class KeystoneSessions(Sessions):
         """The fields of the sign-in form."""
         # If the service's domain is configured by ID, leave the field empty. An empty field selects that domain.
         domain = self.cloud.user_domain
-        login_fields = (
+        return (
             FormField("username", "User"),
             FormField("password", "Password", is_secret=True),
             FormField("project", "Project"),
             FormField("domain", "Domain", is_required=False, value=domain.value if domain.attribute == "name" else ""),
         )
-        return (_TENANT_FIELD, *login_fields) if self.per_tenant else login_fields
 
     def start_session(self, form: Mapping[str, str], now: float) -> str:
         """Log in to Keystone and return the token."""
@@ -220,14 +184,14 @@ class KeystoneSessions(Sessions):
             raise http_error(503, "Keystone's token does not fit in a cookie; use the API with X-Auth-Token instead")
         return token
 
-    def authenticate(self, cookie: str, resource: ResourcePath | None, now: float, client_address: str) -> Caller:
+    def authenticate(self, cookie: str, now: float, client_address: str) -> Caller:
         """Return the user that the token belongs to."""
         del now
-        return self.access.authenticate({"HTTP_X_AUTH_TOKEN": cookie, "REMOTE_ADDR": client_address}, resource)
+        return self.access.authenticate({"HTTP_X_AUTH_TOKEN": cookie, "REMOTE_ADDR": client_address})
 
     def end_session(self, cookie: str, now: float, client_address: str) -> float:
         """Revoke the token in Keystone, because other services would accept it too."""
-        self.authenticate(cookie, None, now, client_address)
+        self.authenticate(cookie, now, client_address)
         try:
             self.revoke(cookie)
         except ConfigDBSyncError as error:

@@ -16,14 +16,13 @@ from werkzeug.http import dump_cookie, parse_cookie
 
 from configdb_sync.common.clock import Clock
 from configdb_sync.status.render import html
-from configdb_sync.status.render.links import ROOT_URL, SIGN_IN_URL, Links
+from configdb_sync.status.render.links import ROOT_URL, SIGN_IN_URL
 from configdb_sync.store import tenant_schema
 from configdb_sync.tenant_service.status_page.sessions import (
     SESSION_EXPIRED_MESSAGE,
     Sessions,
     build_unauthorized_error,
 )
-from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.web.access import Caller
 from configdb_sync.web.errors import HTTPError, http_error
@@ -60,24 +59,21 @@ def html_response(body: str, status: int = 200, headers: HeaderLines = ()) -> Ap
 
 
 class SignIn:
-    """Handles signing in to the pages of one endpoint. Thread-safe.
+    """Handles signing in to the pages. Thread-safe.
 
     ``secure`` means that browsers use TLS, either directly or through a proxy. The allowed failures are divided among
     the ``workers`` processes.
     """
 
-    def __init__(
-        self, sessions: Sessions, registry: Registry, clock: Clock, *, public: bool, secure: bool, workers: int
-    ) -> None:
+    def __init__(self, sessions: Sessions, registry: Registry, clock: Clock, *, secure: bool, workers: int) -> None:
         self._sessions = sessions
-        self._public = public
         self._secure = secure
         self._clock = clock
         self._failures = SignInFailures(clock, max(1, MAX_FAILED_ATTEMPTS // workers))
         self._revoked_sessions = RevokedSessions(registry)
-        self._cookie_name = f"{'__Host-' if secure else ''}configdb-sync-{'tenant' if public else 'admin'}"
+        self._cookie_name = f"{'__Host-' if secure else ''}configdb-sync-admin"
 
-    def authenticate(self, environ: Environ, resource: ResourcePath | None) -> Caller:
+    def authenticate(self, environ: Environ) -> Caller:
         """Return the caller that the session cookie identifies. Raises ``HTTPError`` 400, 401, 429 or 503.
 
         A browser sends the name several times if it has cookies for several paths or domains. Invalid ones are skipped.
@@ -85,7 +81,7 @@ class SignIn:
         callers, errors = [], []
         for cookie in _read_cookies(environ, self._cookie_name):
             try:
-                callers.append(self._authenticate_cookie(cookie, environ, resource))
+                callers.append(self._authenticate_cookie(cookie, environ))
             except HTTPError as error:
                 errors.append(error.detach())
         if not callers:
@@ -95,10 +91,8 @@ class SignIn:
             raise http_error(400, "the browser is signed in as two different users; delete this site's cookies")
         return callers[0]
 
-    def _authenticate_cookie(self, cookie: str, environ: Environ, resource: ResourcePath | None) -> Caller:
-        caller = self._sessions.authenticate(
-            cookie, resource, self._clock.now().timestamp(), _get_client_address(environ)
-        )
+    def _authenticate_cookie(self, cookie: str, environ: Environ) -> Caller:
+        caller = self._sessions.authenticate(cookie, self._clock.now().timestamp(), _get_client_address(environ))
         if self._revoked_sessions.contains(self._sessions.get_session_id(cookie)):
             raise build_unauthorized_error(SESSION_EXPIRED_MESSAGE)
         return caller
@@ -118,14 +112,13 @@ class SignIn:
         try:
             self._failures.reject_if_over_limit(_get_client_address(environ))
             cookie = self._sessions.start_session(form, self._clock.now().timestamp())
-            tenant = self._sessions.read_tenant_id(form)
         except HTTPError as error:
             if error.status == 401:
                 self._failures.record(_get_client_address(environ))
             if error.status not in {401, 429, 503}:
                 raise
             return self.render_form(next_url, error)
-        return _redirect(next_url or Links(tenant).environments(), self._build_cookie_header(cookie))
+        return _redirect(next_url or ROOT_URL, self._build_cookie_header(cookie))
 
     def _end_session(self, cookie: str, environ: Environ) -> None:
         """Revoke a session. If this raises an error, the cookie is still valid."""
@@ -142,19 +135,14 @@ class SignIn:
     def render_form(self, next_url: str | None, error: HTTPError | None = None) -> ApiResponse:
         """Render the sign-in form, with the error of a failed attempt."""
         fields = self._sessions.fields
-        if not any(field.name == "token" for field in fields):
-            hint = ""
-        elif self._public:
-            hint = "Ask the operator of this service for your tenant's token."
-        else:
-            hint = "The service prints the path of its token file when it starts."
+        asks_for_token = any(field.name == "token" for field in fields)
         body = html.render(
             "sign_in.html",
             **html.build_base_context(self._clock.now()),
             fields=fields,
             next_url=next_url or "",
             error_message=None if error is None else error.message,
-            hint=hint,
+            hint="The service prints the path of its token file when it starts." if asks_for_token else "",
         )
         return html_response(body) if error is None else html_response(body, error.status, error.headers)
 
