@@ -43,9 +43,6 @@ TENANT_NAMES = frozenset(
 )
 """The steps of a tenant change: the registry transaction, then the follow-up work in ConfigDB."""
 
-TAKEOVER_NAMES = frozenset({"override-copied", "override-confirmed", "override-moved", "override-replaced"})
-"""The steps of moving an override out of a directory's document. ``override-replaced`` is for one that stays in it."""
-
 RULES_NAMES = frozenset({"rules-written", "render-announced", "render-written"})
 """The steps of changing and rendering rules. The last two are reached once per node and document."""
 
@@ -63,9 +60,7 @@ EXPORT_NAMES = frozenset({"backup-written", "dump-file-written"})
 DEPLOY_NAMES = frozenset({"transaction-recorded", "transaction-requested", "transaction-started", "transaction-ended"})
 """The steps of each transaction of a deployment."""
 
-_ALL_NAMES = RUN_NAMES.union(
-    RESTORE_NAMES, EXPORT_NAMES, TENANT_NAMES, TAKEOVER_NAMES, RULES_NAMES, ENCRYPTION_NAMES, DEPLOY_NAMES
-)
+_ALL_NAMES = RUN_NAMES.union(RESTORE_NAMES, EXPORT_NAMES, TENANT_NAMES, RULES_NAMES, ENCRYPTION_NAMES, DEPLOY_NAMES)
 
 _SIGNALS = {"KILL": signal.SIGKILL, "STOP": signal.SIGSTOP}
 

@@ -5,19 +5,17 @@ A file is written only if ConfigDB's effective data matches the prediction in th
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 
 from configdb_sync.common import failpoints
-from configdb_sync.common.jsonvalues import Document, Json, dumps, hash_document, is_json_equal
+from configdb_sync.common.jsonvalues import Document, dumps, hash_document
 from configdb_sync.common.names import LevelPath
-from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress, DocumentEdit, Etags
-from configdb_sync.errors import AmbiguousError, ConfigDBSyncError, NodeFileError, UnexpectedResponseError
-from configdb_sync.hiera.keys import format_key
+from configdb_sync.configdb.model import VALUES, DocumentAddress, DocumentEdit, Etags
+from configdb_sync.errors import ConfigDBSyncError, NodeFileError, UnexpectedResponseError
 from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.overrides.node_data import Documents
@@ -26,15 +24,12 @@ from configdb_sync.overrides.states import digest_overridden_keys
 from configdb_sync.store.records import Record
 from configdb_sync.sync.decision import Decision, FileAction
 from configdb_sync.sync.digest_records import RecordWriter
-from configdb_sync.sync.directory_documents import OverrideMove
 from configdb_sync.sync.fingerprint import NodeFingerprint
 from configdb_sync.sync.node_work import DocumentWork, NodeWork, PreparedWrite, RunContext, encode_upload, prepare_write
 from configdb_sync.sync.observations import NodeObservation, hash_key_digests, observe_keys
-from configdb_sync.sync.remote_environment import RemoteEnvironment
 from configdb_sync.sync.report import NodeReport
 from configdb_sync.sync.run_options import Stage
 
-_MAX_COMMENT_CHARS = 1000
 _MAX_LISTED_KEYS = 3
 
 
@@ -64,7 +59,6 @@ class _NodeApplier:
     uploaded_sources: list[str] = field(default_factory=list)
     written_sources: list[str] = field(default_factory=list)
     problems: list[ConfigDBSyncError] = field(default_factory=list)
-    applied_moves: list[OverrideMove] = field(default_factory=list)
     transferred_bytes: int = 0
     is_ledger_changed: bool = False
     etags: Mapping[int, Etags] | None = None
@@ -92,12 +86,11 @@ class _NodeApplier:
         return () if self.work.remote is None else self.work.remote.levels
 
     def upload(self) -> None:
-        """Create missing data sources, move overrides, and upload the values that changed."""
+        """Create missing data sources, and upload the values that changed."""
         self.active_documents = list(self.work.documents)
         if not self.active_documents:
             return
-        moves = self.work.moves
-        if moves or any(document.change for document in self.active_documents) or not self.context.remote.exists:
+        if any(document.change for document in self.active_documents) or not self.context.remote.exists:
             try:
                 self.context.remote.create_missing(self.work.data_sources)
                 failpoints.hit("environment-created")
@@ -112,8 +105,6 @@ class _NodeApplier:
         except ConfigDBSyncError as error:
             self._fail_documents(error)
             return
-        for move in moves:
-            self._move_override(move)
         for document in self.active_documents.copy():
             if document.change and document.change.uploads_values:
                 with self._catch_document_error(document, "upload"), self.context.deadline.time_step("upload"):
@@ -187,21 +178,6 @@ class _NodeApplier:
             remote_environment.overrides.update_ledger(self._levels, update)
             self.is_ledger_changed = True
 
-    def _move_override(self, move: OverrideMove) -> None:
-        """Move an override. If that fails, the document that it belongs to is skipped."""
-        try:
-            with self.context.deadline.time_step("move"):
-                move_override(self.context.client, self.context.remote, self.context.options.environment, move)
-        except ConfigDBSyncError as error:
-            self.context.breaker.record_failure(error)
-            self.problems.append(error.with_context(node=self.node_id, data_source=move.data_source, phase="move"))
-            self.active_documents = [
-                document for document in self.active_documents if document.data_source != move.data_source
-            ]
-        else:
-            self.context.breaker.record_success()
-            self.applied_moves.append(move)
-
     def _upload_document(self, document: DocumentWork) -> None:
         self.context.remote.check_created(document.data_source)
         failpoints.hit("before-upload")
@@ -211,7 +187,7 @@ class _NodeApplier:
         self.transferred_bytes += len(content)
         failpoints.hit("after-upload")
         if client.has_observer and self.work.remote is not None:
-            previous_values = self.work.remote.get_raw_values(document.data_source)
+            previous_values = self.work.remote.get_values(document.data_source)
             client.notify_observer(
                 DocumentEdit(address, VALUES, previous_values, dict(document.decision.node_values.values))
             )
@@ -242,9 +218,7 @@ class _NodeApplier:
                     None if etags is None or _may_undo_override(document) else etags.get(address.definition)
                 )
                 try:
-                    check_effective_data(
-                        self.context.client, address, document.decision, document_etags, document.directory_keys
-                    )
+                    check_effective_data(self.context.client, address, document.decision, document_etags)
                 except UnexpectedResponseError:
                     self.context.remote.stop_assuming_empty()
                     raise
@@ -325,7 +299,6 @@ class _NodeApplier:
             problems=(*self.work.plan.problems, *self.problems),
             fingerprint=self._build_fingerprint(),
             transferred_bytes=self.transferred_bytes,
-            applied_moves=tuple(self.applied_moves),
             observation=self.observation,
         )
 
@@ -335,7 +308,7 @@ class _NodeApplier:
         if self.work.files_digest is None or remote is None or plan.inventory_node is None or self.is_ledger_changed:
             return None
         has_problems = plan.problems or self.problems or plan.unsafe_changes
-        if has_problems or plan.moves or plan.stranded_overrides or self.written_sources:
+        if has_problems or self.written_sources:
             return None
         state = remote.compute_fingerprint_state(self.work.files_digest, self.etags)
         if state is None:
@@ -361,21 +334,16 @@ def _may_undo_override(document: DocumentWork) -> bool:
 
 
 def check_effective_data(
-    client: ConfigDBClient,
-    address: DocumentAddress,
-    decision: Decision,
-    etags: Etags | None,
-    ignored_keys: Collection[str] = (),
+    client: ConfigDBClient, address: DocumentAddress, decision: Decision, etags: Etags | None
 ) -> None:
     """Raise ``UnexpectedResponseError`` if a document's effective data differs from the prediction.
 
-    The data is fetched only if ``etags`` are missing or do not match. ``ignored_keys`` are not compared.
+    The data is fetched only if ``etags`` are missing or do not match.
     """
     if etags is not None and etags.effective == decision.effective_digest:
         return
     effective = client.get_effective(address.env, address.levels, address.definition)
-    expected_digest = hash_document(_omit_keys(decision.effective, ignored_keys))
-    if hash_document(_omit_keys(effective, ignored_keys)) != expected_digest:
+    if hash_document(effective) != decision.effective_digest:
         raise UnexpectedResponseError(
             "ConfigDB's effective data does not match its values and overrides:"
             f" {_format_differing_keys(decision.effective, effective)}",
@@ -383,120 +351,8 @@ def check_effective_data(
         )
 
 
-def _omit_keys(document: Document, keys: Collection[str]) -> dict[str, Json]:
-    return {key: value for key, value in document.items() if key not in keys}
-
-
 def _format_differing_keys(expected: Document, actual: Document) -> str:
     differing_keys = [key for key in {**expected, **actual} if key not in expected or key not in actual]
     differing_keys += [key for key in expected if key in actual and dumps(expected[key]) != dumps(actual[key])]
     examples = ", ".join(map(repr, differing_keys[:_MAX_LISTED_KEYS]))
     return f"{len(differing_keys)} keys differ ({examples}{', ...' if len(differing_keys) > _MAX_LISTED_KEYS else ''})"
-
-
-def move_override(client: ConfigDBClient, remote: RemoteEnvironment, environment_id: int, move: OverrideMove) -> None:
-    """Move an override from a directory document to its file's data source. Does nothing if it was already moved.
-
-    The old override is removed only after the new one has been written and read back. If the run is killed, at least
-    one of them exists and the next run continues.
-
-    Raises ``AmbiguousError`` if someone has set a conflicting override meanwhile, and ``ConfigDBError``. In both cases
-    the old override remains.
-    """
-    remote.check_created(move.data_source)
-    with remote.move_lock:
-        source_address = _get_move_address(remote, environment_id, move.directory, move.source, move)
-        target_address = _get_move_address(remote, environment_id, move.data_source, move.target, move)
-        source_overrides = changes.read_document(client, source_address, OVERRIDES)
-        if not _is_move_pending(source_overrides, move):
-            return
-        reason = _build_move_comment(client, source_address, move)
-        if source_address == target_address:
-            changes.update_document(
-                client,
-                source_address,
-                lambda overrides: _add_override(_remove_override(overrides, move), move),
-                kind=OVERRIDES,
-                reason=reason,
-            )
-            failpoints.hit("override-replaced")
-            return
-        changes.update_document(
-            client, target_address, lambda overrides: _add_override(overrides, move), kind=OVERRIDES, reason=reason
-        )
-        failpoints.hit("override-copied")
-        target_overrides = changes.read_document(client, target_address, OVERRIDES)
-        if any(
-            key not in target_overrides or not is_json_equal(target_overrides[key], value)
-            for key, value in move.content.items()
-        ):
-            raise UnexpectedResponseError(
-                f"the copy of the override {_format_source_key(move)} could not be read back; the original was kept",
-                hint="run the sync again",
-            )
-        failpoints.hit("override-confirmed")
-        removal_reason = f"moved to {move.data_source}"
-        changes.update_document(
-            client,
-            source_address,
-            lambda overrides: _remove_override(overrides, move),
-            kind=OVERRIDES,
-            reason=removal_reason,
-        )
-        failpoints.hit("override-moved")
-
-
-def _get_move_address(
-    remote: RemoteEnvironment, environment_id: int, data_source: str, level: LevelPath, move: OverrideMove
-) -> DocumentAddress:
-    definition_id = remote.get_definition_id(data_source)
-    if definition_id is None:
-        raise UnexpectedResponseError(
-            f"ConfigDB has no data source {data_source!r}, so the override {_format_source_key(move)} was not moved",
-            hint="run the sync again",
-        )
-    return DocumentAddress(environment_id, level, data_source, definition_id, innermost=remote.is_innermost(level))
-
-
-def _is_move_pending(overrides: dict[str, Json], move: OverrideMove) -> bool:
-    """Return whether a directory document's overrides still have exactly the content that ``move`` is to move."""
-    return move.stem in overrides and is_json_equal(overrides[move.stem], dict(move.content))
-
-
-def _add_override(overrides: dict[str, Json], move: OverrideMove) -> dict[str, Json]:
-    """Return ``overrides`` with the move's content added. Raises ``AmbiguousError`` if a key conflicts."""
-    conflicting_keys = [
-        key for key, value in move.content.items() if key in overrides and not is_json_equal(overrides[key], value)
-    ]
-    if conflicting_keys:
-        raise AmbiguousError(
-            f"the override {_format_source_key(move)} conflicts with overrides that someone just set for these keys:"
-            f" {', '.join(conflicting_keys)}",
-            hint="remove one of the two with `configdb-sync config rm-override --node NODE -r NAME --key KEY`",
-        )
-    return {**overrides, **move.content}
-
-
-def _remove_override(overrides: dict[str, Json], move: OverrideMove) -> dict[str, Json]:
-    """Return ``overrides`` without the moved one. If someone has changed it meanwhile, it is left for the next run."""
-    return _omit_keys(overrides, {move.stem}) if _is_move_pending(overrides, move) else overrides
-
-
-def _format_source_key(move: OverrideMove) -> str:
-    return format_key((move.directory, move.stem))
-
-
-def _build_move_comment(client: ConfigDBClient, source_address: DocumentAddress, move: OverrideMove) -> str:
-    """Return the history comment for a move: the override's origin and, if the server knows it, its author."""
-    comment = f"moved from {_format_source_key(move)}"
-    if move.source != move.target:
-        comment += f" at {move.source_path}"
-    if not client.keeps_versions:
-        return comment
-    versions = client.list_versions(source_address.env, source_address.levels, source_address.definition, OVERRIDES)
-    last_version = versions[0] if versions else None
-    if last_version is not None and last_version.author:
-        comment += f", set by {last_version.author} on {last_version.time}"
-    if last_version is not None and last_version.comment:
-        comment += f": {last_version.comment}"
-    return comment[:_MAX_COMMENT_CHARS]

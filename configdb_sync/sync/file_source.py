@@ -18,7 +18,6 @@ class FileSource:
 
     supports_writes = True
     supports_fingerprints = True
-    supports_takeover = True
 
     def __init__(self) -> None:
         self._reader = HieraReader()

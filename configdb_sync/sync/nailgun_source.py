@@ -33,7 +33,6 @@ class NailgunSource:
 
     supports_writes = False
     supports_fingerprints = False
-    supports_takeover = False
 
     def __init__(self, nodes: NailgunNodes) -> None:
         self._nodes = nodes

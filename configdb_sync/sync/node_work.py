@@ -20,7 +20,6 @@ from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.store.records import Record, RecordStore
 from configdb_sync.sync.decision import Decision, FileAction, NodeValues, get_keys_overridden_after_write
 from configdb_sync.sync.digest_records import RecordWriter
-from configdb_sync.sync.directory_documents import OverrideMove
 from configdb_sync.sync.limits import CircuitBreaker, Deadline
 from configdb_sync.sync.node_overrides import RunRules
 from configdb_sync.sync.plan import DocumentChange, NodePlan
@@ -49,7 +48,6 @@ class DocumentWork:
     """One document, the decision on it, and the data needed to apply that decision.
 
     Attributes:
-        directory_keys: Override keys that name files of a directory (U31). The decision ignores them.
         inherited_marks: The type marks of blocks that rendering copied from another file.
     """
 
@@ -60,7 +58,6 @@ class DocumentWork:
     decision: Decision = field(repr=False)
     record: Record | None = field(repr=False)
     change: DocumentChange | None
-    directory_keys: frozenset[str] = frozenset()
     inherited_marks: Mapping[str, Json] = field(default_factory=dict, repr=False)
 
 
@@ -75,7 +72,6 @@ class NodeWork:
         is_published: ConfigDB has the digests of exactly these records, or none.
         new_sources: The data sources that have never had a record.
         files_digest: The digest of the node's files, if the run may store a fingerprint.
-        moves: Overrides to move out of directory documents before anything else is done.
         hierarchy: The node's hierarchy as JSON, or None if it is unknown.
         rendering: The result of applying ``rule_set``, or None if the node has no overrides.
     """
@@ -89,7 +85,6 @@ class NodeWork:
     is_published: bool = True
     new_sources: frozenset[str] = frozenset()
     files_digest: str | None = None
-    moves: tuple[OverrideMove, ...] = ()
     hierarchy: Json = None
     rule_set: RuleSet = NO_RULES
     rendering: Rendering | None = None
@@ -105,10 +100,6 @@ class DocumentSource(Protocol):
     @property
     def supports_fingerprints(self) -> bool:
         """Whether a node can be skipped if its snapshot and ConfigDB's documents are unchanged."""
-
-    @property
-    def supports_takeover(self) -> bool:
-        """Whether directory documents can be split into the data sources of their files (U31)."""
 
     def prepare_snapshot(self, snapshot: NodeSnapshot, context: RunContext, /) -> NodeSnapshot:
         """Return a snapshot that has one file for each document."""

@@ -18,7 +18,6 @@ from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import UnsafeChange, hash_unsafe_changes
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
-from configdb_sync.sync.directory_documents import OverrideMove, StrandedOverride
 
 
 @dataclass(frozen=True)
@@ -77,8 +76,6 @@ class NodePlan:
         node: The node's ID.
         undeclared_files: Files that belong to no data source and are ignored.
         problems: The errors that prevent the node or some of its documents from being synced.
-        moves: The overrides to move out of directory documents (U31).
-        stranded_overrides: The overrides that have to stay in directory documents.
         is_skipped: The node was not examined. ``notes`` has the reason.
         is_silent: The node was skipped because it does not respond.
         inventory_node: The node's names and roles, if they are known.
@@ -93,16 +90,14 @@ class NodePlan:
     problems: tuple[ConfigDBSyncError, ...] = ()
     unsafe_changes: tuple[UnsafeChange, ...] = ()
     warnings: tuple[OverrideWarning, ...] = ()
-    moves: tuple[OverrideMove, ...] = ()
-    stranded_overrides: tuple[StrandedOverride, ...] = ()
     is_skipped: bool = False
     is_silent: bool = False
     inventory_node: Node | None = None
 
     @property
     def has_changes(self) -> bool:
-        """Whether anything is uploaded, written or moved for this node."""
-        return bool(self.changes or self.moves)
+        """Whether anything is uploaded or written for this node."""
+        return bool(self.changes)
 
 
 @dataclass(frozen=True)
@@ -174,7 +169,6 @@ class Plan:
     def digest(self) -> str:
         """16 hex digits that identify the changes and the data they start from. They do not depend on the time."""
         change_rows: list[list[str | None]] = [[node.node, *change.signature] for node, change in self.iter_changes()]
-        change_rows += [[node.node, *move.signature] for node in self.nodes for move in node.moves]
         unsafe_rows = sorted(
             [change.node, change.data_source, change.before, change.after] for change in self.unsafe_changes
         )
@@ -229,8 +223,7 @@ def pin_plan(plan: Plan, digest: str, approved_changes: Collection[UnsafeChange]
 
 
 def _collect_signatures(plan: NodePlan, approved_documents: Collection[tuple[str, str]]) -> frozenset[ChangeSignature]:
-    """Return the identifying fields of each change and move in a node's plan, except for the approved documents."""
-    signatures = {
+    """Return the identifying fields of each change in a node's plan, except for the approved documents."""
+    return frozenset(
         change.signature for change in plan.changes if (plan.node, change.data_source) not in approved_documents
-    }
-    return frozenset(signatures | {move.signature for move in plan.moves})
+    )

@@ -16,7 +16,6 @@ from configdb_sync.overrides.warnings import (
 from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.sync.decision import Decision, FileAction
 from configdb_sync.sync.diff import LeafChange, diff_documents, diff_new_document
-from configdb_sync.sync.directory_documents import OverrideMove, StrandedOverride
 from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.plan import Digests, DocumentChange, NodePlan
 from configdb_sync.sync.remote_node import RemoteNode
@@ -36,8 +35,6 @@ class PlanBuilder:
     unsafe_changes: list[UnsafeChange] = field(default_factory=list)
     warnings: list[OverrideWarning] = field(default_factory=list)
     inventory_node: Node | None = None
-    moves: tuple[OverrideMove, ...] = ()
-    stranded_overrides: tuple[StrandedOverride, ...] = ()
 
     @classmethod
     def from_node_map(cls, node_id: str, fqdn: str | None, node_map: NodeMap) -> PlanBuilder:
@@ -69,7 +66,7 @@ def build_document_change(
         value_changes = (
             diff_new_document(node_values.values, masker)
             if is_first_upload
-            else diff_documents(remote.get_raw_values(data_source), node_values.values, masker)
+            else diff_documents(remote.get_values(data_source), node_values.values, masker)
         )
     if decision.file_action is not FileAction.NONE:
         file_values = {} if source.document is None else source.document.values

@@ -40,7 +40,6 @@ from configdb_sync.sync.decision import (
     decide_document,
 )
 from configdb_sync.sync.diff import add_provenance
-from configdb_sync.sync.directory_documents import detect_directory_documents
 from configdb_sync.sync.fingerprint import compute_files_digest, decode_fingerprint
 from configdb_sync.sync.node_hierarchy import read_hierarchy, record_hierarchy
 from configdb_sync.sync.node_identity import IdentityGuard, NodeIdentifier
@@ -57,7 +56,7 @@ from configdb_sync.sync.record_recovery import (
     check_recovered_values,
     is_changed_externally,
 )
-from configdb_sync.sync.remote_node import RemoteNode, TakeoverNode
+from configdb_sync.sync.remote_node import RemoteNode
 from configdb_sync.sync.run_options import Stage
 from configdb_sync.sync.safety_checks import build_ambiguous_errors, build_unsafe_error, find_unsafe_change
 
@@ -192,12 +191,6 @@ class NodePlanner:
         plan = PlanBuilder.from_node_map(node_id, facts.fqdn, node_map)
         local_records = context.records.load(node_id)
         foreign_records = context.records.load_from_other_environments(node_id)
-        if context.source.supports_takeover:
-            directories = detect_directory_documents(node_map, data_sources, paths, context.remote.data_sources)
-            if directories is not None:
-                remote = TakeoverNode(remote, directories, local_records or remote.get_records())
-                plan.moves, plan.stranded_overrides = remote.moves, remote.stranded
-                plan.notes += remote.notes
         node_hierarchy = read_hierarchy(snapshot, remote, plan)
         hierarchy_record = record_hierarchy(node_hierarchy, snapshot, facts, plan, context.source.parse)
         records = RecordResolver(local_records, foreign_records, remote, hierarchy_record)
@@ -207,7 +200,7 @@ class NodePlanner:
         guard = IdentityGuard(layout, base_values, partial(self._identifier.identify, layout))
         node = _NodeInputs(snapshot, base_documents, guard, records, remote, plan)
 
-        required_sources = tuple(dict.fromkeys([*node_map.sources, *(move.data_source for move in plan.moves)]))
+        required_sources = tuple(node_map.sources)
         context.remote.require_data_sources(required_sources)
         rule_set, rendering, documents = self._plan_documents(node, node_map, facts)
         if plan.problems:
@@ -222,7 +215,6 @@ class NodePlanner:
             is_published=records.matches_published_records,
             new_sources=frozenset(node.new_sources),
             files_digest=files_digest,
-            moves=plan.moves,
             hierarchy=hierarchy_record,
             rule_set=rule_set,
             rendering=rendering,
@@ -263,8 +255,6 @@ class NodePlanner:
             node, {name: source_paths[name] for name in loaded_documents}, plan_document
         )
         documents = tuple(work for work in work_by_source.values() if work)
-        # An override is only moved together with its file.
-        plan.moves = tuple(move for move in plan.moves if move.data_source in work_by_source)
         if rendering is not None and self._context.source.supports_writes:
             documents = tuple(_inherit_type_marks(rendering, documents))
             plan.warnings += self._find_override_warnings(rendering, rule_set, documents)
@@ -300,7 +290,6 @@ class NodePlanner:
         """Parse a document and derive the node's own values. Return None if this run must skip it."""
         context, snapshot, remote = self._context, node.snapshot, node.remote
         context.remote.check_owner_active(data_source)
-        remote.check_conflicts(data_source)
         read_error = snapshot.find_error(path)
         if read_error is not None:
             raise read_error.detach()
@@ -311,8 +300,6 @@ class NodePlanner:
                 or remote.get_effective_digest(data_source) != EMPTY_DIGEST
             ):
                 node.plan.notes.append(f"{path}: the file does not exist yet; the main stage will handle it")
-            return None
-        if remote.is_directory_only(data_source):
             return None
         document = node.base_documents.get(path) or self._parse_file(snapshot, path)
         has_lost_record = node.has_lost_records
@@ -396,7 +383,7 @@ class NodePlanner:
         if not self._context.source.supports_writes:
             return {data_source: path for data_source, path in node_map.sources.items() if path in node.snapshot.files}
         paths = dict(node_map.sources)
-        for data_source in (*self._context.remote.data_sources, *node.remote.move_targets):
+        for data_source in self._context.remote.data_sources:
             path = None if data_source in paths else node_map.get_path(data_source)
             if path is not None:
                 paths[data_source] = path
@@ -456,16 +443,7 @@ class NodePlanner:
             plan.changes.append(change)
         else:
             plan.unchanged_sources.append(data_source)
-        return DocumentWork(
-            data_source,
-            source.path,
-            source.file,
-            document,
-            decision,
-            record,
-            change,
-            remote.get_directory_keys(data_source),
-        )
+        return DocumentWork(data_source, source.path, source.file, document, decision, record, change)
 
     def _check_safety(
         self, node: _NodeInputs, change: DocumentChange, document: HieraDocument, decision: Decision
@@ -491,7 +469,7 @@ def _iter_node_documents(
     for loaded in filter(None, loaded_documents.values()):
         yield loaded.node_values.values
         if remote.get_values_digest(loaded.source.data_source) not in {EMPTY_DIGEST, loaded.node_values.digest}:
-            yield remote.get_raw_values(loaded.source.data_source)
+            yield remote.get_values(loaded.source.data_source)
         if loaded.source.document is not None:
             yield loaded.source.document.values
     if rendering is not None:

@@ -29,6 +29,9 @@ from configdb_sync.sync.owners import NoOwners, Owners
 from configdb_sync.sync.plan import EnvironmentChange
 from configdb_sync.sync.run_options import RunOptions
 
+_LCM_DIRECTORY_SOURCES = frozenset({"override", "plugins"})
+"""Data sources in which fuel-plugin-lcm stores all files of a directory. It always creates both."""
+
 
 class RemoteEnvironment:
     """One run's view of an environment in ConfigDB. Thread-safe."""
@@ -54,8 +57,6 @@ class RemoteEnvironment:
         self._unstored_secret_fields = secret_fields
         self._records_unsupported = False
         self._lock = threading.Lock()
-        self.move_lock = threading.Lock()
-        """Held while an override is moved, because documents at outer levels are shared by all nodes."""
         self._environment: StoredEnvironment | None = None
         self._definitions: dict[str, Definition] = {}
         self._creation_errors: dict[str, ConfigDBError] = {}
@@ -67,7 +68,10 @@ class RemoteEnvironment:
         self._etags: dict[LevelPath, dict[int, Etags] | None] = {}
 
     def load(self) -> None:
-        """Read the environment. Raises ``EnvironmentMismatchError`` if its levels differ from the settings."""
+        """Read the environment.
+
+        Raises ``EnvironmentMismatchError`` if its levels differ from the settings, or if fuel-plugin-lcm filled it.
+        """
         self._environment = self._client.get_environment(self._environment_id)
         self._was_missing = self._environment is None
         if self._environment is None:
@@ -82,6 +86,7 @@ class RemoteEnvironment:
                 hint="set `levels` to the environment's levels, outermost first; the default is 'nodes=%{uid}'",
             )
         self._load_definitions(self._environment)
+        self._reject_lcm_environment()
         recorded_tenant = None
         if self._records_id is not None:
             self._root_records = self._client.get_values(self._environment_id, (), self._records_id)
@@ -90,6 +95,19 @@ class RemoteEnvironment:
                 recorded_tenant = self._root_records["tenant"]
             self._load_recorded_levels(addresses.read_recorded_levels(self._root_records))
         self._tenant = self._owners.get_home_tenant(self._environment_id, recorded_tenant, self._default_tenant)
+
+    def _reject_lcm_environment(self) -> None:
+        """Raise ``EnvironmentMismatchError`` if the environment has the directory documents of fuel-plugin-lcm (U31).
+
+        A sync would ignore their overrides, or take the file names in ``override/node`` for keys. An environment with
+        records has passed this check, so data sources with these names were added for files since.
+        """
+        if self._records_id is None and self._definitions.keys() >= _LCM_DIRECTORY_SOURCES:
+            raise EnvironmentMismatchError(
+                f"fuel-plugin-lcm filled environment {self._environment_id} in ConfigDB: its data sources 'override'"
+                " and 'plugins' hold whole directories, which cannot be synced; nothing was changed",
+                hint="use another ConfigDB, as docs/how-to/migrate-from-lcm.md describes",
+            )
 
     def _load_recorded_levels(self, recorded_levels: Levels | None) -> None:
         """Adopt the recorded level templates. Raises ``EnvironmentMismatchError`` if the settings have other ones.
@@ -212,10 +230,6 @@ class RemoteEnvironment:
     def data_sources(self) -> tuple[str, ...]:
         """The names of the environment's current data sources."""
         return tuple(self._definitions)
-
-    def is_innermost(self, levels: LevelPath) -> bool:
-        """Return whether the levels identify a single node."""
-        return 0 < len(levels) == len(self._level_names)
 
     def get_definition_id(self, data_source: str) -> int | None:
         """Return the ID of a data source's resource definition, or None if there is none."""

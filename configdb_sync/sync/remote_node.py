@@ -1,14 +1,10 @@
-"""Read one node's documents from ConfigDB with as few requests as possible.
-
-If ConfigDB has documents that hold a whole directory (U31), ``TakeoverNode`` presents each file in them as a separate
-data source, with its overrides as they will be after they are moved.
-"""
+"""Read one node's documents from ConfigDB with as few requests as possible."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from functools import cached_property
-from typing import Literal, NamedTuple
+from typing import Literal
 
 from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Json, hash_document, is_json_equal
@@ -16,17 +12,10 @@ from configdb_sync.common.names import HIERARCHY_KEY, LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.level_merge import merge_levels
 from configdb_sync.configdb.model import Etags
-from configdb_sync.errors import AmbiguousError, StaleResponseError
+from configdb_sync.errors import StaleResponseError
 from configdb_sync.hiera.documents import HieraDocument
 from configdb_sync.overrides.ledger import Ledger
 from configdb_sync.sync.decision import LevelDocuments
-from configdb_sync.sync.directory_documents import (
-    DirectoryDocuments,
-    OverrideMove,
-    StrandedOverride,
-    normalize_file_content,
-    restore_symbols,
-)
 from configdb_sync.sync.fingerprint import compute_state_digest
 from configdb_sync.sync.remote_environment import RemoteEnvironment
 
@@ -52,22 +41,6 @@ class RemoteNode:
         self._stored_records: dict[str, Json] | None = None
         self._inferred_etags: dict[str, Etags] = {}
         self._is_confirmed = False
-
-    @property
-    def move_targets(self) -> tuple[str, ...]:
-        """The data sources that overrides will be moved to. Only a ``TakeoverNode`` has any."""
-        return ()
-
-    def get_directory_keys(self, _data_source: str) -> frozenset[str]:
-        """Return the override keys that name files of a directory. Only a ``TakeoverNode`` has any."""
-        return frozenset()
-
-    def check_conflicts(self, data_source: str) -> None:
-        """Raise ``AmbiguousError`` if overrides contradict each other. Only those of a ``TakeoverNode`` can."""
-
-    def is_directory_only(self, _data_source: str) -> bool:
-        """Return whether a data source holds only a directory. Only a ``TakeoverNode`` has such data sources."""
-        return False
 
     def has_lost_record(self, data_source: str, document: HieraDocument, *, is_unknown_node: bool) -> bool:
         """Return whether a file without a local record may contain overrides.
@@ -118,10 +91,6 @@ class RemoteNode:
 
     def get_values(self, data_source: str) -> dict[str, Json]:
         """Return the values that the node uploaded last."""
-        return self.get_raw_values(data_source)
-
-    def get_raw_values(self, data_source: str) -> dict[str, Json]:
-        """Return the values stored at the node's level."""
         return self._get_document(data_source, "values")
 
     def get_overrides(self, data_source: str) -> dict[str, Json]:
@@ -284,7 +253,7 @@ class RemoteNode:
     def get_values_digest(self, data_source: str) -> str:
         """Return the digest of the stored values."""
         etags = self._get_etags(data_source)
-        return hash_document(self.get_raw_values(data_source)) if etags is None else etags.values
+        return hash_document(self.get_values(data_source)) if etags is None else etags.values
 
     def get_effective(self, data_source: str) -> dict[str, Json]:
         """Return the effective data before this run, merged locally in the same way as on the server."""
@@ -302,228 +271,3 @@ def _hash_possible_records_documents(records: dict[str, Json], hierarchy: Json) 
     """Return the possible digests of a node's records document: without the hierarchy, then with it."""
     documents = [records] if hierarchy is None else [records, {**records, HIERARCHY_KEY: hierarchy}]
     return [hash_document(formats.NODE_RECORDS.stamp(document)) for document in documents]
-
-
-class _DirectoryOverrides(NamedTuple):
-    """A node's overrides in directory documents. ``conflicts`` pairs each impossible move with the keys at fault."""
-
-    moves: tuple[OverrideMove, ...]
-    stranded: tuple[StrandedOverride, ...]
-    conflicts: tuple[tuple[OverrideMove, tuple[str, ...]], ...]
-
-
-class TakeoverNode(RemoteNode):
-    """A read-only view of a node's documents in an environment that has directory documents.
-
-    ``recorded_sources`` are the data sources with a record. A run uploaded their values, so they are not directories.
-    """
-
-    def __init__(self, remote: RemoteNode, directories: DirectoryDocuments, recorded_sources: Collection[str]) -> None:
-        vars(self).update(vars(remote))  # Keep the cached responses.
-        self.directories = directories
-        self._documents: dict[str, HieraDocument] = {}
-        self._recorded_sources = recorded_sources
-        self._pending_sources = (
-            set() if recorded_sources else {name for name in directories.node_map.sources if directories.locate(name)}
-        )
-
-    def infer_digests_from_effective(self, _data_source: str, _synced_digest: str | None) -> None:
-        """Do nothing, because a data source's effective data does not include its directory document."""
-
-    def _get_directory_values(self, directory: str) -> dict[str, Json]:
-        """Return the values at the node's level if they hold a directory, else an empty mapping."""
-        is_also_file_source = self.directories.is_also_file_source(directory)
-        if directory not in self.directories.names or (is_also_file_source and directory in self._recorded_sources):
-            return {}
-        values = self.get_raw_values(directory)
-        return values if self.directories.is_directory_document(directory, values) else {}
-
-    @cached_property
-    def _directory_overrides(self) -> _DirectoryOverrides:
-        """The node's overrides in directory documents, sorted into movable, stranded and conflicting ones."""
-        moves: list[OverrideMove] = []
-        stranded_overrides: list[StrandedOverride] = []
-        for directory in sorted(self.directories.names):
-            overrides_by_depth = [
-                *(overrides for _, overrides in super().get_outer_levels(directory)),
-                super().get_overrides(directory),
-            ]
-            directory_values = self._get_directory_values(directory) if any(overrides_by_depth) else {}
-            shadowed_stems = set(directory_values)
-            for depth, overrides in reversed(list(enumerate(overrides_by_depth))):
-                level_moves, level_stranded = self.directories.classify_overrides(
-                    directory,
-                    self.levels[:depth],
-                    overrides,
-                    directory_values=directory_values,
-                    node_levels=self.levels,
-                    shadowed_stems=shadowed_stems,
-                )
-                moves += level_moves
-                stranded_overrides += level_stranded
-                shadowed_stems |= set(overrides)
-        conflicts = [(move, self._find_conflicting_keys(move)) for move in moves]
-        return _DirectoryOverrides(
-            moves=tuple(move for move, keys in conflicts if not keys),
-            stranded=tuple(stranded_overrides),
-            conflicts=tuple((move, keys) for move, keys in conflicts if keys),
-        )
-
-    def _find_conflicting_keys(self, move: OverrideMove) -> tuple[str, ...]:
-        """Return the keys that the move's target already overrides with a different value."""
-        target_overrides = self._get_raw_overrides(move.data_source, move.target)
-        file_overrides = {
-            key: value
-            for key, value in target_overrides.items()
-            if (move.data_source, key) != (move.directory, move.stem)
-        }
-        return tuple(
-            key
-            for key, value in move.content.items()
-            if key in file_overrides and not is_json_equal(file_overrides[key], value)
-        )
-
-    def _get_raw_overrides(self, data_source: str, level: LevelPath) -> dict[str, Json]:
-        """Return the overrides that are stored at a level now, before any move."""
-        if level == self.levels:
-            return super().get_overrides(data_source)
-        outer_levels = super().get_outer_levels(data_source)
-        if len(level) >= len(outer_levels):
-            return {}
-        _, overrides = outer_levels[len(level)]
-        return dict(overrides)
-
-    @property
-    def moves(self) -> tuple[OverrideMove, ...]:
-        """The overrides that can be moved without a conflict."""
-        return self._directory_overrides.moves
-
-    @property
-    def stranded(self) -> tuple[StrandedOverride, ...]:
-        """The overrides that have to stay in directory documents."""
-        return self._directory_overrides.stranded
-
-    @property
-    def move_targets(self) -> tuple[str, ...]:
-        """The data sources that overrides will be moved to, including those with a conflict."""
-        return tuple(
-            dict.fromkeys(
-                [move.data_source for move in (*self.moves, *(move for move, _ in self._directory_overrides.conflicts))]
-            )
-        )
-
-    def check_conflicts(self, data_source: str) -> None:
-        """Raise ``AmbiguousError`` if a data source and its directory document override a key differently."""
-        for move, keys in self._directory_overrides.conflicts:
-            if move.data_source == data_source:
-                raise AmbiguousError(
-                    f"{', '.join(keys)}: overridden at {move.target_path}, and with a different value in the directory"
-                    f" document {move.directory!r} (key {move.stem!r}, at {move.source_path}); nothing was changed",
-                    hint="remove one of the two with `configdb-sync config rm-override --node NODE -r NAME --key KEY`",
-                    data_source=data_source,
-                )
-
-    def get_directory_keys(self, data_source: str) -> frozenset[str]:
-        """Return the override keys of a data source that name files in the directory of the same name."""
-        overrides: list[OverrideMove | StrandedOverride] = [
-            *(move for move, _ in self._directory_overrides.conflicts),
-            *self.moves,
-            *self.stranded,
-        ]
-        return frozenset(override.stem for override in overrides if override.directory == data_source)
-
-    def is_directory_only(self, data_source: str) -> bool:
-        """Return whether a data source holds only a directory. Runs neither upload it nor create a file for it."""
-        if self.directories.has_file(data_source) or not self._get_directory_values(data_source):
-            return False
-        return not self.has_overrides(data_source)
-
-    @property
-    def notes(self) -> list[str]:
-        """Notes for the plan about files that so far exist only in a directory document."""
-        sources_by_directory: dict[str, list[str]] = {}
-        for name in sorted(self._pending_sources):
-            location = self.directories.locate(name)
-            if location is None or self.directories.node_map.sources[name] not in self.directories.files:
-                continue
-            directory, stem = location
-            if stem in self._get_directory_values(directory):
-                sources_by_directory.setdefault(directory, []).append(name)
-        return [
-            f"taking over from fuel-plugin-lcm: {directory} holds the files of a directory,"
-            f" which become the data sources {', '.join(names)}"
-            for directory, names in sorted(sources_by_directory.items())
-        ]
-
-    def has_lost_record(self, data_source: str, document: HieraDocument, *, is_unknown_node: bool) -> bool:
-        """Return whether a file without a record may contain overrides, also considering its directory document.
-
-        If the node has no records at all (``is_unknown_node``), that is the case if ConfigDB has any data for the file.
-        Otherwise this file may have failed in the first run, and may still contain an override from fuel-plugin-lcm.
-        """
-        self._documents[data_source] = document
-        if is_unknown_node:
-            return bool(self.get_values(data_source) or self.get_effective(data_source))
-        if not self.has_overrides(data_source):
-            return False
-        self._pending_sources.add(data_source)
-        return bool(self.get_values(data_source))
-
-    def get_values(self, data_source: str) -> dict[str, Json]:
-        """Return the data source's values at the node's level, or else its entry in the directory document.
-
-        That entry is obsolete once a run has synced the file.
-        """
-        values, location = self._get_own_values(data_source), self.directories.locate(data_source)
-        if not values and location is not None and data_source in self._pending_sources:
-            directory, stem = location
-            values = normalize_file_content(self._get_directory_values(directory).get(stem))
-        document = self._documents.get(data_source)
-        return values if document is None else restore_symbols(values, document.values, document.get_type_marks())
-
-    def _get_own_values(self, data_source: str) -> dict[str, Json]:
-        """Return the values stored at the node's level, or an empty mapping if they hold a directory."""
-        return {} if self._get_directory_values(data_source) else self.get_raw_values(data_source)
-
-    def get_overrides(self, data_source: str) -> dict[str, Json]:
-        """Return the overrides at the node's level as they will be after the moves."""
-        return self._predict_overrides(data_source, self.levels, super().get_overrides(data_source))
-
-    def get_outer_levels(self, data_source: str) -> tuple[LevelDocuments, ...]:
-        """Return the levels above the node's as they will be after the moves, root first."""
-        return tuple(
-            (values, self._predict_overrides(data_source, self.levels[:depth], overrides))
-            for depth, (values, overrides) in enumerate(super().get_outer_levels(data_source))
-        ) or self._predict_outer_levels(data_source)
-
-    def _predict_outer_levels(self, data_source: str) -> tuple[LevelDocuments, ...]:
-        """Return the levels above the node's for a data source that does not exist yet."""
-        return tuple(
-            ({}, self._predict_overrides(data_source, self.levels[:depth], {})) for depth in range(len(self.levels))
-        )
-
-    def _predict_overrides(self, data_source: str, level: LevelPath, overrides: Mapping[str, Json]) -> dict[str, Json]:
-        """Return a data source's overrides at one level as they will be after the moves."""
-        directory_keys = self.get_directory_keys(data_source)
-        predicted_overrides = {key: value for key, value in overrides.items() if key not in directory_keys}
-        for move in self.moves:
-            if (move.data_source, move.target) == (data_source, level):
-                predicted_overrides |= move.content
-        return predicted_overrides
-
-    def get_effective(self, data_source: str) -> dict[str, Json]:
-        """Return the effective data before this run. An override in a directory document replaced the whole file."""
-        replacements = {move.data_source: move.content for move in self.moves if move.target == self.levels}
-        if data_source in replacements and not self._get_own_values(data_source):
-            return dict(replacements[data_source])
-        return self._merge_levels(data_source)
-
-    def get_effective_digest(self, data_source: str) -> str:
-        """Return the digest of the effective data with the moves applied, so that moving does not change it."""
-        if data_source in self.move_targets or data_source in self.directories.names:
-            return hash_document(self._merge_levels(data_source))
-        return super().get_effective_digest(data_source)
-
-    def _merge_levels(self, data_source: str) -> dict[str, Json]:
-        node_documents = (self.get_values(data_source), self.get_overrides(data_source))
-        return merge_levels([*self.get_outer_levels(data_source), node_documents])

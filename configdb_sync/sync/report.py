@@ -26,7 +26,6 @@ from configdb_sync.overrides.progress import DeploymentSummary
 from configdb_sync.store.approvals import UnsafeChange, hash_unsafe_changes
 from configdb_sync.store.runs import DONE, FAILED, RunNode
 from configdb_sync.sync.decision import FileAction
-from configdb_sync.sync.directory_documents import OverrideMove
 from configdb_sync.sync.fingerprint import NodeFingerprint
 from configdb_sync.sync.observations import NodeObservation
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
@@ -48,7 +47,6 @@ class NodeReport:
     problems: tuple[ConfigDBSyncError, ...] = ()
     fingerprint: NodeFingerprint | None = None
     transferred_bytes: int = 0
-    applied_moves: tuple[OverrideMove, ...] = ()
     observation: NodeObservation | None = None
 
     @property

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime, timedelta
@@ -30,7 +29,6 @@ _MAX_NAME_LENGTH = 60
 _MAX_CHANGE_LINES = 20
 _MAX_LINE_LENGTH = 200
 _MAX_TEXT_LENGTH = 500
-_PENDING_MOVES_TEXT = "overrides in a directory document need to be moved to this data source"
 
 
 def collect_plan_findings(plan: Plan) -> list[Finding]:
@@ -118,7 +116,7 @@ def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncErr
 
 
 def _find_drift(plan: Plan) -> Iterator[Finding]:
-    """Yield a finding for missing data sources, and for each document with pending changes or moves."""
+    """Yield a finding for missing data sources, and for each document with pending changes."""
     environment = plan.environment
     if plan.environment_change:
         missing_sources = plan.environment_change.data_sources
@@ -129,21 +127,11 @@ def _find_drift(plan: Plan) -> Iterator[Finding]:
         )
         yield Finding(environment, FindingKind.DRIFT, text, count=max(1, len(missing_sources)))
     for node_plan in plan.nodes:
-        move_levels_by_source: dict[str, list[str]] = defaultdict(list)
-        for move in node_plan.moves:
-            move_levels_by_source[move.data_source].append(move.source_path)
         for change in node_plan.changes:
             text, key_count = _summarize_drift(change)
-            has_moves = bool(move_levels_by_source.pop(change.data_source, None))
-            if has_moves:
-                text += f"; {_PENDING_MOVES_TEXT}"
             lines = tuple(_format_change_lines(change))
             yield Finding(
                 environment, FindingKind.DRIFT, text, node_plan.node, change.data_source, count=key_count, changes=lines
-            )
-        for source, level_paths in move_levels_by_source.items():
-            yield Finding(
-                environment, FindingKind.DRIFT, _PENDING_MOVES_TEXT, node_plan.node, source, count=len(level_paths)
             )
 
 

@@ -23,7 +23,6 @@ from configdb_sync.sync.render.wording import (
     find_shared_notes,
     format_count,
     format_leaf_change,
-    format_override_moves,
     format_upload_size,
     format_warnings,
 )
@@ -72,8 +71,7 @@ def render_report_markdown(report: Report) -> Iterator[str]:
     )
     yield from _render_environment_change(report.environment_change)
     applied_plans = [
-        replace(node.plan, changes=tuple(filter(_uploads_or_writes, node.applied_changes)), moves=node.applied_moves)
-        for node in report.nodes
+        replace(node.plan, changes=tuple(filter(_uploads_or_writes, node.applied_changes))) for node in report.nodes
     ]
     yield from _render_nodes(applied_plans)
     yield from _render_section("Notes", append_node_ids(find_shared_notes(applied_plans)))
@@ -147,7 +145,6 @@ def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
 def _render_footer(
     plans: Sequence[NodePlan], problems: Sequence[ConfigDBSyncError], unsafe_digest: str | None
 ) -> Iterator[str]:
-    yield from _render_section("Overrides moved out of directory documents", format_override_moves(plans))
     yield from _render_section("Problems", [str(problem) for problem in problems])
     if unsafe_digest:
         yield ""

@@ -15,7 +15,6 @@ from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.sync.decision import FileAction
 from configdb_sync.sync.diff import LeafChange
-from configdb_sync.sync.directory_documents import OverrideMove, StrandedOverride
 from configdb_sync.sync.plan import DocumentChange, EnvironmentChange, NodePlan, Plan
 from configdb_sync.sync.report import NodeReport, Report, get_plan_exit_code
 
@@ -97,27 +96,6 @@ class UnsafeChangeOutput(Struct, frozen=True):
     total_keys: int
 
 
-class OverrideMoveOutput(Struct, frozen=True):
-    """An override that moves from a key of a directory document to its file's own data source."""
-
-    directory: str
-    key: str
-    level: str
-    data_source: str
-    target_level: str
-    keys: list[str]
-    omitted_keys: list[str]
-
-
-class StrandedOverrideOutput(Struct, frozen=True):
-    """An override in a directory document that cannot be moved and reaches no node."""
-
-    directory: str
-    key: str
-    level: str
-    reason: str
-
-
 class NodePlanOutput(Struct, frozen=True):
     """The plan for one node."""
 
@@ -130,12 +108,10 @@ class NodePlanOutput(Struct, frozen=True):
     problems: list[ProblemOutput]
     unsafe_changes: list[UnsafeChangeOutput]
     warnings: list[RunWarningOutput]
-    moves: list[OverrideMoveOutput]
-    stranded_overrides: list[StrandedOverrideOutput]
 
 
 class NodeReportOutput(NodePlanOutput, frozen=True):
-    """The outcome for one node. ``documents`` are as planned; ``moves`` are only those that succeeded."""
+    """The outcome for one node. ``documents`` are as planned."""
 
     uploaded_sources: list[str]
     written_sources: list[str]
@@ -242,13 +218,11 @@ def _convert_node_plan(plan: NodePlan) -> NodePlanOutput:
         problems=[ProblemOutput.from_error(error) for error in plan.problems],
         unsafe_changes=[_convert_unsafe_change(change) for change in plan.unsafe_changes],
         warnings=[_convert_warning(warning) for warning in plan.warnings],
-        moves=[_convert_move(move) for move in plan.moves],
-        stranded_overrides=[_convert_stranded_override(override) for override in plan.stranded_overrides],
     )
 
 
 def _convert_node_report(report: NodeReport) -> NodeReportOutput:
-    plan = replace(report.plan, problems=report.problems, moves=report.applied_moves)
+    plan = replace(report.plan, problems=report.problems)
     return NodeReportOutput(
         **msgspec.structs.asdict(_convert_node_plan(plan)),
         uploaded_sources=list(report.uploaded_sources),
@@ -275,19 +249,3 @@ def _convert_unsafe_change(change: UnsafeChange) -> UnsafeChangeOutput:
 
 def _convert_warning(warning: OverrideWarning) -> RunWarningOutput:
     return RunWarningOutput(warning.kind.value, list(warning.key), warning.message)
-
-
-def _convert_move(move: OverrideMove) -> OverrideMoveOutput:
-    return OverrideMoveOutput(
-        directory=move.directory,
-        key=move.stem,
-        level=move.source_path,
-        data_source=move.data_source,
-        target_level=move.target_path,
-        keys=list(move.content),
-        omitted_keys=list(move.omitted_keys),
-    )
-
-
-def _convert_stranded_override(override: StrandedOverride) -> StrandedOverrideOutput:
-    return StrandedOverrideOutput(override.directory, override.stem, override.level_path, override.reason)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 
 from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.hiera.keys import format_key
@@ -18,7 +17,6 @@ from configdb_sync.sync.render.wording import (
     format_count,
     format_leaf_change,
     format_node_ids,
-    format_override_moves,
     format_upload_size,
     format_warnings,
 )
@@ -49,7 +47,6 @@ def render_plan_text(plan: Plan, *, brief: bool = False) -> Iterator[str]:
                 yield from _render_own_notes(node, shared_notes)
     yield from _render_unchanged_nodes([node for node in plan.nodes if _is_unchanged(node, shared_notes)])
     yield from _render_section("Notes:", append_node_ids(shared_notes))
-    yield from _render_section("Overrides to move out of directory documents:", format_override_moves(plan.nodes))
     yield from _render_section("Warnings:", format_warnings(plan.nodes, plan.warnings))
     yield from _render_section(f"Problems ({len(plan.problems)}):", list(map(str, plan.problems)))
     yield ""
@@ -98,7 +95,6 @@ def _render_idle_summary(report: Report) -> Iterator[str]:
     warnings = [
         *append_node_ids(find_shared_notes((plan for plan in plans if plan.is_skipped), min_nodes=1)),
         *format_warnings(plans),
-        *format_override_moves(plans),
     ]
     notes = find_shared_notes((plan for plan in plans if not plan.is_skipped), min_nodes=1)
     counts = {"more warning": len(warnings[1:]), "note": len(notes)}
@@ -124,9 +120,7 @@ def _render_report_details(report: Report) -> Iterator[str]:
         [node.plan for node in report.nodes if _is_unchanged(node.plan, shared_notes) and not node.problems]
     )
     yield from _render_section("Notes:", append_node_ids(shared_notes))
-    applied_plans = [replace(node.plan, moves=node.applied_moves) for node in report.nodes]
-    yield from _render_section("Overrides moved out of directory documents:", format_override_moves(applied_plans))
-    yield from _render_section("Warnings:", format_warnings(applied_plans))
+    yield from _render_section("Warnings:", format_warnings(node.plan for node in report.nodes))
     yield from _render_section(f"Problems ({len(report.problems)}):", list(map(str, report.problems)))
     if report.unattempted_nodes:
         yield f"Not processed: {format_names(report.unattempted_nodes)}"
@@ -173,7 +167,7 @@ def _has_changes_or_own_notes(plan: NodePlan, shared_notes: Collection[str]) -> 
 
 
 def _is_unchanged(plan: NodePlan, shared_notes: Collection[str]) -> bool:
-    return not _has_changes_or_own_notes(plan, shared_notes) and not plan.problems and not plan.moves
+    return not _has_changes_or_own_notes(plan, shared_notes) and not plan.problems
 
 
 def _format_node_heading(plan: NodePlan) -> str:

@@ -9,7 +9,6 @@ from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.overrides.warnings import OverrideWarning
 from configdb_sync.sync.diff import LeafChange
-from configdb_sync.sync.directory_documents import OverrideMove
 from configdb_sync.sync.plan import DocumentChange, NodePlan
 
 _MAX_PROVENANCE_LENGTH = 200
@@ -65,31 +64,6 @@ def format_node_ids(node_ids: Sequence[str]) -> str:
 def append_node_ids(node_ids_by_line: Mapping[str, Sequence[str]]) -> list[str]:
     """Append to each line the IDs of the nodes that it concerns."""
     return [f"{text} ({format_node_ids(node_ids)})" for text, node_ids in node_ids_by_line.items()]
-
-
-def format_override_moves(plans: Sequence[NodePlan]) -> list[str]:
-    """Return a line for each override in a directory document, with its destination or the reason why it stays."""
-    node_ids_by_line: dict[str, list[str]] = defaultdict(list)
-    move_origins = {(move.directory, move.stem, move.source_path) for plan in plans for move in plan.moves}
-    for plan in plans:
-        for move in plan.moves:
-            node_ids_by_line[_format_move(move)].append(plan.node)
-        for override in plan.stranded_overrides:
-            # An override that matches no file of one node may belong to another node.
-            if (override.directory, override.stem, override.level_path) not in move_origins:
-                key = format_printable_key([override.directory, override.stem])
-                text = f"{key} at {override.level_path} cannot be moved and reaches no node: {override.reason}"
-                node_ids_by_line[text].append(plan.node)
-    return append_node_ids(node_ids_by_line)
-
-
-def _format_move(move: OverrideMove) -> str:
-    text = f"{format_printable_key([move.directory, move.stem])} at {move.source_path} -> {move.data_source}"
-    if move.target != move.source:
-        text += f" at {move.target_path}"
-    if move.omitted_keys:
-        text += f" (which restores {', '.join(map(repr, move.omitted_keys))} in the file)"
-    return f"{text}: {', '.join(map(repr, move.content))}"
 
 
 def format_warnings(plans: Iterable[NodePlan], environment_warnings: Iterable[OverrideWarning] = ()) -> list[str]:
