@@ -28,6 +28,7 @@ from configdb_sync.overrides.file import (
     check_name,
     decode_value,
     format_file,
+    get_copied_fields,
     parse_file,
 )
 from configdb_sync.overrides.file_edit import FileEdit
@@ -121,13 +122,12 @@ def _build_file_edit(
                 key=key,
                 value=value,
                 remove=entry.remove,
-                data_source=entry.data_source,
-                reason=entry.reason,
                 author=manager.author,
                 created_at=manager.now,
                 expires_at=expires_at,
                 manager=file.content.name,
                 sensitive=sensitive,
+                **get_copied_fields(entry),
             )
         proposals.append(
             Proposal(

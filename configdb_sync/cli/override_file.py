@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Iterable, Iterator
-from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -25,38 +24,24 @@ from configdb_sync.cli.override_options import (
 )
 from configdb_sync.cli.override_output import show_rule_change
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.overrides.file import OverridesFile, parse_file
 from configdb_sync.overrides.results import ApplyResult, OverrideRecord
-from configdb_sync.overrides.rules import Rule, Scope
+from configdb_sync.overrides.rules import Rule
 from configdb_sync.sync.render.wording import format_count
 
 
-class RuleRow(msgspec.Struct):
-    """A rule with its masked value."""
-
-    key: KeyPath
-    value: Json
-    remove: bool
-    scope: Scope
-    data_source: str | None
-    reason: str | None
-    expires_at: datetime | None
-    manager: str | None
-
-
 class ApplyOutput(msgspec.Struct):
-    """The rules that an overrides file changed, and the state of all rules that it declares."""
+    """The rules that an overrides file changed, and the state of all rules that it declares. Secrets are masked."""
 
     name: str
     environment: int
     dry_run: bool
-    added: list[RuleRow]
-    removed: list[RuleRow]
-    taken_over: list[RuleRow]
-    undeclared: list[RuleRow]
+    added: list[Rule]
+    removed: list[Rule]
+    taken_over: list[Rule]
+    undeclared: list[Rule]
     overrides: list[OverrideRecord]
     expired_keys: tuple[KeyPath, ...]
     replaced_damaged: bool
@@ -139,29 +124,17 @@ def apply_overrides(
 
 
 def _build_apply_output(name: str, environment_id: int, result: ApplyResult, *, dry_run: bool) -> ApplyOutput:
-    def build_rows(rules: Iterable[Rule]) -> list[RuleRow]:
-        return [
-            RuleRow(
-                key=rule.key,
-                value=result.masker.mask(rule.key, rule.value),
-                remove=rule.remove,
-                scope=rule.scope,
-                data_source=rule.data_source,
-                reason=rule.reason,
-                expires_at=rule.expires_at,
-                manager=rule.manager,
-            )
-            for rule in rules
-        ]
+    def mask(rules: Iterable[Rule]) -> list[Rule]:
+        return [rule.mask(result.masker) for rule in rules]
 
     return ApplyOutput(
         name=name,
         environment=environment_id,
         dry_run=dry_run,
-        added=build_rows(result.change.added if result.change else ()),
-        removed=build_rows(result.change.removed if result.change else ()),
-        taken_over=build_rows(result.taken_over),
-        undeclared=build_rows(result.undeclared),
+        added=mask(result.change.added if result.change else ()),
+        removed=mask(result.change.removed if result.change else ()),
+        taken_over=mask(result.taken_over),
+        undeclared=mask(result.undeclared),
         overrides=[status.to_record() for status in result.statuses],
         expired_keys=result.expired_keys,
         replaced_damaged=result.replaced_damaged,

@@ -31,7 +31,7 @@ class ChangeEntry:
         """Return the entry for a stored change."""
 
         def mask(rules: Iterable[Rule]) -> tuple[Rule, ...]:
-            return tuple(replace(rule, value=masker.mask(rule.key, rule.value)) for rule in rules)
+            return tuple(rule.mask(masker) for rule in rules)
 
         return cls(environment_id, replace(change, added=mask(change.added), removed=mask(change.removed)))
 

@@ -16,7 +16,7 @@ from configdb_sync.common.masking import Masker
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_key
-from configdb_sync.overrides.file import Entry, Reference, encode_value
+from configdb_sync.overrides.file import Entry, Reference, encode_value, get_copied_fields
 from configdb_sync.overrides.node_data import NodeData
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.validation import InvalidRuleError, Proposal, find_parent_rules, validate_and_convert_value
@@ -66,13 +66,12 @@ def build_entry(proposal: Proposal, variable: str | None = None) -> Entry:
         all=scope.kind == "all",
         role=scope.name if scope.kind == "role" else None,
         node=scope.name if scope.kind == "node" else None,
-        data_source=rule.data_source,
-        reason=rule.reason,
         until=rule.expires_at.isoformat() if rule.expires_at else None,
         sensitive=rule.sensitive and not variable,
         new_key=proposal.new_key,
         new_node=proposal.new_node,
         change_type=proposal.change_type,
+        **get_copied_fields(rule),
     )
 
 

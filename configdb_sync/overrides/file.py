@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from datetime import date
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal, TypeVar, cast, get_type_hints
 
 import msgspec
 from msgspec import UNSET, Meta
@@ -18,9 +18,19 @@ from configdb_sync.common.redaction import describe_validation_error
 from configdb_sync.common.yaml_input import InvalidYamlError, load_yaml, load_yaml_as_strings
 from configdb_sync.configdb import typed
 from configdb_sync.errors import SettingsError
+from configdb_sync.overrides.rules import Rule
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID
 
 _MAX_NAME_LENGTH = 200
+
+_TRANSLATED_FIELDS = frozenset({"scope", "key", "value", "remove", "expires_at", "sensitive"})
+"""The fields of a rule that an entry expresses in its own way."""
+_IMPLIED_FIELDS = frozenset({"author", "created_at", "manager"})
+"""The fields of a rule that follow from applying a file."""
+_COPIED_FIELDS = [member for member in fields(Rule) if member.name not in _TRANSLATED_FIELDS | _IMPLIED_FIELDS]
+"""All other fields of a rule, such as ``reason``. An entry has them too, so that the file cannot lose a new one."""
+
+_StructT = TypeVar("_StructT", bound=msgspec.Struct)
 
 
 @dataclass(eq=False)
@@ -41,6 +51,17 @@ class Reference(msgspec.Struct, frozen=True, omit_defaults=True):
         return f"the file {self.file}" if self.file else f"the variable {self.env}"
 
 
+def _add_copied_fields(base: type[_StructT]) -> type[_StructT]:
+    """Return a subclass of the same name that also has ``_COPIED_FIELDS``, with their types and defaults."""
+    types = get_type_hints(Rule, include_extras=True)
+    declarations = [(member.name, types[member.name], member.default) for member in _COPIED_FIELDS]
+    subclass = msgspec.defstruct(
+        base.__name__, declarations, bases=(base,), module=__name__, namespace={"__doc__": base.__doc__}, kw_only=True
+    )
+    return cast("type[_StructT]", subclass)
+
+
+@_add_copied_fields
 class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
     """One rule. It needs exactly one of all, role and node, and exactly one of value and remove."""
 
@@ -50,8 +71,6 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     all: Annotated[bool, Meta(description="Apply to all nodes.")] = False
     role: Annotated[str | None, Meta(description="Apply to the nodes with this role.")] = None
     node: Annotated[int | str | None, Meta(description="Apply to the node with this ID or name.")] = None
-    data_source: Annotated[str | None, Meta(description="Change only this data source.")] = None
-    reason: Annotated[str | None, Meta(description="Why the rule exists.")] = None
     until: Annotated[str | None, Meta(description="A date or time, in UTC unless it has an offset.")] = None
     sensitive: Annotated[bool, Meta(description="Always mask the value.")] = False
     new_key: Annotated[bool, Meta(description="Accept a key that no node in the scope has.")] = False
@@ -137,6 +156,11 @@ def check_name(name: str) -> None:
             f"{name[:_MAX_NAME_LENGTH]!a} is not a valid name for an overrides file",
             hint=f"use 1 to {_MAX_NAME_LENGTH} printable characters",
         )
+
+
+def get_copied_fields(source: Rule | Entry) -> dict[str, Any]:
+    """Return the fields that a rule and its entry have in common and that need no translation, by name."""
+    return {member.name: getattr(source, member.name) for member in _COPIED_FIELDS}
 
 
 def decode_value(encoded_value: Json) -> Json | Reference:

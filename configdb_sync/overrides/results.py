@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from datetime import datetime
 from functools import partial
 from typing import Literal
@@ -57,6 +57,7 @@ class OverrideRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     created_at: datetime | None = None
     expires_at: datetime | None = None
     manager: str | None = None
+    sensitive: bool = False
 
 
 @dataclass(frozen=True)
@@ -135,17 +136,9 @@ class OverrideStatus:
             level = format_level_path(address.levels)
             return build_record(kind="raw", applies_to=level, data_source=address.data_source, level=level)
         rule = self.override
-        return build_record(
-            kind="rule",
-            applies_to=str(rule.scope),
-            data_source=rule.data_source,
-            scope=rule.scope,
-            reason=rule.reason,
-            author=rule.author,
-            created_at=rule.created_at,
-            expires_at=rule.expires_at,
-            manager=rule.manager,
-        )
+        # The rule's own value is not masked.
+        names = {member.name for member in fields(rule)}.intersection(OverrideRecord.__struct_fields__) - {"value"}
+        return build_record(kind="rule", applies_to=str(rule.scope), **{name: getattr(rule, name) for name in names})
 
 
 @dataclass(frozen=True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from datetime import datetime
 from functools import cached_property
 from typing import Annotated, Literal, TypeAlias, get_args
@@ -12,6 +12,7 @@ import msgspec
 
 from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps, hash_value, loads
+from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath, format_level_path, natural_sort_key
 from configdb_sync.common.redaction import describe_validation_error
 from configdb_sync.errors import ConfigDBError
@@ -23,6 +24,9 @@ ScopeKind: TypeAlias = Literal["all", "role", "node"]
 """The kinds of scope, from the lowest precedence to the highest."""
 
 _Time: TypeAlias = Annotated[datetime, msgspec.Meta(tz=True)]
+
+_FIELD_NAMES_KEY = "rule_fields"
+"""The key of the rules document that lists the fields that its rules were stored with."""
 
 
 @dataclass(eq=False)
@@ -77,10 +81,13 @@ class Rule:
 
     Two rules are equal if they differ at most in ``author`` and ``created_at``.
 
+    This is the only declaration of a rule's fields. Storage, equality, the history and the overrides file follow it,
+    and ``tests/overrides/test_rule_fields.py`` names any output that lacks one. A new field needs a default, which the
+    rules that were stored without it get. A ``description`` goes to the JSON Schema of the overrides file.
+
     Attributes:
         value: Any JSON value. None if ``remove`` is true.
         remove: Remove the key instead of setting it.
-        data_source: The only data source to change, or None to change those that Puppet reads the key from.
         expires_at: The time from which the rule is no longer in force, or None for a permanent rule.
         manager: The name of the overrides file that declares the rule.
         sensitive: Mask the value wherever it is shown.
@@ -90,13 +97,20 @@ class Rule:
     key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
     value: Json = field(repr=False)
     remove: bool = False
-    data_source: str | None = None
-    reason: str | None = None
+    data_source: Annotated[
+        str | None, msgspec.Meta(description="Change only this data source, not all that Puppet reads the key from.")
+    ] = None
+    reason: Annotated[str | None, msgspec.Meta(description="Why the rule exists.")] = None
     author: str
     created_at: _Time
     expires_at: _Time | None = None
     manager: str | None = None
     sensitive: bool = False
+
+    def __post_init__(self) -> None:
+        # msgspec does not assign the default of a field that is not stored, and would then omit it from the digest and
+        # from the next write.
+        vars(self).update({member.name: getattr(self, member.name) for member in fields(self)})
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Rule) and self.digest == other.digest
@@ -141,6 +155,10 @@ class Rule:
     def is_expired(self, now: datetime) -> bool:
         """Return whether the rule has expired. Expired rules are kept, because the clock may be wrong."""
         return self.expires_at is not None and self.expires_at <= now
+
+    def mask(self, masker: Masker) -> Rule:
+        """Return a copy for display, with the secrets in its value masked."""
+        return replace(self, value=masker.mask(self.key, self.value))
 
     def replaces(self, other: Rule) -> bool:
         """Return whether setting this rule removes ``other``. A temporary rule never removes a permanent one."""
@@ -218,7 +236,7 @@ class RuleSet:
         if not document:
             return NO_RULES
         formats.RULES.check(document)
-        if document.get(formats.RULES.key) != formats.RULES.version:
+        if document.get(formats.RULES.key) not in range(1, formats.RULES.version + 1):
             raise DamagedRulesError("the rules document in ConfigDB is damaged: it has no valid version")
         try:
             rule_set = msgspec.convert(document, cls)
@@ -227,12 +245,13 @@ class RuleSet:
                 f"the rules document in ConfigDB is damaged: {describe_validation_error(error)}"
             ) from None
         if not _has_complete_rules(document):
-            raise DamagedRulesError("the rules document in ConfigDB is damaged: a rule lacks one of its fields")
+            raise DamagedRulesError("the rules document in ConfigDB is damaged: a rule has lost or gained a field")
         return rule_set
 
     def to_document(self) -> dict[str, Json]:
         """Return the document to store."""
-        return formats.RULES.stamp(loads(dumps(msgspec.to_builtins(self))))
+        field_names = [member.name for member in fields(Rule)]
+        return formats.RULES.stamp({**loads(dumps(msgspec.to_builtins(self))), _FIELD_NAMES_KEY: field_names})
 
     def may_have_changed(self, node: Node, since: datetime | None, now: datetime) -> bool:
         """Return whether a node's overrides may have changed or expired at or after ``since``. None means ever."""
@@ -258,12 +277,16 @@ NO_RULES = RuleSet(0, (), (), ())
 
 
 def _has_complete_rules(document: Document) -> bool:
-    """Return whether every stored rule has all of its fields. A default would, for example, drop an expiry (R8)."""
-    rule_fields, scope_fields = ({member.name for member in fields(cls)} for cls in (Rule, Scope))
+    """Return whether every stored rule has exactly the fields that it was stored with (R8).
+
+    A lost field must not get its default, which would make a temporary rule permanent, for example. A checksum would
+    show that too, but it would also confirm a guess at a masked value.
+    """
+    field_names, scope_fields = document.get(_FIELD_NAMES_KEY), {member.name for member in fields(Scope)}
     past_rules = (
         rule for change in document["history"] for name in ("removed", "added") for rule in change.get(name, ())
     )
-    return all(
-        rule.keys() >= rule_fields and rule["scope"].keys() >= scope_fields
+    return isinstance(field_names, list) and all(
+        rule.keys() == set(map(str, field_names)) and rule["scope"].keys() >= scope_fields
         for rule in (*document["rules"], *past_rules)
     )
