@@ -29,7 +29,6 @@ from configdb_sync.http.session import NO_RETRIES
 from configdb_sync.overrides.expiry import parse_duration
 from configdb_sync.overrides.raw_documents import RawDocuments, RawResult, check_not_records
 from configdb_sync.store.runs import RunStore
-from configdb_sync.sync.version_history import get_history_provider
 
 LAST = "last"
 _DEFAULT_LIMIT = 20
@@ -119,8 +118,7 @@ class History:
         environment_id = self.get_default_environment_id()
         session = self.session.for_environment(environment_id)
         with open_manager(session, environment_id, lock=not dry_run) as manager:
-            history_provider = get_history_provider(manager.storage.client, session.versions)
-            return undo_change(RawDocuments(manager), history_provider, revision, reason=reason, dry_run=dry_run)
+            return undo_change(RawDocuments(manager), revision, reason=reason, dry_run=dry_run)
 
     def document(self, data_source: str, *, level: Level = None, values: bool = False) -> DocumentHistory:
         """Return the versions of a data source's overrides, or of its values. They include other tools' writes."""
@@ -164,17 +162,15 @@ class History:
         with open_manager(session, environment_id) as manager:
             rule_set = manager.read_rules()
             change, masker = find_change(rule_set, revision), manager.load_masker(rule_set)
-            return read_change_details(
-                RawDocuments(manager), get_history_provider(manager.storage.client, session.versions), change, masker
-            )
+            return read_change_details(RawDocuments(manager), change, masker)
 
 
 @dataclass(frozen=True)
 class DocumentHistory:
     """The versions of one raw document. A version is a number or ``"last"``; version 0 is the empty document.
 
-    The methods raise ``NoSuchEntryError`` for a version that is not kept. Those that write add a history entry, and
-    never turn a block that a rule rendered into a raw override.
+    The methods raise ``NoSuchEntryError`` for a version that is not kept, and ``UnsupportedError`` on tuning-box,
+    which keeps none.
     """
 
     environment_id: int
@@ -193,28 +189,16 @@ class DocumentHistory:
         with self._open_versions(show_secrets=show_secrets) as document:
             return document.compare(old, _parse_number_or_last(new, "version"))
 
-    def undo(self, version: str | int = LAST, *, reason: str | None = None, dry_run: bool = False) -> RawResult:
-        """Reverse what one version changed. Raises ``UndoConflictError`` if a later one changed the same keys."""
-        with self._open_versions(lock=not dry_run) as document:
-            return document.undo(_parse_number_or_last(version, "version"), reason=reason, dry_run=dry_run)
-
-    def restore(self, version: int, *, reason: str | None = None, dry_run: bool = False) -> RawResult:
-        """Go back to a version, discarding all later changes of the document."""
-        with self._open_versions(lock=not dry_run) as document:
-            return document.restore(version, reason=reason, dry_run=dry_run)
-
     @contextmanager
-    def _open_versions(self, *, lock: bool = False, show_secrets: bool = False) -> Iterator[DocumentVersions]:
+    def _open_versions(self, *, show_secrets: bool = False) -> Iterator[DocumentVersions]:
         session = replace(self.session, show_secrets=show_secrets)
-        with open_manager(session, self.environment_id, lock=lock) as manager:
+        with open_manager(session, self.environment_id) as manager:
             documents = RawDocuments(manager)
             # A node that has been forgotten still has versions.
             address = documents.locate(
                 documents.resolve_levels(parse_level(self.level), allow_new=True), self.data_source
             )
-            yield DocumentVersions(
-                documents, get_history_provider(manager.storage.client, session.versions), address, self.kind
-            )
+            yield DocumentVersions(manager, address, self.kind)
 
 
 def _parse_number_or_last(entry_id: str | int, noun: str, hint: str = "give a number, or `last`") -> int | None:

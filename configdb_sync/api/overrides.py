@@ -21,6 +21,7 @@ from configdb_sync.api.session import Session
 from configdb_sync.api.tracking import refresh_deployments
 from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.names import LevelPath
+from configdb_sync.configdb.changes import list_versions
 from configdb_sync.configdb.model import OVERRIDES, DocumentVersion
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.keys import parse_key
@@ -33,8 +34,6 @@ from configdb_sync.overrides.raw_documents import RawDocuments
 from configdb_sync.overrides.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.overrides.validation import Proposal, Secret, unwrap_value
-from configdb_sync.store.versions import EXTERNAL_CHANGE_COMMENT
-from configdb_sync.sync.version_history import HistoryProvider, get_history_provider
 
 REMOVE = ABSENT
 """The value of a rule that removes its key."""
@@ -225,8 +224,7 @@ class Overrides:
             nodes = manager.inventory.select(names, roles) if names or roles else None
             statuses = manager.list_overrides(nodes, include_removed=include_removed)
             if expiry_cutoff is None:
-                history_provider = get_history_provider(manager.storage.client, session.versions)
-                return _add_last_write_to_raw_overrides(statuses, RawDocuments(manager), history_provider)
+                return _add_last_write_to_raw_overrides(statuses, RawDocuments(manager))
         return [
             status
             for status in statuses
@@ -235,14 +233,16 @@ class Overrides:
 
 
 def _add_last_write_to_raw_overrides(
-    statuses: Sequence[OverrideStatus], documents: RawDocuments, history_provider: HistoryProvider
+    statuses: Sequence[OverrideStatus], documents: RawDocuments
 ) -> list[OverrideStatus]:
     """Add who last wrote the document of each raw override, which has no author or reason of its own (U27)."""
+    client = documents.manager.storage.client
+    if not client.keeps_versions:
+        return list(statuses)
 
     @cache
     def read_last_write(data_source: str, levels: LevelPath) -> DocumentVersion | None:
-        version = next(iter(history_provider.list_versions(documents.locate(levels, data_source), OVERRIDES)), None)
-        return version if version and version.comment != EXTERNAL_CHANGE_COMMENT else None
+        return next(iter(list_versions(client, documents.locate(levels, data_source), OVERRIDES)), None)
 
     def add_last_write(status: OverrideStatus) -> OverrideStatus:
         if not isinstance(status.override, RawOverride):

@@ -28,7 +28,6 @@ from configdb_sync.queries.explanation import Explanation
 from configdb_sync.queries.results import SearchResult
 from configdb_sync.queries.search import KeyMatch, Pattern
 from configdb_sync.status.parameters import LookupQuery
-from configdb_sync.sync.version_history import HistoryProvider, get_history_provider
 
 _LOG = logging.getLogger(__name__)
 _MAX_LOCK_WAIT_SECONDS = 5.0
@@ -67,10 +66,6 @@ class ServiceApi:
         """Return the masker for the documents at a level, which knows the secrets that are stored there."""
         storage = OverrideStorage.open(self.get_client(), environment_id)
         return storage.load_masker(self.session.masker, storage.read_rules_for_levels([levels]), [levels])
-
-    def get_history_provider(self) -> HistoryProvider:
-        """Return the source of document versions."""
-        return get_history_provider(self.get_client(), self.session.versions)
 
     def list_overrides(
         self,

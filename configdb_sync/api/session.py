@@ -47,8 +47,6 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.engine import with_key_file
 from configdb_sync.store.keyring import Keyring
 from configdb_sync.store.records import load_fqdns
-from configdb_sync.store.versions import VersionStore
-from configdb_sync.sync.version_history import create_version_recorder
 from configdb_sync.tenants.registry import Registry, open_registry
 
 if TYPE_CHECKING:
@@ -95,11 +93,6 @@ class Session:
             return self
         load_settings = functools.partial(self.load_settings, ask_nailgun=False) if offline else self.load_settings
         return replace(self, settings=load_settings(environment_id), environment_id=environment_id)
-
-    def close(self) -> None:
-        """Close the version store if it was used. Other connections are closed by the code that opens them."""
-        if "versions" in vars(self):
-            self.versions.close()
 
     @functools.cached_property
     def state(self) -> StateDirectory:
@@ -202,14 +195,9 @@ class Session:
         ca_file = settings.get_ca_file("nailgun_ca")
         return connect(settings.nailgun, environ=self.environ, ca_file=ca_file, limits=limits, policy=policy)
 
-    @functools.cached_property
-    def versions(self) -> VersionStore:
-        """The local store of document versions, for servers that keep none. ``open_client`` closes it."""
-        return VersionStore(self.open_database, self.settings.keep_versions, self.clock)
-
     @contextmanager
     def open_client(self, *, comment: str | None = None, policy: RetryPolicy | None = None) -> Iterator[ConfigDBClient]:
-        """Yield a client of the configured ConfigDB, whose writes are recorded in the history (U17).
+        """Yield a client of the configured ConfigDB, whose writes name this session's run and author (U17).
 
         ``policy`` replaces the default retry policy.
         """
@@ -217,8 +205,7 @@ class Session:
             yield self.shared_client
             return
         author = ChangeAuthor(run=self.run_id, author=self.author, comment=comment)
-        with closing(self.versions) as versions, self._connect_configdb(author, policy) as client:
-            client.set_observer(create_version_recorder(versions, client.base_url, author))
+        with self._connect_configdb(author, policy) as client:
             yield client
 
     def _connect_configdb(self, author: ChangeAuthor, policy: RetryPolicy | None) -> ConfigDBClient:

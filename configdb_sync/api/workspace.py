@@ -50,19 +50,19 @@ class Workspace:
             name: os.fspath(value) if isinstance(value, os.PathLike) else value
             for name, value in {"state": state, **settings}.items()
         }
-        self._sessions = [open_session(explicit_settings, settings_file, author=author, clock=clock)]
+        self._session = open_session(explicit_settings, settings_file, author=author, clock=clock)
 
     @classmethod
     def from_session(cls, session: Session) -> Self:
         """Return a workspace that uses an existing session."""
         workspace = cls.__new__(cls)
-        workspace._sessions = [session]  # noqa: SLF001  # an alternative constructor
+        workspace._session = session  # noqa: SLF001  # an alternative constructor
         return workspace
 
     @property
     def session(self) -> Session:
         """The workspace's settings and clients. Each environment has a session of its own."""
-        return self._sessions[0]
+        return self._session
 
     @property
     def history(self) -> History:
@@ -78,12 +78,7 @@ class Workspace:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.close()
-
-    def close(self) -> None:
-        """Close any database connection that the workspace or its environments still hold."""
-        for session in self._sessions:
-            session.close()
+        """Do nothing, because each call closes the connections that it opens."""
 
     def environment(self, id: int | None = None, source: str | Path | None = None) -> Environment:  # noqa: A002
         """Return an environment, which need not exist yet. On a Fuel master, its plugin settings apply (U3).
@@ -104,7 +99,6 @@ class Workspace:
                 "environment", "id", id, parsers.create_int_parser(0, MAX_ENVIRONMENT_ID)
             )
         session = self.session.for_environment(environment_id)
-        self._sessions.append(session)
         return Environment(environment_id, session, source)
 
     def approve(self, digest: str) -> int | None:

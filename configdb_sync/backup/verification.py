@@ -57,8 +57,6 @@ def _is_state_row_intact(table: sa.Table, row: _Row) -> bool:
         return isinstance(json.loads(row["metadata"]), dict)
     if table is schema.DEPLOYMENTS or table is schema.TRACKED_NODES:
         return isinstance(json.loads(row["body"]), dict)
-    if table is schema.BLOBS:
-        return _has_address(row["body"], row["address"])
     return all(decompress(value) for value in row.values() if isinstance(value, bytes))
 
 

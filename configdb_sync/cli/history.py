@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable
 from typing import Any
 
 import click
@@ -41,42 +40,45 @@ from configdb_sync.cli.tables import TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import SettingsError
 
+_env_option = env_option(
+    "The environment.  [default: the setting env, else all or the only one]", min_id=0, required=False
+)
 
-def _with_history(*setting_names: str) -> Callable[[F], F]:
+
+def _select_history(session: Session, environment_id: int | None) -> History:
+    """Return the history without asking ConfigDB for the default environment, so that runs can be read without it."""
+    workspace = Workspace.from_session(session)
+    return workspace.history if environment_id is None else workspace.environment(environment_id).history
+
+
+def _with_history(function: F) -> F:
     """Add the options that select a history, and pass the command a ``History`` and a ``DocumentHistory``.
 
-    The second argument is None without --data-source. Unlike ``with_environment``, this does not ask ConfigDB for the
-    default environment, so that runs can be listed while ConfigDB is unavailable.
+    The second argument is None without --data-source.
     """
 
-    def decorate(function: F) -> F:
-        @with_session(*CONNECTION_SETTINGS, *setting_names)
-        @env_option("The environment.  [default: the setting env, else all or the only one]", min_id=0, required=False)
-        @data_source_option("Work on the versions of this data source, which include other tools' writes.")
-        @level_option
-        @click.option("--values", is_flag=True, help="The data source's values, not its overrides.")
-        @functools.wraps(function)
-        def wrapper(
-            session: Session,
-            *,
-            environment: int | None,
-            data_source: str | None,
-            level: str | None,
-            values: bool,
-            **options: Any,
-        ) -> Any:
-            if data_source is None and (level is not None or values):
-                raise SettingsError("--level and --values need a data source", hint="add --data-source NAME")
-            with Workspace.from_session(session) as workspace:
-                env_history = workspace.history if environment is None else workspace.environment(environment).history
-                document = (
-                    None if data_source is None else env_history.document(data_source, level=level, values=values)
-                )
-                return function(env_history, document, **options)
+    @with_session(*CONNECTION_SETTINGS)
+    @_env_option
+    @data_source_option("Show the versions of this data source, which include other tools' writes.")
+    @level_option
+    @click.option("--values", is_flag=True, help="The data source's values, not its overrides.")
+    @functools.wraps(function)
+    def wrapper(
+        session: Session,
+        *,
+        environment: int | None,
+        data_source: str | None,
+        level: str | None,
+        values: bool,
+        **options: Any,
+    ) -> Any:
+        if data_source is None and (level is not None or values):
+            raise SettingsError("--level and --values need a data source", hint="add --data-source NAME")
+        env_history = _select_history(session, environment)
+        document = None if data_source is None else env_history.document(data_source, level=level, values=values)
+        return function(env_history, document, **options)
 
-        return wrapper  # type: ignore[return-value]
-
-    return decorate
+    return wrapper  # type: ignore[return-value]
 
 
 @click.group("history", cls=CommandGroup)
@@ -85,7 +87,7 @@ def history() -> None:
 
 
 @history.command("list", example="configdb-sync history list --env 1 --since 7d")
-@_with_history()
+@_with_history
 @click.option(
     "--limit", type=click.IntRange(1, 100_000), metavar="N", help="Number of entries.  [default: 20; with --since all]"
 )
@@ -108,7 +110,7 @@ def list_entries(
 
 
 @history.command("show", example="configdb-sync history show last --env 1")
-@_with_history()
+@_with_history
 @table_options(
     RunDetailsOutput | ChangeDetailsOutput | VersionDiffOutput,
     ENTRY_TABLE,
@@ -129,37 +131,16 @@ def show_entry(env_history: History, document: DocumentHistory | None, *, entry_
 
 
 @history.command("undo", example="configdb-sync history undo last --env 1 --dry-run")
-@_with_history("wait")
-@click.option(
-    "--to",
-    "version",
-    type=click.IntRange(0),
-    metavar="VERSION",
-    help="With --data-source, instead of ID: go back to this version.",
-)
+@with_session(*CONNECTION_SETTINGS, "wait")
+@_env_option
 @reason_option
 @dry_run_option
-@click.argument("entry_id", metavar="ID", required=False)
-def undo(
-    env_history: History,
-    document: DocumentHistory | None,
-    *,
-    entry_id: str | None,
-    version: int | None,
-    reason: str | None,
-    dry_run: bool,
-) -> ExitCode:
+@click.argument("entry_id", metavar="ID")
+def undo(session: Session, *, environment: int | None, entry_id: str, reason: str | None, dry_run: bool) -> ExitCode:
     """Reverse a change.
 
-    ID is a change's number, or `last` for the last change. With --data-source, it is a version of that document. Rules
-    get their reason, author and expiry back. An undo is itself a change, and can be undone.
+    ID is a change's number, or `last` for the last change. Rules get their reason, author and expiry back. An undo is
+    itself a change, and can be undone.
     """
-    if entry_id is not None and version is None:
-        raw_result = (document or env_history).undo(entry_id, reason=reason, dry_run=dry_run)
-    elif entry_id is None and version is not None and document is not None:
-        raw_result = document.restore(version, reason=reason, dry_run=dry_run)
-    else:
-        raise SettingsError(
-            "give either an ID, or --to with --data-source", hint="`configdb-sync history list` shows the IDs"
-        )
+    raw_result = _select_history(session, environment).undo(entry_id, reason=reason, dry_run=dry_run)
     return show_raw_change(raw_result, "reverted", dry_run=dry_run)

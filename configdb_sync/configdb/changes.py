@@ -14,6 +14,7 @@ from configdb_sync.configdb.model import (
     Definition,
     DocumentAddress,
     DocumentEdit,
+    DocumentVersion,
     StoredEnvironment,
 )
 from configdb_sync.errors import (
@@ -97,6 +98,16 @@ def read_document(client: ConfigDBClient, address: DocumentAddress, kind: str) -
     return document
 
 
+def list_versions(client: ConfigDBClient, address: DocumentAddress, kind: str) -> list[DocumentVersion]:
+    """Return the versions of a document, newest first. Raises ``UnsupportedError`` if the server keeps none."""
+    return client.list_versions(address.env, address.levels, address.definition, kind)
+
+
+def read_version(client: ConfigDBClient, address: DocumentAddress, kind: str, number: int) -> dict[str, Json]:
+    """Return one version of a document. Raises ``NotFoundError`` if the server does not have it."""
+    return client.get_version(address.env, address.levels, address.definition, kind, number)
+
+
 def get_stored_format(data_source: str, levels: LevelPath, kind: str) -> formats.StoredFormat | None:
     """Return the format of a document of the records data source, or None for any other document."""
     if data_source != RECORDS_DATA_SOURCE:
@@ -146,7 +157,7 @@ def update_document(
         new_document = transform(current_document)
         if stored_format is not None and not is_json_equal(current_document, new_document):
             new_document = stored_format.stamp(new_document)
-        change = DocumentEdit(address, kind, current_document, new_document, reason)
+        change = DocumentEdit(address, kind, current_document, new_document)
         if is_json_equal(change.before, change.after):
             return change
         if reread and etag is None and not is_json_equal(read_document(client, address, kind), current_document):
@@ -156,7 +167,6 @@ def update_document(
         except PreconditionError:
             rejected_change = change
             continue
-        client.notify_observer(change)
         return change
     raise ConcurrentChangeError(
         f"other clients keep changing the {kind} of {address.data_source} at {address.level_text}; nothing was written",

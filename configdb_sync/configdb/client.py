@@ -18,10 +18,8 @@ from configdb_sync.configdb.model import (
     OVERRIDES,
     VALUES,
     ChangeAuthor,
-    ChangeObserver,
     Component,
     Definition,
-    DocumentEdit,
     DocumentVersion,
     EnvironmentBody,
     Etags,
@@ -54,7 +52,6 @@ class ConfigDBClient:
 
     def __init__(self, session: ApiSession) -> None:
         self._connection = ServerConnection(session)
-        self._observer: ChangeObserver | None = None
 
     def __enter__(self) -> Self:
         return self
@@ -394,22 +391,6 @@ class ConfigDBClient:
             raise UnknownNameError(
                 f"environment {env_id} does not exist", hint="check --env and --configdb", request_id=error.request_id
             ) from None
-
-    # Change notifications, for keeping a local history when the server has none
-
-    def set_observer(self, observer: ChangeObserver) -> None:
-        """Pass every later change to ``observer``, unless the server keeps versions itself."""
-        self._observer = observer
-
-    @property
-    def has_observer(self) -> bool:
-        """Whether ``notify_observer`` has any effect."""
-        return self._observer is not None and not self.keeps_versions
-
-    def notify_observer(self, change: DocumentEdit) -> None:
-        """Pass a written change to the observer, whose exceptions propagate."""
-        if self._observer is not None and not self.keeps_versions:
-            self._observer(change)
 
     def _delete(self, path: str, *, idempotent: bool = True) -> None:
         """Send a DELETE request. It is not an error if the object does not exist."""

@@ -83,8 +83,10 @@ class ServerConnection:
         capabilities = self.get_capabilities()
         if not capabilities.supports_history:
             raise UnsupportedError(
-                f"{self.base_url} is {capabilities.server_name}, which keeps no versions and cannot list overrides",
-                hint="use the embedded server, or read the overrides of one level at a time",
+                f"{self.base_url} is {capabilities.server_name}, which keeps no versions of documents and cannot"
+                " list overrides",
+                hint="use the embedded server; `configdb-sync history list` and `configdb-sync override list` work"
+                " with any server",
             )
 
     def call(self, call: ApiCall) -> HttpResponse:

@@ -23,7 +23,7 @@ from configdb_sync.common.redaction import describe_validation_error
 from configdb_sync.common.staging import create_staging_directory
 from configdb_sync.configdb.changes import get_stored_format, read_document, require_environment
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import OVERRIDES, VALUES, Component, DocumentAddress, DocumentEdit, StoredEnvironment
+from configdb_sync.configdb.model import OVERRIDES, VALUES, Component, DocumentAddress, StoredEnvironment
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, SettingsError
 from configdb_sync.store.encryption import ColumnCipher
 from configdb_sync.store.keyring import Keyring
@@ -174,13 +174,11 @@ class EnvironmentImport:
         return LoadResult(written, unchanged)
 
     def _write_if_different(self, address: DocumentAddress, kind: str, document: dict[str, Json]) -> bool:
-        """Write a document and notify the observer, unless it is already stored. Return whether it was written."""
-        stored_document = read_document(self._client, address, kind)
-        if is_json_equal(stored_document, document):
+        """Write a document, unless it is already stored. Return whether it was written."""
+        if is_json_equal(read_document(self._client, address, kind), document):
             return False
         put_document = self._client.put_values if kind == VALUES else self._client.put_overrides
         put_document(address.env, address.levels, address.definition, document)
-        self._client.notify_observer(DocumentEdit(address, kind, stored_document, document))
         return True
 
     def _check_levels_match(self, environment: StoredEnvironment) -> None:

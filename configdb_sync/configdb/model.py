@@ -5,7 +5,6 @@ The msgspec types also describe the server's responses. Unknown fields are ignor
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import Annotated, TypeAlias
@@ -150,23 +149,18 @@ class DocumentAddress:
 class DocumentEdit:
     """A document before and after a change. The two are equal if there was nothing to change.
 
-    ``kind`` is ``VALUES`` or ``OVERRIDES``. The history shows ``reason`` if the user gave none.
+    ``kind`` is ``VALUES`` or ``OVERRIDES``.
     """
 
     address: DocumentAddress
     kind: str
     before: dict[str, Json] = field(repr=False)
     after: dict[str, Json] = field(repr=False)
-    reason: str | None = None
 
     @property
     def changed_keys(self) -> list[KeyPath]:
         """The deepest keys that changed."""
         return list(find_changed_paths(self.before, self.after))
-
-
-ChangeObserver: TypeAlias = Callable[[DocumentEdit], None]
-"""A callback that receives each change after it is written."""
 
 
 def parse_document(body: Json) -> dict[str, Json]:

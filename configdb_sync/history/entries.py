@@ -16,7 +16,6 @@ from configdb_sync.overrides.raw_documents import RawDocuments
 from configdb_sync.overrides.rules import BlockChange, Change, Rule
 from configdb_sync.store.runs import RunNode, StoredRun
 from configdb_sync.sync import diff
-from configdb_sync.sync.version_history import HistoryProvider
 
 
 @dataclass(frozen=True)
@@ -79,16 +78,14 @@ def merge_entries(*logs: Iterable[Entry]) -> list[Entry]:
     return list(heapq.merge(*logs, key=get_entry_time, reverse=True))
 
 
-def read_change_details(
-    documents: RawDocuments, histories: HistoryProvider, change: Change, masker: Masker
-) -> ChangeDetails:
+def read_change_details(documents: RawDocuments, change: Change, masker: Masker) -> ChangeDetails:
     """Return a change with the differences that it made to raw documents. Raises ``ConfigDBError``."""
     storage = documents.manager.storage
     differences: dict[BlockChange, Sequence[diff.LeafChange] | None] = dict.fromkeys(change.blocks)
     readable_blocks = [block for block in change.blocks if block.data_source in storage.definitions]
     for (address, kind), blocks in group_blocks_by_document(documents, readable_blocks).items():
-        old_values = find_blocks_by_digest(histories, address, kind, {block.key: block.before for block in blocks})
-        new_values = find_blocks_by_digest(histories, address, kind, {block.key: block.after for block in blocks})
+        old_values = find_blocks_by_digest(storage.client, address, kind, {block.key: block.before for block in blocks})
+        new_values = find_blocks_by_digest(storage.client, address, kind, {block.key: block.after for block in blocks})
         for block in blocks:
             key = block.key
             if key in old_values and key in new_values:

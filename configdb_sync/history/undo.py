@@ -8,6 +8,8 @@ from dataclasses import replace
 from functools import partial
 
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
+from configdb_sync.configdb.changes import list_versions, read_document, read_version
+from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.keys import replace_value
@@ -16,7 +18,6 @@ from configdb_sync.overrides.ledger import compute_digest
 from configdb_sync.overrides.manager import ChangeRequest
 from configdb_sync.overrides.raw_documents import RawDocuments, RawEdit, RawResult
 from configdb_sync.overrides.rules import BlockChange, Change, Rule, RuleSet
-from configdb_sync.sync.version_history import HistoryProvider
 
 _LIST_HINT = "`configdb-sync history list` shows the history"
 _ABSENT_DIGEST = compute_digest(ABSENT)
@@ -36,16 +37,12 @@ def find_change(rule_set: RuleSet, revision: int | None) -> Change:
         if revision in {None, change.revision}:
             return change
     if revision is None:
-        raise NoSuchEntryError(
-            "no change has been recorded", hint=f"{_LIST_HINT}; to undo a version of a document, pass `data_source`"
-        )
+        raise NoSuchEntryError("no change has been recorded", hint=_LIST_HINT)
     problem = "is no longer kept" if 0 < revision <= rule_set.revision else "does not exist"
     raise NoSuchEntryError(f"change {revision} {problem}", hint=_LIST_HINT)
 
 
-def undo_change(
-    documents: RawDocuments, histories: HistoryProvider, revision: int | None, *, reason: str | None, dry_run: bool
-) -> RawResult:
+def undo_change(documents: RawDocuments, revision: int | None, *, reason: str | None, dry_run: bool) -> RawResult:
     """Reverse change number ``revision``, or the last change if ``revision`` is None.
 
     Restored rules keep their reason, author and expiry. Raises ``NoSuchEntryError``, ``UndoConflictError`` and the
@@ -56,7 +53,7 @@ def undo_change(
     change = find_change(rule_set, revision)
     request = ChangeRequest(f"undo {change.revision}", partial(_reverse_rules, change), reason)
     if change.blocks:
-        edits = _build_undo_edits(documents, histories, rule_set, change)
+        edits = _build_undo_edits(documents, rule_set, change)
         result = documents.write(edits, request, dry_run=dry_run)
         if result.change is None:
             raise _build_conflict_error(rule_set, change, change.blocks[0])
@@ -81,16 +78,16 @@ def group_blocks_by_document(
 
 
 def find_blocks_by_digest(
-    histories: HistoryProvider, address: DocumentAddress, kind: str, digests_by_key: dict[str, str]
+    client: ConfigDBClient, address: DocumentAddress, kind: str, digests_by_key: dict[str, str]
 ) -> dict[str, JsonOrAbsent]:
     """Search a document's versions for the top-level values that have these digests, and return them by key.
 
-    A key is omitted if no remaining version has its value.
+    A key is omitted if no remaining version has its value. On a server without versions, only the current one remains.
     """
     values_by_key: dict[str, JsonOrAbsent] = {
         key: ABSENT for key, digest in digests_by_key.items() if digest == _ABSENT_DIGEST
     }
-    versions = _iter_version_contents(histories, address, kind)
+    versions = _iter_version_contents(client, address, kind)
     while missing_keys := digests_by_key.keys() - values_by_key.keys():
         document = next(versions, None)
         if document is None:
@@ -103,7 +100,7 @@ def find_blocks_by_digest(
     return values_by_key
 
 
-def restore_blocks(
+def _restore_blocks(
     changed_blocks: Sequence[BlockChange],
     original_values: dict[str, JsonOrAbsent],
     build_conflict_error: Callable[[BlockChange], UndoConflictError],
@@ -120,9 +117,12 @@ def restore_blocks(
     return document
 
 
-def _iter_version_contents(histories: HistoryProvider, address: DocumentAddress, kind: str) -> Iterator[Document]:
-    for version in histories.list_versions(address, kind):
-        yield histories.get_version(address, kind, version.number)
+def _iter_version_contents(client: ConfigDBClient, address: DocumentAddress, kind: str) -> Iterator[Document]:
+    if not client.keeps_versions:
+        yield read_document(client, address, kind)
+        return
+    for version in list_versions(client, address, kind):
+        yield read_version(client, address, kind, version.number)
 
 
 def _reverse_rules(change: Change, rule_set: RuleSet) -> list[Rule]:
@@ -135,21 +135,21 @@ def _reverse_rules(change: Change, rule_set: RuleSet) -> list[Rule]:
     return [*(rule for rule in rule_set.rules if rule.id not in added_by_id), *change.removed]
 
 
-def _build_undo_edits(
-    documents: RawDocuments, histories: HistoryProvider, rule_set: RuleSet, change: Change
-) -> list[RawEdit]:
+def _build_undo_edits(documents: RawDocuments, rule_set: RuleSet, change: Change) -> list[RawEdit]:
     """Return the edits that restore the raw blocks that ``change`` replaced."""
     edits = []
     for (address, kind), blocks in group_blocks_by_document(documents, change.blocks).items():
-        original_values = find_blocks_by_digest(histories, address, kind, {block.key: block.before for block in blocks})
+        original_values = find_blocks_by_digest(
+            documents.manager.storage.client, address, kind, {block.key: block.before for block in blocks}
+        )
         for block in blocks:
             if block.key not in original_values:
                 raise NoSuchEntryError(
                     f"change {change.revision} cannot be undone: the earlier value of {block} is no longer kept",
-                    hint="set the earlier value by hand; if ConfigDB is tuning-box, try the undo on the master that"
-                    " made the change, because only that master stores the earlier value",
+                    hint="set the earlier value by hand; the embedded ConfigDB keeps only the newest versions of a"
+                    " document, and tuning-box keeps none",
                 )
-        update = partial(restore_blocks, blocks, original_values, partial(_build_conflict_error, rule_set, change))
+        update = partial(_restore_blocks, blocks, original_values, partial(_build_conflict_error, rule_set, change))
         edits.append(RawEdit(address, kind, update, tuple(original_values)))
     return edits
 

@@ -16,7 +16,6 @@ from configdb_sync.queries.explanation import Explanation
 from configdb_sync.queries.results import SearchResult
 from configdb_sync.queries.search import KeyMatch, Pattern
 from configdb_sync.status.parameters import LookupQuery
-from configdb_sync.sync.version_history import HistoryProvider
 
 
 class DocumentReader(Protocol):
@@ -25,9 +24,6 @@ class DocumentReader(Protocol):
     @property
     def get_client(self) -> Callable[[], ConfigDBClient]:
         """The function that returns the shared ConfigDB client."""
-
-    def get_history_provider(self) -> HistoryProvider:
-        """Return the source of document versions."""
 
     def resolve(self, address: DocumentAddress) -> DocumentAddress:
         """Resolve the node name in an address."""

@@ -10,6 +10,8 @@ from datetime import datetime
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import sanitize_line
+from configdb_sync.configdb.changes import list_versions
+from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.errors import NotFoundError
 from configdb_sync.inventory.nodes import Node
@@ -17,7 +19,6 @@ from configdb_sync.overrides.rules import Rule, RuleSet
 from configdb_sync.overrides.storage import RENDER_COMMENT
 from configdb_sync.status.queries import list_version_changes
 from configdb_sync.status.representations import KeyChangeItem, NodeChangeItem, build_version_item
-from configdb_sync.sync.version_history import HistoryProvider
 
 MAX_CHANGES = 10
 _MAX_KEYS_PER_CHANGE = 5
@@ -59,21 +60,23 @@ def iter_rule_changes(rule_set: RuleSet, node: Node, masker: Masker) -> Iterator
 
 
 def iter_document_changes(
-    provider: HistoryProvider, addresses: Iterable[DocumentAddress], masker: Masker
+    client: ConfigDBClient, addresses: Iterable[DocumentAddress], masker: Masker
 ) -> Iterator[NodeChangeItem]:
     """Yield the newest versions of these documents' values and raw overrides. Raises ``ConfigDBError``."""
+    if not client.keeps_versions:
+        return
     versions = []
     for address in addresses:
         for kind in (VALUES, OVERRIDES):
             with contextlib.suppress(NotFoundError):
                 versions += [
                     (version, address, kind)
-                    for version in provider.list_versions(address, kind)
+                    for version in list_versions(client, address, kind)
                     if version.comment != RENDER_COMMENT  # These repeat the changes of the rules.
                 ]
     versions.sort(key=lambda entry: (datetime.fromisoformat(entry[0].time), entry[0].number), reverse=True)
     for version, address, kind in versions[:MAX_CHANGES]:
-        page = list_version_changes(provider, address, kind, masker=masker, before_version=version.number + 1, limit=1)
+        page = list_version_changes(client, address, kind, masker=masker, before_version=version.number + 1, limit=1)
         for item in map(build_version_item, page.items):
             changes = item.changes or []
             is_first_upload = kind == VALUES and item.version == 1

@@ -10,12 +10,13 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.common.masking import Masker
+from configdb_sync.configdb.changes import list_versions, read_version
+from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import DocumentAddress, DocumentVersion
 from configdb_sync.status.history import StatusHistory
 from configdb_sync.store import tenant_schema
 from configdb_sync.store.sync_states import NodeRow, SyncMatrix, SyncState, read_matrix, read_matrix_version
 from configdb_sync.sync.diff import LeafChange, diff_documents
-from configdb_sync.sync.version_history import HistoryProvider
 from configdb_sync.tenants.queries import Page, build_page
 from configdb_sync.tenants.rows import IS_LIVE, EnvironmentHolding, Resource, parse_holding, parse_resource
 from configdb_sync.tenants.status import StatusCounts
@@ -131,7 +132,7 @@ def filter_rows(rows: Sequence[NodeRow], node_text: str | None, status: str | No
 
 
 def list_version_changes(
-    provider: HistoryProvider,
+    client: ConfigDBClient,
     address: DocumentAddress,
     kind: str,
     *,
@@ -141,14 +142,14 @@ def list_version_changes(
 ) -> Page[VersionChanges]:
     """Return a page of a document's versions with their changes, newest first, starting below ``before_version``.
 
-    Raises ``ConfigDBError`` or ``StateError``.
+    Raises ``ConfigDBError``.
     """
-    versions = provider.list_versions(address, kind)
+    versions = list_versions(client, address, kind)
     if versions:
-        masker = masker.with_keys_of_copies(provider.get_version(address, kind, versions[0].number))
+        masker = masker.with_keys_of_copies(read_version(client, address, kind, versions[0].number))
     versions = [version for version in versions if before_version is None or version.number < before_version]
     # One more version than the page holds is needed to compute the changes of the last one.
-    contents = [provider.get_version(address, kind, version.number) for version in versions[: limit + 1]]
+    contents = [read_version(client, address, kind, version.number) for version in versions[: limit + 1]]
     page = build_page(versions, limit, lambda version: str(version.number))
     versions_with_changes = []
     for index, version in enumerate(page.items):

@@ -387,8 +387,11 @@ class StatusReader:
                 "the 'marker' parameter of a version history must be a version number",
                 hint="omit `marker` to start at the newest version",
             )
+        client = self.require_document_reader().get_client()
+        if not client.keeps_versions:
+            raise StatusNotFoundError(f"{client.get_capabilities().server_name} keeps no versions of documents")
         page = queries.list_version_changes(
-            self.require_document_reader().get_history_provider(),
+            client,
             address,
             query.kind,
             masker=self.require_document_reader().load_masker(address.env, address.levels),
@@ -492,7 +495,7 @@ class StatusReader:
         ]
         changes = [
             *islice(iter_rule_changes(storage.read_rules(), node, masker), MAX_CHANGES),
-            *iter_document_changes(documents.get_history_provider(), addresses, masker),
+            *iter_document_changes(storage.client, addresses, masker),
         ]
         return sorted(changes, key=lambda change: change.time, reverse=True)[:MAX_CHANGES]
 

@@ -102,30 +102,6 @@ WITHHELD = sa.Table(
     sa.Column("runs", sa.Integer, nullable=False, server_default="0"),
 )
 
-BLOBS = sa.Table(
-    "document_blobs",
-    metadata,
-    sa.Column("address", sa.Text, primary_key=True),
-    sa.Column("body", EncryptedBytes, nullable=False),
-)
-
-VERSIONS = sa.Table(
-    "document_versions",
-    metadata,
-    sa.Column("server", sa.Text, primary_key=True),
-    sa.Column("environment", sa.BigInteger, primary_key=True),
-    sa.Column("level", sa.Text, primary_key=True),
-    sa.Column("data_source", sa.Text, primary_key=True),
-    sa.Column("kind", sa.Text, primary_key=True),
-    sa.Column("number", sa.Integer, primary_key=True),
-    sa.Column("time", sa.Double, nullable=False),
-    sa.Column("author", sa.Text),
-    sa.Column("run", sa.Text),
-    sa.Column("comment", sa.Text),
-    sa.Column("digest", EncryptedText, nullable=False),
-    sa.Column("content", sa.Text, sa.ForeignKey("document_blobs.address"), nullable=False),
-    sa.Index("document_versions_by_content", "content"),
-)
 
 RECORDS = sa.Table(
     "records",
@@ -228,10 +204,6 @@ DEPLOYMENTS = sa.Table(
 """The transaction that ``deploy`` is following in each environment (U34)."""
 
 
-def _update_blob_references(connection: Connection, old_address: str, new_address: str) -> None:
-    connection.execute(sa.update(VERSIONS).where(VERSIONS.c.content == old_address).values(content=new_address))
-
-
 ENCRYPTED_TABLES = (
     EncryptedTable(RECORDS),
     EncryptedTable(FINGERPRINTS),
@@ -244,8 +216,6 @@ ENCRYPTED_TABLES = (
     EncryptedTable(WATCH_ROUNDS),
     EncryptedTable(TRACKED_NODES),
     EncryptedTable(DEPLOYMENTS),
-    EncryptedTable(BLOBS, _update_blob_references, (VERSIONS.c.content,)),
-    EncryptedTable(VERSIONS),
 )
 """The tables with columns that can be encrypted (U30)."""
 

@@ -14,7 +14,7 @@ from configdb_sync.common import failpoints
 from configdb_sync.common.jsonvalues import Document, dumps, hash_document
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
-from configdb_sync.configdb.model import VALUES, DocumentAddress, DocumentEdit, Etags
+from configdb_sync.configdb.model import DocumentAddress, Etags
 from configdb_sync.errors import ConfigDBSyncError, NodeFileError, UnexpectedResponseError
 from configdb_sync.overrides.derived_values import GLOBALS
 from configdb_sync.overrides.ledger import Ledger
@@ -186,11 +186,6 @@ class _NodeApplier:
         client.put_values(address.env, address.levels, address.definition, content)
         self.transferred_bytes += len(content)
         failpoints.hit("after-upload")
-        if client.has_observer and self.work.remote is not None:
-            previous_values = self.work.remote.get_values(document.data_source)
-            client.notify_observer(
-                DocumentEdit(address, VALUES, previous_values, dict(document.decision.node_values.values))
-            )
 
     def _get_address(self, document: DocumentWork) -> DocumentAddress:
         definition_id = self.context.remote.get_definition_id(document.data_source)

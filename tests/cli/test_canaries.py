@@ -55,7 +55,7 @@ INVOCATIONS = {
     "override apply": ["{directory}/overrides.yaml --dry-run --force"],
     "history list": ["", ASTUTE],
     "history show": ["{run_id}", "1", "2", "3"],
-    "history undo": ["last --dry-run", f"last {ASTUTE} --values --dry-run"],
+    "history undo": ["last --dry-run"],
     "node list": [""],
     "node show": ["1"],
     "node replace": ["1 2 --dry-run"],

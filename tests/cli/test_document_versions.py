@@ -1,10 +1,8 @@
-"""U17: the versions of a document, kept by the embedded ConfigDB or, for tuning-box, in the local database."""
+"""U17: the versions of a document, which the embedded ConfigDB keeps and tuning-box does not."""
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Iterator
-from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -16,15 +14,12 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.connect import connect
 from configdb_sync.overrides.storage import RENDER_COMMENT
-from configdb_sync.store.versions import EXTERNAL_CHANGE_COMMENT
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result
 from tests.support.trees import create_node_trees
 
 ENV = 71
 NODE = (("nodes", "46"),)
 VALUES = {"debug": False, "block": {"x": 1}, "admin": {"password": "CANARY-p"}}
-
-without_server_history = pytest.mark.parametrize("document", ["tuning-box", "imitated"], indirect=True)
 
 
 @dataclass(frozen=True)
@@ -73,15 +68,16 @@ def create_document(client: ConfigDBClient) -> int:
     return definition_id
 
 
-@pytest.fixture(params=["embedded", "tuning-box", "imitated"])
+@pytest.fixture
 def document(request: pytest.FixtureRequest, cli: CommandLine, tmp_path: Path) -> Iterator[DocumentCommands]:
     """A document on the embedded server, on tuning-box 0.1.0, or on a server that imitates tuning-box's master."""
-    if request.param == "tuning-box":
+    server = getattr(request, "param", "embedded")
+    if server == "tuning-box":
         url = request.getfixturevalue("legacy_url")
         with connect(url) as client:
             yield DocumentCommands(cli, ("--configdb", url), client, create_document(client))
         return
-    cli.mimics_tuning_box = request.param == "imitated"
+    cli.mimics_tuning_box = server == "imitated"
     database_url = f"sqlite:///{tmp_path}/configdb.sqlite"
     with connect_embedded(database_url) as client:
         yield DocumentCommands(cli, ("--configdb-database", database_url), client, create_document(client))
@@ -114,84 +110,34 @@ def test_diff_compares_versions_and_masks_secrets(document: DocumentCommands) ->
     document.run("diff", "--old", "3", "--exit-code")
 
 
-def test_undo_and_restore_add_versions(document: DocumentCommands) -> None:
-    document.write_three_versions()
-    result = document.run("history undo", "last")
-    assert "reverted: debug." in result.out
-    assert result.err == ""
-    assert document.read_overrides()["debug"] == 1
-    assert "reverted: admin." in document.run("history undo", "--to", "1", "--reason", "too much").out
-    assert document.read_overrides() == {"debug": 1}
-    assert document.list_comments()[:2] == ["too much", "undo version 3"]
-    assert "nothing to do" in document.run("history undo", "--to", "1").out
-    document.run("history undo", "--to", "0")
-    assert document.read_overrides() == {}
-    assert [version["number"] for version in document.list_versions()] == [6, 5, 4, 3, 2, 1]
-
-
-def test_undo_of_first_version_empties_the_document(document: DocumentCommands) -> None:
-    assert "no versions" in document.run("history undo", "last", code=ExitCode.USAGE).err
-    document.override("debug", "-t", "int", "-v", "1")
-    document.run("history undo", "last")
-    assert document.read_overrides() == {}
-
-
-def test_undo_of_values_warns_that_a_sync_replaces_them(document: DocumentCommands) -> None:
-    document.run("config set", "-k", "debug", "-t", "bool", "-v", "true")
-    assert "next sync overwrites" in document.run("history undo", "last", "--values").err
-    assert document.client.get_values(ENV, NODE, document.definition_id) == VALUES
+@pytest.mark.parametrize("document", ["tuning-box", "imitated"], indirect=True)
+@pytest.mark.parametrize("command", ["history list", "history show last", "diff"])
+def test_server_without_versions_is_named_in_the_error(document: DocumentCommands, command: str) -> None:
+    error = document.run(command, code=ExitCode.CONFIGDB).err
+    assert "tuning-box" in error
+    assert "keeps no versions" in error
 
 
 def test_unknown_version_error_lists_available_versions(document: DocumentCommands) -> None:
     document.write_three_versions()
-    for command in ("history undo --to 99", "diff --old 99"):
+    for command in ("history show 99", "diff --old 99"):
         error = document.run(command, code=ExitCode.USAGE).err
         assert "version 99" in error
         assert "3, 2, 1" in error
 
 
-@without_server_history
-def test_external_change_becomes_a_version(document: DocumentCommands) -> None:
-    document.write_three_versions()
-    our_overrides = document.read_overrides()
-    document.client.put_overrides(ENV, NODE, document.definition_id, {"theirs": 1})
-    version = document.list_versions()[0]
-    assert (version["number"], version["author"], version["run"]) == (4, None, None)
-    assert "+ theirs: 1" in document.run("diff").out
-    assert "nothing to do" in document.run("history undo", "--to", "4").out
-    document.run("history undo", "last")
-    assert document.read_overrides() == our_overrides
-    assert document.list_comments()[:2] == ["undo version 4", EXTERNAL_CHANGE_COMMENT]
-    document.run("history undo", "--to", "4")
-    assert document.read_overrides() == {"theirs": 1}
-
-
-@without_server_history
-def test_only_the_configured_number_of_versions_is_kept(document: DocumentCommands) -> None:
-    for number in range(5):
-        document.override("debug", "-t", "int", "-v", str(number), "--keep-versions", "3")
-    assert [version["number"] for version in document.list_versions()] == [5, 4, 3]
-    assert len(document.list_versions("--keep-versions", "2")) == 2
-
-
-@without_server_history
-def test_existing_content_and_loaded_dump_are_recorded_as_versions(
-    document: DocumentCommands, cli: CommandLine, tmp_path: Path
-) -> None:
-    assert document.list_comments("--values") == [EXTERNAL_CHANGE_COMMENT]
-    levels = () if document.client.get_capabilities().supports_level_listing else ("--level", "nodes=46")
-    result = cli("admin", "dump", *document.server_options, "--env", ENV, *levels, tmp_path / "dump")
+def test_loaded_dump_is_a_version(document: DocumentCommands, cli: CommandLine, tmp_path: Path) -> None:
+    result = cli("admin", "dump", *document.server_options, "--env", ENV, tmp_path / "dump")
     assert result.code == ExitCode.OK, result.err
     document.run("config set", "-k", "debug", "-t", "int", "-v", "5")
     result = cli("admin", "load", *document.server_options, "--replace", "--reason", "back", tmp_path / "dump")
     assert result.code == ExitCode.OK, result.err
-    assert document.list_comments("--values") == ["back", None, EXTERNAL_CHANGE_COMMENT]
+    assert document.list_comments("--values") == ["back", None, None]
 
 
 @pytest.fixture
 def nodes_dir(cli: CommandLine, tmp_path: Path) -> Path:
-    """Two node trees that were synced to a server without a history."""
-    cli.mimics_tuning_box = True
+    """Two node trees that were synced."""
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     assert cli("sync", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
     return nodes_dir
@@ -231,12 +177,12 @@ def test_documents_written_by_rules_have_versions(cli: CommandLine, nodes_dir: P
     assert list_version_fields(cli, "comment", "3", "globals") == [RENDER_COMMENT] * 2
 
 
-def test_forgetting_a_node_can_be_undone(cli: CommandLine, nodes_dir: Path) -> None:
+def test_forgotten_node_keeps_its_versions(cli: CommandLine, nodes_dir: Path) -> None:
     (nodes_dir / "node-2").rename(nodes_dir.parent / "removed")
     assert cli("node", "forget", "--from", nodes_dir, "--remove").code == ExitCode.OK
     assert "node" in list_version_fields(cli, "comment", "2", "globals", "--values")[0]
-    result = cli("history", "undo", "last", "-r", "globals", "--level", "nodes=2", "--values")
-    assert "reverted: use_syslog, glance." in result.out
+    result = cli("history", "show", "last", "-r", "globals", "--level", "nodes=2", "--values")
+    assert "- use_syslog: true" in result.out
 
 
 @pytest.mark.usefixtures("nodes_dir")
@@ -244,11 +190,3 @@ def test_history_of_the_records_data_source_is_rejected(cli: CommandLine) -> Non
     result = cli("history", "list", "-r", "records")
     assert result.code == ExitCode.USAGE
     assert "override rules" in result.err
-
-
-@pytest.mark.parametrize("document", ["embedded"], indirect=True)
-def test_no_local_versions_are_stored_with_the_embedded_server(document: DocumentCommands, cli: CommandLine) -> None:
-    document.override("debug", "-t", "int", "-v", "1")
-    with closing(sqlite3.connect(cli.state / "configdb-sync.sqlite")) as connection:
-        assert connection.execute("SELECT COUNT(*) FROM document_versions").fetchone() == (0,)
-    assert len(document.list_versions()) == 1

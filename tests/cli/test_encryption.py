@@ -133,21 +133,6 @@ def test_rules_and_their_history_are_encrypted(
     assert [path for path in cli.state.rglob("*") if path.is_file() and CANARY.encode() in path.read_bytes()] == []
 
 
-def test_local_version_history_is_encrypted(encrypted_cli: CommandLine, nodes_dir: Path) -> None:
-    encrypted_cli.mimics_tuning_box = True
-    run_ok(encrypted_cli, "sync", "--env", 5, "--from", nodes_dir)
-    for value in ("a", "b", "a"):
-        run_ok(encrypted_cli, *SET_SECRET, stdin=value)
-    assert find_unencrypted_columns(encrypted_cli.state) == []
-    with closing(sqlite3.connect(encrypted_cli.state / "configdb-sync.sqlite")) as connection:
-        assert connection.execute("SELECT count(*) FROM document_versions").fetchone()[0] > 3
-        addresses = [address for (address,) in connection.execute("SELECT address FROM document_blobs")]
-    assert addresses
-    # The prefix marks a keyed hash. A plain hash would let a reader confirm a guessed content.
-    assert all(address.startswith("k") for address in addresses)
-    assert "3" in run_ok(encrypted_cli, "history", "list", *DOCUMENT)
-
-
 @pytest.mark.parametrize(
     "kill_point", ["database-marked:1", "rows-converted:1", "rows-converted:4", "database-converted:1"]
 )

@@ -260,14 +260,7 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ),
     ("diff --env 1 --level nodes=2 -r globals --old x", USAGE, "--old", "'x'", "diff --help"),
     (
-        "history undo --env 1 --level nodes=2 -r globals --to 7",
-        USAGE,
-        "overrides of globals",
-        "version 7",
-        "versions: none",
-    ),
-    (
-        "history undo last --env 1 --level nodes=2 -r globals",
+        "history show last --env 1 --level nodes=2 -r globals",
         USAGE,
         "globals at /nodes/2/",
         "no versions",
@@ -278,7 +271,6 @@ ERROR_CASES: list[tuple[str, ExitCode, str, str, str]] = [
     ("sync --env 1 --from TMP/cloud --digest 123", ExitCode.CHANGED, "digest", "123", "`configdb-sync plan --env 1"),
     ("history undo 9", USAGE, "change", "9", "history list"),
     ("history undo last", USAGE, "change", "recorded", "history list"),
-    ("history undo 1 --to 1", USAGE, "ID", "--to", "--data-source"),
     ("history list --values", USAGE, "--values", "data source", "--data-source"),
     ("history list -r globals --since 1d", USAGE, "--since", "versions", "--limit"),
     ("history list -r globals -c outcome", USAGE, "column", "'outcome'", "comment"),

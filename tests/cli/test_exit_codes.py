@@ -134,7 +134,7 @@ UNKNOWN_NAME_COMMANDS = [
     ("diff", "--env", "5", "--node", "1,none"),
     ("find", "debug", "--env", "5", "--node", "none"),
     ("config", "get", "--env", "5", "-r", "globals", "--level", "none=1"),
-    ("history", "undo", "--env", "5", *DOCUMENT, "--to", "77"),
+    ("history", "show", "--env", "5", *DOCUMENT, "77"),
     ("history", "show", "none"),
     ("status", "--env", "77"),
     ("tenant", "show", "none"),

@@ -24,7 +24,7 @@ OPTIONS_WITH_SEVERAL_METAVARS = {
 OPTIONS_BY_METAVAR = {
     "KEY": {"--key", "--remove", "--unset"},
     "NAME=VALUE": {"--level"},
-    "VERSION": {"--old", "--new", "--to"},
+    "VERSION": {"--old", "--new"},
     "DURATION": {"--for", "--expiring", "--interval", "--jitter", "--run-age", "--since"},
     "DIGEST": {"--digest"},
     "N[,M]": {"--env"},

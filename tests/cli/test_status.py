@@ -109,19 +109,19 @@ def test_page_works_without_configdb(tmp_path: Path, cli: CommandLine, monkeypat
 
 
 def test_page_works_with_tuning_box(cli: CommandLine, tmp_path: Path) -> None:
-    """With tuning-box, overrides are read from the documents, and versions from the local database."""
+    """With tuning-box, overrides are read from the documents, and there are no versions."""
     cli.mimics_tuning_box = True
     shutil.copytree(CLOUD, tmp_path / "cloud", symlinks=True)
     assert cli("sync", "--env", 1, "--from", tmp_path / "cloud").code == 0
     options = ("--env", 1, "--level", "nodes=2", "--data-source", "astute", "--key", "debug")
-    assert cli("config", "override", *options, "--value", "true", "--type", "bool", "--reason", "a reason").code == 0
+    assert cli("config", "override", *options, "--value", "true", "--type", "bool").code == 0
     page = tmp_path / "status.html"
     assert cli("status", "--html", page).code == 0
     text = page.read_text()
     assert "Cannot read from ConfigDB" not in text
     assert text.count("<details ") == 9
     assert "1 overridden" in text
-    assert "a reason" in text
+    assert "Override history" not in text
 
 
 def test_history_is_limited_by_count_or_age(cli: CommandLine) -> None:

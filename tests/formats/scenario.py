@@ -105,10 +105,7 @@ def _add_overrides(run: Master) -> None:
     run("override set in_a_new_file=1 --node 1 --new-key")
     run("override set puppet_debug=false --node 1")
     run("history undo last")
-    # Only a server without history makes the state database keep versions.
-    run.cli.mimics_tuning_box = True
     run("config override --node 1 -r plugins/backup --key backup.hour --type int --value 4")
-    run.cli.mimics_tuning_box = False
     run("sync --parallel 1")
     run.clock.advance(DAY_SECONDS)
     run("watch", code=ExitCode.DRIFT)

@@ -99,9 +99,7 @@ def test_history_tenants_and_files_are_readable(run: Master, generation: Path, t
     history = run("history list --format json").out
     assert "undo" in history
     assert "node-1" in run("history show --format json", re.findall(r"req-[0-9a-f-]{36}", history)[-1]).out
-    run.cli.mimics_tuning_box = True
     assert "olga" in run("history list --level nodes=1 -r plugins/backup").out
-    run.cli.mimics_tuning_box = False
     with closing(open_store(f"sqlite:///{run.cli.state}/configdb-sync.sqlite")) as database:
         assert "libvirt_type" in str(FindingStore(database, run.clock).read_changes(1))
         assert FindingStore(database, run.clock).list_resolved_since(ManualClock().now())

@@ -103,7 +103,6 @@ def test_dry_run_and_rejected_changes_write_nothing(cloud: Cloud) -> None:
         "config override -t json -v {}",
         "config set -t json -v {}",
         "config rm-override --all-keys",
-        "history undo --to 0",
     ):
         result = cloud.cli(*command.split(), "-r", "records")
         assert result.code == ExitCode.USAGE

@@ -79,7 +79,8 @@ def test_put_resolves_node_names_and_records_the_caller(cloud: Cloud, api: Api) 
     cloud.sync()
     assert cloud.read_key("workers") == [2, 7]
     assert list_overrides(cloud) == [("raw", "workers")]
-    assert [version["author"] for version in api.get(f"{DOCUMENT}&show=history").json["versions"]] == ["token"] * 3
+    if not cloud.is_tuning_box:
+        assert [version["author"] for version in api.get(f"{DOCUMENT}&show=history").json["versions"]] == ["token"] * 3
     with open_manager(cloud.env.session, ENVIRONMENT_ID, lock=True) as manager:
         assert [change.author for change in manager.read_rules().history] == ["token"] * 3
         assert api.put(NODE, json={}).status == 409
@@ -117,6 +118,16 @@ def test_no_view_reveals_a_sensitive_value(cloud: Cloud, api: Api, tmp_path: Pat
     text = (tmp_path / "output").read_text()
     assert "banner" in text
     assert "CANARY" not in text
+
+
+@pytest.mark.parametrize("server", ["tuning-box"])
+def test_status_works_on_a_server_without_versions(cloud: Cloud, api: Api, tmp_path: Path) -> None:
+    cloud.env.overrides.set("workers", 4, node=2)
+    response = api.get(f"{DOCUMENT}&show=history")
+    assert (response.status, b"keeps no versions" in response.body) == (404, True)
+    assert [change["kind"] for change in api.get("/environments/5/nodes/2").json["changes"]] == ["rules"]
+    assert cloud.cli("status", "--html", tmp_path / "output").code == 0
+    assert "keeps no versions" not in (tmp_path / "output").read_text()
 
 
 @sqlite_only

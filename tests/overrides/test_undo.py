@@ -7,7 +7,6 @@ from dataclasses import asdict
 import pytest
 
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.errors import SettingsError
 from configdb_sync.history.undo import NoSuchEntryError, UndoConflictError
 from tests.support.cloud import Cloud
 
@@ -30,6 +29,7 @@ def test_undo_restores_reason_author_and_expiry(cloud: Cloud) -> None:
     assert cloud.read_key("workers") == [2, 2]
 
 
+@pytest.mark.parametrize("server", ["sqlite", "postgresql"])
 def test_undo_of_a_raw_change_reverses_only_its_keys(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"workers": 3})
     cloud.env.config.override({"workers": 4}, node=[1, 2])
@@ -41,19 +41,6 @@ def test_undo_of_a_raw_change_reverses_only_its_keys(cloud: Cloud) -> None:
         cloud.env.history.undo(1)
     cloud.env.history.undo()
     assert cloud.read_overrides(1) == {"workers": 4}
-
-
-def test_restoring_a_version_does_not_restore_blocks_rendered_from_rules(cloud: Cloud) -> None:
-    cloud.add_master().env.overrides.set("workers", 4, node=2, reason="why")
-    cloud.env.config.override({"extra": 1}, data_source="astute", node=2, new_key=True)
-    cloud.env.overrides.unset("workers", node=2, reason="why")
-    cloud.env.config.remove_override("extra", node=2)
-    cloud.env.overrides.set("nova.port", 2, node=2)
-    document = cloud.env.history.document("astute", level="nodes=2")
-    with pytest.raises(SettingsError, match="managed by override rules"):
-        document.undo()
-    assert "workers is not restored" in document.restore(2).notes[0]
-    assert cloud.read_overrides(2) == {"extra": 1, "nova": {"db_password": "old", "port": 2}}
 
 
 @sqlite_only
@@ -83,17 +70,20 @@ def test_undo_is_rejected_if_another_tool_changed_the_key_since(cloud: Cloud) ->
     cloud.command_line.pop_writes()
     with pytest.raises(UndoConflictError, match="another tool"):
         cloud.env.history.undo()
-    with pytest.raises(UndoConflictError, match="by version 2"):
-        cloud.env.history.document("astute", level="nodes=2").undo(1)
     assert cloud.command_line.pop_writes() == []
 
 
-@pytest.mark.parametrize("server", ["tuning-box"])
-def test_undo_fails_if_the_earlier_value_is_no_longer_stored(cloud: Cloud) -> None:
+@sqlite_only
+def test_without_versions_only_a_new_raw_key_can_be_undone(cloud: Cloud) -> None:
+    cloud.command_line.mimics_tuning_box = True
     cloud.put_overrides(2, "astute", {"workers": 3})
     cloud.env.config.override({"workers": 4}, node=2)
+    cloud.env.config.override({"extra": 1}, data_source="astute", node=2, new_key=True)
+    assert "+ extra: 1" in cloud.cli("history", "show", "2").out
+    assert "no longer kept" in cloud.cli("history", "show", "1").out
+    cloud.env.history.undo(2)
     with pytest.raises(NoSuchEntryError, match="no longer kept"):
-        cloud.add_master().env.history.undo()
+        cloud.env.history.undo(1)
     assert cloud.read_overrides(2) == {"workers": 4}
 
 

@@ -52,7 +52,6 @@ PUBLIC_COLUMNS = {
     "watch_rounds": "outcome",
     "withheld": "run author consumed_by",
     # Also the reasons that users give
-    "document_versions": "server level data_source kind author run comment",
     "versions": "kind author run comment",
     # Also tenant metadata, status details, and digests of paths and of random cookies
     "tenant_audit": "tenant path action actor origin request details",

@@ -116,9 +116,9 @@ def test_override_reaches_only_its_node_and_is_reversible(
     assert "use_syslog: false" in scenario.read_globals("2")
     assert "use_syslog: true" in scenario.read_globals("3")
     assert len(scenario("history", "list", *DOCUMENT_OPTIONS, *level, "-f", "json").json["versions"]) == 1
-    scenario("history", "undo", "last", *DOCUMENT_OPTIONS, *level)
+    scenario("history", "undo", "last")
     assert scenario("config", "get", *KEY_OPTIONS, *level).out == "true\n"
-    scenario("history", "undo", "last", *DOCUMENT_OPTIONS, *level)
+    scenario("history", "undo", "last")
     assert scenario("config", "get", *KEY_OPTIONS, *level).out == "false\n"
     scenario("config", "rm-override", *KEY_OPTIONS, *level)
     scenario.sync()

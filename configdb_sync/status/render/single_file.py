@@ -134,10 +134,11 @@ def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _Fil
         layers = reader.get_layers(resource.environment, resource.name, DocumentQuery(level=level, limit=MAX_LEAVES))
     except (NotFoundError, ResourceNotFoundError, UnknownNodeError):
         return None  # The node failed before its first upload.
-    has_overrides = any(leaf.override_level for leaf in layers.leaves)
+    client = reader.require_document_reader().get_client()
+    has_versions = client.keeps_versions and any(leaf.override_level for leaf in layers.leaves)
     versions = (
         reader.get_history(resource.environment, resource.name, DocumentQuery(level=level)).versions
-        if has_overrides
+        if has_versions
         else []
     )
     anchor = f"d-{resource.environment}-{percent_encode(resource.name)}-{percent_encode(level)}"

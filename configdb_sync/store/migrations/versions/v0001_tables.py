@@ -24,7 +24,6 @@ def upgrade() -> None:
     _create_node_tables()
     _create_run_tables()
     _create_lease_table()
-    _create_version_tables()
     _create_watch_tables()
     _create_deployment_tables()
     _create_tenant_table()
@@ -111,25 +110,6 @@ def _create_lease_table() -> None:
         *_build_required_columns(name=sa.Text, holder=sa.Text, host=sa.Text, until=sa.Double),
         sa.PrimaryKeyConstraint("name"),
     )
-
-
-def _create_version_tables() -> None:
-    op.create_table(
-        "document_blobs",
-        *_build_required_columns(address=sa.Text, body=sa.LargeBinary),
-        sa.PrimaryKeyConstraint("address"),
-    )
-    op.create_table(
-        "document_versions",
-        *_build_required_columns(
-            server=sa.Text, environment=sa.BigInteger, level=sa.Text, data_source=sa.Text, kind=sa.Text
-        ),
-        *_build_required_columns(number=sa.Integer, time=sa.Double, digest=sa.Text, content=sa.Text),
-        *_build_optional_columns(author=sa.Text, run=sa.Text, comment=sa.Text),
-        sa.PrimaryKeyConstraint("server", "environment", "level", "data_source", "kind", "number"),
-        sa.ForeignKeyConstraint(["content"], ["document_blobs.address"]),
-    )
-    op.create_index("document_versions_by_content", "document_versions", ["content"])
 
 
 def _create_watch_tables() -> None:
