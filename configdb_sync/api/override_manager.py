@@ -51,7 +51,6 @@ def build_manager(session: Session, client: ConfigDBClient, environment_id: int)
         session.masker,
         session.author,
         session.clock.now(),
-        session.settings.keep_versions,
         load_deployments=partial(load_shown_deployments, session, environment_id),
     )
 

@@ -46,7 +46,6 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
         "configdb_token_file": ("FILE", "File with the token for the ConfigDB at URL."),
         "configdb_ca": ("FILE", "CA certificates for ConfigDB.", "the system's"),
         "configdb_insecure": (None, "Do not verify ConfigDB's certificate."),
-        "keep_versions": ("N", "Number of versions to keep of each document if ConfigDB has no history."),
     },
     "State and database": {
         "state": ("DIR", "State directory (mode 0700): databases, tokens, keys, locks."),
@@ -110,7 +109,7 @@ SETTING_OPTIONS: Mapping[str, SettingOption] = {
 """The option of each setting except ``env``, which ``env_option`` provides."""
 
 CONNECTION_SETTINGS = (
-    *("configdb", "configdb_database", "configdb_token_file", "configdb_ca", "configdb_insecure", "keep_versions"),
+    *("configdb", "configdb_database", "configdb_token_file", "configdb_ca", "configdb_insecure"),
     *("state", "database"),
 )
 NAILGUN_SETTINGS = ("nailgun", "nailgun_ca")

@@ -71,7 +71,6 @@ class OverrideManager:
 
     Attributes:
         base_masker: The masker that ``load_masker`` extends.
-        max_history: The number of history entries to keep.
         check_writable: Raises ``ConfigDBSyncError`` if the given data source must not be written now.
         reader_map: The tasks that may read each key, if they are known.
         has_nailgun: Whether Nailgun is configured, so that these tasks can be run.
@@ -83,7 +82,6 @@ class OverrideManager:
     base_masker: Masker
     author: str
     now: datetime
-    max_history: int
     check_writable: Callable[[str], None] = lambda _: None
     reader_map: ReaderMap | None = None
     has_nailgun: bool = False
@@ -221,7 +219,7 @@ class OverrideManager:
             ]
             change = self._build_validated_change(request, current_rule_set, rules)
             is_changed = bool(change.added or change.removed or change.blocks or is_damaged)
-            new_rule_set = current_rule_set.apply(change, self.max_history) if is_changed else current_rule_set
+            new_rule_set = current_rule_set.apply(change) if is_changed else current_rule_set
             requested_rules = [
                 rule for rule, entry in zip(rules, rules_and_proposals, strict=True) if isinstance(entry, Proposal)
             ]

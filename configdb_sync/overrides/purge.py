@@ -48,9 +48,7 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
     )
     # Write even if no rule is affected: older versions of the document may have rules that the history has dropped.
     change = Change(revision=current.revision + 1, action=_ACTION, author="configdb-sync", time=now)
-    if not storage.write_rules(
-        new_rule_set.apply(change, len(new_rule_set.history) + 1), document, etag, PURGE_COMMENT
-    ):
+    if not storage.write_rules(new_rule_set.apply(change), document, etag, PURGE_COMMENT):
         raise ConcurrentChangeError("the override rules changed during the purge", hint="try again")
     return len(current.rules) - len(new_rule_set.rules)
 

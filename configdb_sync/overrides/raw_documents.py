@@ -236,7 +236,7 @@ class RawDocuments:
         )
         added_rules = set(change.added if change else ())
         if change:
-            rule_set = rule_set.apply(change, manager.max_history)
+            rule_set = rule_set.apply(change)
             rules = added_rules.union(change.removed)
             keys |= {rule.key[0] for rule in rules}
             scopes, edited_nodes = {rule.scope for rule in rules}, set(nodes)

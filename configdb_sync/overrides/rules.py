@@ -55,6 +55,9 @@ class Scope:
 
 ALL_NODES = Scope("all")
 
+MAX_HISTORY = 30
+"""How many changes the history keeps. All masters and users share the history, so no setting may shorten it."""
+
 RuleID: TypeAlias = tuple[Scope, KeyPath, bool]
 """A rule's scope, its key and whether it is temporary. An environment has at most one rule per ID."""
 
@@ -262,13 +265,13 @@ class RuleSet:
         rules += [rule for rule in self.rules if rule.is_expired(now) and not (since and rule.is_expired(since))]
         return any(rule.scope.matches(node) for rule in rules)
 
-    def apply(self, change: Change, max_history: int) -> RuleSet:
-        """Return the rule set after a change, with at most ``max_history`` history entries."""
+    def apply(self, change: Change) -> RuleSet:
+        """Return the rule set after a change, with at most ``MAX_HISTORY`` history entries."""
         rules = {*self.rules}.difference(change.removed).union(change.added)
         return RuleSet(
             change.revision,
             tuple(sorted(rules, key=lambda rule: rule.precedence)),
-            (*self.history, change)[-max_history:],
+            (*self.history, change)[-MAX_HISTORY:],
             tuple(sorted({*self.sensitive_keys, *(rule.key for rule in change.added if rule.sensitive)})),
         )
 

@@ -114,7 +114,6 @@ class Settings:
         "configdb",
     )
     keep_runs: Annotated[int, parsers.create_int_parser(1, 100000)] = 50
-    keep_versions: Annotated[int, parsers.create_int_parser(1, 100000)] = 30
     origins: Mapping[str, str] = field(default_factory=dict, compare=False)
     login: Mapping[str, str] = field(default_factory=dict, repr=False)
     login_origins: Mapping[str, str] = field(default_factory=dict, compare=False)

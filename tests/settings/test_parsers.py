@@ -54,7 +54,7 @@ FLOAT_SETTINGS = {"wait", "mco_timeout", "mco_connect_limit", "time_limit"}
 
 
 def build_default_sample(name: str) -> str:
-    is_integer = name in FLOAT_SETTINGS | {"env", "mco_attempts", "keep_runs", "keep_versions"}
+    is_integer = name in FLOAT_SETTINGS | {"env", "mco_attempts", "keep_runs"}
     return VALID_VALUES.get(name, "20" if is_integer else f"/a b/{name}.x")
 
 
@@ -288,7 +288,6 @@ def test_numbers_and_booleans_are_not_converted_to_strings(read: SettingReader) 
             "env",
             "mco_attempts",
             "keep_runs",
-            "keep_versions",
         }
         takes_numbers = takes_numbers or name.endswith("_port")
         for value in (17, 0.5, True, False, 0):
