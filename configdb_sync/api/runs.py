@@ -25,7 +25,7 @@ from configdb_sync.plugin.dashboard_link import update_link
 from configdb_sync.settings.loader import Settings
 from configdb_sync.store.runs import RunInfo
 from configdb_sync.sync.decision import Accept
-from configdb_sync.sync.limits import STAGE_LIMIT_SECONDS, Deadline
+from configdb_sync.sync.limits import Deadline, get_stage_limit
 from configdb_sync.sync.plan import Plan
 from configdb_sync.sync.render.text import render_plan_text, render_report_text
 from configdb_sync.sync.report import NullListener, ProgressListener, Report, RunProgress
@@ -143,9 +143,9 @@ class SyncJob:
 
     def __init__(self, session: Session, options: RunOptions) -> None:
         time_limit = session.settings.time_limit
-        self.deadline = Deadline(
-            session.clock, STAGE_LIMIT_SECONDS if time_limit is None and options.stage else time_limit
-        )
+        if time_limit is None and options.stage:
+            time_limit = get_stage_limit(session.master.read_fuel_release())
+        self.deadline = Deadline(session.clock, time_limit)
         self.node_statuses: Mapping[str, str] | None = None
         """Nailgun's status of each node before the run, by node ID. None unless Nailgun has responded."""
         self._session = session

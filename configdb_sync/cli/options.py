@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 import click
 
 from configdb_sync.api import Workspace
+from configdb_sync.api.workspace import Workspace
 from configdb_sync.api.session import Session, open_session
 from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption
 from configdb_sync.cli.output import set_log_run_id
@@ -33,7 +34,7 @@ _SETTING_HELP: Mapping[str, Mapping[str, tuple[str | None, str] | tuple[str, str
         "parallel": ("N", "Number of nodes to process in parallel."),
         "unsafe_share": ("SHARE", "Fraction of its keys (0 to 1) that a document may lose without approval."),
         "wait": ("SECONDS", "How long to wait for another run to finish."),
-        "time_limit": ("SECONDS", "Stop the run after this time.", "no limit; 280 with --stage"),
+        "time_limit": ("SECONDS", "Stop the run after this time.", "no limit; what Fuel allows with --stage"),
         "failure_policy": (
             "LIST",
             f"With --stage, the failures that stop the deployment: {', '.join(FAILURE_POLICY_CHOICES)}; or none.",

@@ -99,6 +99,13 @@ class Master:
                 hosts += [admin_ip, hostname, f"{hostname}.{config.get('DNS_DOMAIN')}", "localhost", "127.0.0.1", "::1"]
         return frozenset(str(host).lower() for host in hosts if host)
 
+    def read_fuel_release(self) -> str | None:
+        """Return the master's own release, such as ``9.2``, as Nailgun reads it. Return None if it is unknown."""
+        try:
+            return (self.root / "etc/fuel_release").read_text(encoding="ascii").strip()
+        except (OSError, UnicodeError):
+            return None
+
     def list_release_modules(self) -> dict[str, Path]:
         """Return the modules directory of each installed release by its version, such as ``mitaka-9.0``."""
         return {path.parent.name: path for path in (self.root / "etc/puppet").glob("*[0-9]*/modules")}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -10,11 +11,18 @@ from contextlib import contextmanager
 from configdb_sync.common.clock import Clock
 from configdb_sync.errors import AccessError, ConfigDBSyncError, OutOfTimeError, StateError, UnavailableError
 
-STAGE_LIMIT_SECONDS = 280.0
-"""The default time limit of a deployment task. Astute kills the task after 300 seconds on Fuel 9.0 and 9.1."""
-
+_RELEASES_WITH_TASK_TIMEOUT = re.compile(r"(9\.2|1\d\.\d+)(\.\d+)?")
 _RESERVE_SECONDS = 5.0
 _SAFETY_FACTOR = 1.5
+
+
+def get_stage_limit(fuel_release: str | None) -> float:
+    """Return a deployment task's default time limit in seconds on a master of this release, such as ``9.2`` (F5).
+
+    From Fuel 9.2 on, Astute allows the 1800 seconds of ``deployment_tasks.yaml``, which include starting Puppet. Before
+    that, and so for an unknown release, it ignores them and kills the command after 300 seconds.
+    """
+    return 1740.0 if _RELEASES_WITH_TASK_TIMEOUT.fullmatch(fuel_release or "") else 280.0
 
 
 class Deadline:

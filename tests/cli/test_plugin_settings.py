@@ -9,10 +9,13 @@ from typing import Any, NamedTuple
 import pytest
 import yaml
 
-from configdb_sync.api import session
+from configdb_sync.api import Workspace, session
+from configdb_sync.api.runs import SyncJob
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.plugin.fuel_settings import Master
+from configdb_sync.sync.run_options import RunOptions, Stage
 from tests.nailgun.conftest import create_small_nailgun
+from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun, serve_with_login
 from tests.support.trees import create_node_trees
@@ -112,3 +115,18 @@ def test_deployment_without_an_environment_file_uses_the_plugins_defaults(
     result = cli("sync", "--env", 5, "--from", create_node_trees(tmp_path / "trees", "1"), "--stage", "main")
     assert result.code == ExitCode.USAGE
     assert "Keystone URL is not set" in result.out
+
+
+@pytest.mark.parametrize(
+    ("release", "limit"), [(None, 280), (b"9.0\n", 280), (b"9.1\n", 280), (b"\xff", 280), (b"9.2\n", 1740)]
+)
+def test_stage_uses_the_time_that_the_release_allows(
+    master_root: Path, tmp_path: Path, release: bytes | None, limit: int
+) -> None:
+    """F5."""
+    if release is not None:
+        (master_root / "etc").mkdir()
+        (master_root / "etc/fuel_release").write_bytes(release)
+    with Workspace(tmp_path / "state", clock=ManualClock()) as workspace:
+        job = SyncJob(workspace.session, RunOptions(5, stage=Stage.MAIN))
+    assert job.deadline.remaining_seconds == limit

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import pytest
+import yaml
 
+from configdb_sync.common.package import PACKAGE_DIRECTORY
 from configdb_sync.errors import BusyError, OutOfTimeError
-from configdb_sync.sync.limits import STAGE_LIMIT_SECONDS, Deadline
+from configdb_sync.sync.limits import Deadline, get_stage_limit
 from tests.support.clocks import ManualClock
 
 
@@ -50,8 +52,8 @@ def test_duration_of_a_failed_step_is_used_to_estimate_the_next(clock: ManualClo
 
 def test_wait_is_shortened_to_leave_time_for_the_report(clock: ManualClock) -> None:
     reserve_seconds = 5
-    deadline = Deadline(clock, STAGE_LIMIT_SECONDS)
-    assert deadline.clamp_wait(600) == STAGE_LIMIT_SECONDS - reserve_seconds
+    deadline = Deadline(clock, 280)
+    assert deadline.clamp_wait(600) == 280 - reserve_seconds
     clock.sleep(270)
     assert deadline.clamp_wait(600) == 5
     clock.sleep(20)
@@ -61,7 +63,7 @@ def test_wait_is_shortened_to_leave_time_for_the_report(clock: ManualClock) -> N
 
 def test_hard_timeout_precedes_the_limit(clock: ManualClock) -> None:
     """The margin is half of the reserve, which is 5 seconds or a tenth of a short limit."""
-    assert Deadline(clock, STAGE_LIMIT_SECONDS).hard_timeout == STAGE_LIMIT_SECONDS - 2.5
+    assert Deadline(clock, 280).hard_timeout == 280 - 2.5
     assert Deadline(clock, 2).hard_timeout == pytest.approx(1.9)
 
 
@@ -78,3 +80,10 @@ def test_guard_is_called_before_each_step(clock: ManualClock) -> None:
     pending_errors.append(BusyError("lost"))
     with pytest.raises(BusyError), deadline.time_step("node"):
         raise AssertionError
+
+
+@pytest.mark.parametrize("release", ["9.2", "10.0", "11.0", "11.0.1"])
+def test_stage_limit_is_just_below_the_timeout_of_its_task(release: str) -> None:
+    tasks = yaml.safe_load((PACKAGE_DIRECTORY.parent / "deployment_tasks.yaml").read_text())
+    [timeout] = {task["parameters"]["timeout"] for task in tasks if task["role"] == ["master"]}
+    assert 0.9 * timeout < get_stage_limit(release) < timeout
