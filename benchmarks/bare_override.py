@@ -8,19 +8,17 @@ from __future__ import annotations
 import sys
 
 from configdb_sync.api.embedded import connect_embedded
-from configdb_sync.common.jsonvalues import ObjectReader
 from configdb_sync.configdb.changes import require_environment
 
 
 def main(state_dir: str, environment_id: int) -> None:
     """Override ``debug`` on every node."""
-    values_reader, overrides_reader = ObjectReader(), ObjectReader()
     with connect_embedded(f"sqlite:///{state_dir}/configdb.sqlite") as client:
         definition_id = client.get_definitions(require_environment(client, environment_id))["astute"].id
         for node_id in client.list_level_values(environment_id, "nodes"):
             address = environment_id, (("nodes", node_id),), definition_id
-            client.get_with_etag(*address, "values", values_reader.loads)
-            overrides, etag = client.get_with_etag(*address, "overrides", overrides_reader.loads)
+            client.get_with_etag(*address, "values")
+            overrides, etag = client.get_with_etag(*address, "overrides")
             client.put_overrides(*address, {**overrides, "debug": True}, if_match=etag)
 
 

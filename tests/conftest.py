@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import json
 import logging
 import math
 import os
 import signal
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Hashable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ import hypothesis
 import pytest
 from xdist.scheduler import LoadFileScheduling
 
+from configdb_sync.common.blocks import SharedDocuments
 from tests.support import fixtures, skips
 from tests.support.command_line import CommandLine, create_command_line
 
@@ -69,6 +71,21 @@ def restore_log_levels() -> Iterator[None]:
     yield
     for logger, level in levels.items():
         logger.setLevel(level)
+
+
+@pytest.fixture(autouse=True, scope="session")
+def detect_modified_blocks() -> Iterator[None]:
+    """Fail any test in which a caller modifies a block that the ConfigDB client then returns again."""
+    load_shared = SharedDocuments.loads
+
+    def load_and_check(documents: SharedDocuments, series: Hashable, body: bytes) -> Any:
+        document = load_shared(documents, series, body)
+        assert document == json.loads(body), "a shared block was modified"
+        return document
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(SharedDocuments, "loads", load_and_check)
+        yield
 
 
 @pytest.fixture

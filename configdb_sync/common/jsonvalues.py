@@ -13,7 +13,7 @@ import marshal
 import re
 import zlib
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum
@@ -29,9 +29,6 @@ Json: TypeAlias = Any
 """None, bool, int, float, str, or a list or dict of these. A recursive alias would need a cast at every use."""
 
 Document: TypeAlias = Mapping[str, Json]
-
-Loads: TypeAlias = Callable[["str | bytes"], Json]
-"""A JSON parser: ``loads`` or ``ObjectReader.loads``."""
 
 
 class Absent(Enum):
@@ -109,9 +106,9 @@ def loads(text: str | bytes) -> Json:
 def iter_members(text: str, cache: Mapping[str, tuple[Json, str]] | None = None) -> Iterator[tuple[str, Json, str]]:
     """Yield ``(key, value, source text of the value)`` for each top-level member of a JSON object.
 
-    ``cache`` maps keys to earlier ``(value, source text)`` pairs. If a member's text is unchanged, the cached value is
-    reused. Raises ``ValueError`` like ``loads``, but the caller must check the depth of new values, and that the text
-    starts with ``{``.
+    ``cache`` maps keys to earlier ``(value, source text)`` pairs. If a member's text is unchanged, the cached pair is
+    reused. Raises ``ValueError`` like ``loads``, but the caller must check ``is_object_text`` and the depth of new
+    values.
     """
     position = _skip_whitespace(text, _skip_whitespace(text, 0) + 1)
     has_more = text[position : position + 1] != "}"
@@ -151,28 +148,9 @@ def iter_members(text: str, cache: Mapping[str, tuple[Json, str]] | None = None)
         raise json.JSONDecodeError("Extra data", text, position + 1)
 
 
-class ObjectReader:
-    """Parses a series of similar JSON objects, reusing the members that each has in common with the previous one.
-
-    The results share values, so callers must not modify them. Thread-safe.
-    """
-
-    def __init__(self) -> None:
-        self._previous_members: Mapping[str, tuple[Json, str]] = {}
-
-    def loads(self, text: str | bytes) -> Json:
-        """Behave like the module's ``loads``."""
-        if isinstance(text, bytes):
-            text = text.decode("utf-8-sig")
-        if text[_skip_whitespace(text, 0) : _skip_whitespace(text, 0) + 1] != "{":
-            return loads(text)
-        previous_members, members = self._previous_members, {}
-        for key, value, value_text in iter_members(text, previous_members):
-            if key not in previous_members or value is not previous_members[key][0]:
-                check_depth([value])
-            members[key] = value, value_text
-        self._previous_members = members
-        return {key: value for key, (value, _) in members.items()}
+def is_object_text(text: str) -> bool:
+    """Return whether a JSON text starts with ``{``."""
+    return text.startswith("{", _skip_whitespace(text, 0))
 
 
 def _is_member_end(text: str, position: int) -> bool:
@@ -215,11 +193,14 @@ def join_members(member_texts: Iterable[str]) -> str:
     return "".join(["{", *fragments[1:], "}"])
 
 
-def compress_json(value: Document) -> bytes:
-    """Return an object as zlib-compressed JSON, the format in which the state database stores it."""
-    # Compress in chunks: the full text of a report on a thousand nodes takes far more memory than its shared objects.
+def compress_json(value: Document, *, chunk_depth: int = 0) -> bytes:
+    """Return an object as zlib-compressed JSON, the format in which the state database stores it.
+
+    With ``chunk_depth``, the values that many levels down are serialized one at a time. That is slower, but the whole
+    text, which can take far more memory than objects that share their parts, never exists.
+    """
     compressor = zlib.compressobj()
-    compressed = [compressor.compress(chunk.encode("ascii")) for chunk in _iter_chunks(value, depth=3)]
+    compressed = [compressor.compress(chunk.encode("ascii")) for chunk in _iter_chunks(value, chunk_depth)]
     return b"".join([*compressed, compressor.flush()])
 
 
@@ -283,13 +264,18 @@ def is_json_equal(first: Json, second: Json) -> bool:
 
 def _has_same_types(first: Json, second: Json) -> bool:
     """Return whether two containers that ``==`` considers equal also have the same types throughout."""
-    # Comparing serializations is ten times faster than a walk in Python. Version 2 ignores object identity.
-    with suppress(ValueError):
-        if marshal.dumps(first, 2) == marshal.dumps(second, 2):
-            return True
-    if isinstance(first, dict):
-        return all(is_json_equal(value, second[key]) for key, value in first.items())
-    return all(map(is_json_equal, first, second))
+    first_children = first.values() if isinstance(first, dict) else first
+    second_children = [second[key] for key in first] if isinstance(first, dict) else second
+    # Comparing serializations is ten times faster than a walk in Python, unless the walk can skip shared containers.
+    if not any(map(_is_same_container, first_children, second_children)):
+        with suppress(ValueError):
+            if marshal.dumps(first, 2) == marshal.dumps(second, 2):  # Version 2 ignores object identity.
+                return True
+    return all(map(is_json_equal, first_children, second_children))
+
+
+def _is_same_container(first: Json, second: Json) -> bool:
+    return first is second and isinstance(first, (dict, list))
 
 
 def describe_type(value: Json) -> str:

@@ -16,6 +16,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
+from configdb_sync.common.blocks import BlockMemo
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, dumps_canonical
 from configdb_sync.common.secret_patterns import (
     find_labeled_secrets,
@@ -30,8 +31,6 @@ MIN_COPY_LENGTH = 6
 """Shorter secrets would match inside unrelated strings by chance."""
 _MAX_COMPARED_LENGTH = 64
 """A text that contains this much of the start of a secret counts as containing the secret."""
-_MAX_CACHED_KEYS = 1000
-_MAX_CACHED_BLOCKS_PER_KEY = 4
 
 Path = tuple[str, ...]
 """The keys, and list indexes as strings, that lead from the top of a document to a value."""
@@ -52,9 +51,8 @@ def contains_mask(value: Json) -> bool:
 
 
 class _ScannedBlock(NamedTuple):
-    """The value of a top-level key, with the paths of the labeled secrets and the distinctive secrets in it."""
+    """The paths of the labeled secrets, and the distinctive secrets, in the value of a top-level key."""
 
-    block: Json
     paths: set[Path]
     values: set[str]
 
@@ -76,7 +74,7 @@ class Masker:
     secret_fields: frozenset[Path] = frozenset()
     secret_values: frozenset[str] = field(default=frozenset(), repr=False)
     show_secrets: bool = False
-    _scanned_blocks: dict[str, tuple[_ScannedBlock, ...]] = field(default_factory=dict, repr=False, compare=False)
+    _scanned_blocks: BlockMemo[_ScannedBlock] = field(default_factory=BlockMemo, repr=False, compare=False)
 
     def with_secrets(
         self, *, keys: Iterable[Path] = (), fields: Iterable[Path] = (), values: Iterable[str] = ()
@@ -87,7 +85,7 @@ class Masker:
             secret_keys=self.secret_keys.union(keys),
             secret_fields=self.secret_fields.union(fields),
             secret_values=self.secret_values.union(values),
-            _scanned_blocks={},
+            _scanned_blocks=BlockMemo(),
         )
 
     def with_secrets_in(self, documents: Iterable[Document]) -> Masker:
@@ -101,7 +99,7 @@ class Masker:
         values: set[str] = set()
         for document in documents:
             for key, block in document.items():
-                scanned_block = self._scan_block(key, block)
+                scanned_block = self._scanned_blocks.compute(key, functools.partial(self._scan_block, key), block)
                 paths |= scanned_block.paths
                 values |= scanned_block.values
         if paths <= self.secret_keys and values <= self.secret_values:
@@ -217,16 +215,9 @@ class Masker:
             yield path
 
     def _scan_block(self, key: str, block: Json) -> _ScannedBlock:
-        """Find the secrets in the value of a top-level key. Nodes share most blocks, so recent results are reused."""
-        recent_blocks = self._scanned_blocks.get(key, ())
-        for scanned_block in recent_blocks:
-            if scanned_block.block is block or scanned_block.block == block:
-                return scanned_block
-        scanned_block = _ScannedBlock(block, set(), set())
+        """Find the secrets in the value of a top-level key."""
+        scanned_block = _ScannedBlock(set(), set())
         self._collect_secrets((key,), block, scanned_block, secret=self._starts_secret((key,)))
-        if len(self._scanned_blocks) >= _MAX_CACHED_KEYS:
-            self._scanned_blocks.clear()
-        self._scanned_blocks[key] = (scanned_block, *recent_blocks)[:_MAX_CACHED_BLOCKS_PER_KEY]
         return scanned_block
 
     def _collect_secrets(self, path: Path, value: Json, result: _ScannedBlock, *, secret: bool) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TypeAlias
 
 from configdb_sync.common import formats
-from configdb_sync.common.jsonvalues import Json, Loads, is_json_equal, loads
+from configdb_sync.common.jsonvalues import Json, is_json_equal
 from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath, suggest_names
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import (
@@ -134,7 +134,6 @@ def update_document(
     *,
     kind: str = VALUES,
     reason: str | None = None,
-    parse: Loads = loads,
     reread: bool = False,
 ) -> DocumentEdit:
     """Read a document, apply ``transform`` and write the result.
@@ -149,7 +148,7 @@ def update_document(
     stored_format = get_stored_format(address.data_source, address.levels, kind)
     rejected_change: DocumentEdit | None = None
     for _ in range(_MAX_WRITE_ATTEMPTS):
-        current_document, etag = client.get_with_etag(address.env, address.levels, address.definition, kind, parse)
+        current_document, etag = client.get_with_etag(address.env, address.levels, address.definition, kind)
         if rejected_change is not None and is_json_equal(current_document, rejected_change.after):
             return rejected_change  # the write succeeded but its response was lost, so the retry was rejected
         if stored_format is not None:

@@ -6,10 +6,12 @@ Every method can raise the errors of ``ApiSession.call``, in addition to those t
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Self
 
 from configdb_sync.common import jsonvalues
-from configdb_sync.common.jsonvalues import Json, Loads
+from configdb_sync.common.blocks import SharedDocuments
+from configdb_sync.common.jsonvalues import Document, Json
 from configdb_sync.common.names import MAX_NAME_LENGTH, LevelPath, format_level_path
 from configdb_sync.configdb import api_paths, level_merge
 from configdb_sync.configdb.capabilities import Capabilities
@@ -48,10 +50,14 @@ _MAX_PATCH_ATTEMPTS = 5
 
 
 class ConfigDBClient:
-    """A client for one ConfigDB server. Thread-safe."""
+    """A client for one ConfigDB server. Thread-safe.
+
+    The documents that it returns share the values of their top-level keys, which must therefore not be modified.
+    """
 
     def __init__(self, session: ApiSession) -> None:
         self._connection = ServerConnection(session)
+        self._documents = SharedDocuments()
 
     def __enter__(self) -> Self:
         return self
@@ -289,20 +295,22 @@ class ConfigDBClient:
         document, _ = self.get_with_etag(env_id, levels, definition_id, OVERRIDES)
         return document
 
-    def get_effective(
-        self, env_id: int, levels: LevelPath, definition_id: int, loads: Loads = jsonvalues.loads
-    ) -> dict[str, Json]:
+    def get_effective(self, env_id: int, levels: LevelPath, definition_id: int) -> dict[str, Json]:
         """Return the server's merge of all values and overrides from the root down to a level."""
-        document, _ = self.get_with_etag(env_id, levels, definition_id, "values?effective", loads)
+        document, _ = self.get_with_etag(env_id, levels, definition_id, "values?effective")
         return document
 
     def get_with_etag(
-        self, env_id: int, levels: LevelPath, definition_id: int, kind: str, loads: Loads = jsonvalues.loads
+        self, env_id: int, levels: LevelPath, definition_id: int, kind: str
     ) -> tuple[dict[str, Json], str | None]:
         """Return a document and its ETag, if the server sends one. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
         path = api_paths.build_document_path(env_id, levels, definition_id, kind)
         with self._connection.guard_level_request(env_id, levels, definition_id):
-            return self._connection.get_document(path, loads)
+            return self._connection.get_document(path, partial(self._documents.loads, (definition_id, kind)))
+
+    def hash_document(self, document: Document) -> str:
+        """Return ``jsonvalues.hash_document(document)``, without hashing again what other documents share with it."""
+        return self._documents.hash_document(document)
 
     def put_values(
         self,

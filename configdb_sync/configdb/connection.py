@@ -8,7 +8,7 @@ from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager, nullcontext
 from typing import TypeVar
 
-from configdb_sync.common.jsonvalues import Json, Loads, hash_document
+from configdb_sync.common.jsonvalues import Json, hash_document
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb import api_paths
 from configdb_sync.configdb.capabilities import EMBEDDED, TUNING_BOX_0_1, TUNING_BOX_MASTER, Capabilities
@@ -101,7 +101,7 @@ class ServerConnection:
         call = ApiCall("GET", path, idempotent=True, retry_on_conflict=retry_on_conflict)
         return self._convert_response(call, self.call(call), response_type)
 
-    def get_document(self, path: str, loads: Loads) -> tuple[dict[str, Json], str | None]:
+    def get_document(self, path: str, loads: Callable[[bytes], Json]) -> tuple[dict[str, Json], str | None]:
         """GET a document, parse it with ``loads`` and return it with its ETag, if it has one."""
         call = ApiCall("GET", path, idempotent=True, retry_on_conflict=True)
         response = self.call(call)

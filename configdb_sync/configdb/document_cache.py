@@ -8,7 +8,7 @@ from typing import Literal
 
 from cachetools import LRUCache
 
-from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Document, ObjectReader
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Document
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Etags
@@ -18,12 +18,11 @@ _MAX_DOCUMENTS_PER_SOURCE = 8
 
 
 class DocumentCache:
-    """Skips documents whose digest it has seen, and shares equal blocks between the others. Thread-safe."""
+    """Skips documents whose digest it has seen. Thread-safe."""
 
     def __init__(self, client: ConfigDBClient, environment_id: int) -> None:
         self._client = client
         self._environment_id = environment_id
-        self._readers: dict[tuple[int, str], ObjectReader] = {}
         self._documents: dict[tuple[int, str], LRUCache[str, Document]] = {}
         self._lock = threading.Lock()
 
@@ -44,14 +43,11 @@ class DocumentCache:
         with self._lock:
             if (definition_id, kind) not in self._documents:
                 self._documents[definition_id, kind] = LRUCache(_MAX_DOCUMENTS_PER_SOURCE)
-                self._readers[definition_id, kind] = ObjectReader()
-            documents_by_digest, reader = self._documents[definition_id, kind], self._readers[definition_id, kind]
+            documents_by_digest = self._documents[definition_id, kind]
             if digest is not None and digest in documents_by_digest:
                 return documents_by_digest[digest]
         url_suffix = "values?effective" if kind == "effective" else kind
-        document, etag = self._client.get_with_etag(
-            self._environment_id, levels, definition_id, url_suffix, reader.loads
-        )
+        document, etag = self._client.get_with_etag(self._environment_id, levels, definition_id, url_suffix)
         # A document that changed after its digest was listed must not be served for other nodes.
         if digest is not None and etag is not None and digest in etag:
             with self._lock:

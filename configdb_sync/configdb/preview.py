@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from configdb_sync.common import jsonvalues
-from configdb_sync.common.jsonvalues import Json, Loads
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.level_merge import list_merged_levels, merge_levels
@@ -32,7 +31,7 @@ class PreviewClient(ConfigDBClient):
         }
 
     def get_with_etag(
-        self, env_id: int, levels: LevelPath, definition_id: int, kind: str, loads: Loads = jsonvalues.loads
+        self, env_id: int, levels: LevelPath, definition_id: int, kind: str
     ) -> tuple[dict[str, Json], str | None]:
         """Return the replacement or the recomputed effective data, without an ETag, or else the stored document."""
         if (kind, env_id, levels, definition_id) in self._replacements:
@@ -46,7 +45,7 @@ class PreviewClient(ConfigDBClient):
                 for level_path in list_merged_levels(levels)
             )
             return merge_levels(documents), None
-        return super().get_with_etag(env_id, levels, definition_id, kind, loads)
+        return super().get_with_etag(env_id, levels, definition_id, kind)
 
     def get_etags(self, env_id: int, levels: LevelPath) -> dict[int, Etags] | None:
         """Return the server's digests, except those that a replacement invalidates."""

@@ -101,6 +101,7 @@ def _replace_last_gap_and_append(file_text: FileText, last_gap: str, *new_sectio
 
 
 _BLANK = " \t\r\n"
+_LONE_CARRIAGE_RETURN = re.compile(r"\r(?!\n)")
 _REST_OF_LINE = re.compile(r"[ \t]*(?:#[^\n]*)?\r?(?=\n|\Z)")
 
 
@@ -120,7 +121,7 @@ class FileTextParser:
         text = raw.decode("utf-8")
         head = BOM if text.startswith(BOM) else ""
         text = text.removeprefix(BOM)
-        if "\r" in text.replace("\r\n", ""):
+        if "\r" in text and _LONE_CARRIAGE_RETURN.search(text):
             return None
         # Try the top-level chunks, which may be cached, and then the entire text as one chunk.
         ways_to_split = [["", text]]
@@ -157,7 +158,7 @@ class FileTextParser:
                 )
                 indexes_by_anchor.update(dict.fromkeys(span.anchors, len(sections)))
                 sections.append(KeyText(span.key, chunk[span.start : end], chunk[end:next_start], dependencies))
-        newline = "\r\n" if any("\r\n" in chunk for chunk in chunks) else "\n"
+        newline = "\r\n" if any("\r" in chunk for chunk in chunks) else "\n"
         return FileText(head, tuple(sections), tail, key_column or 0, YamlStyle(indent or 2, dash_offset or 0, newline))
 
     def _scan_chunk_cached(self, chunk: str) -> _ChunkLayout:

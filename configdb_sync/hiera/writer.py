@@ -121,7 +121,7 @@ def _restore_original(
         document = _parse_or_none(reader, original_texts[ENTIRE_FILE].text)
         if document is not None:
             return document
-    file_text = reader.parse_file_text(current.raw)
+    file_text = reader.parse_file_text(current.raw) if original_texts else None
     if file_text is None:
         return current
     texts_by_key = {
@@ -129,6 +129,8 @@ def _restore_original(
         for section in file_text.sections
         if section.key and section.key in original_texts and original_texts[section.key].is_replaced_by(section.text)
     }
+    if not texts_by_key:
+        return current
     original = _parse_or_none(reader, _render_with_restored_keys(file_text, texts_by_key))
     if original is not None:
         return original

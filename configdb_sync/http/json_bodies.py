@@ -7,13 +7,13 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import TypeVar
 
 import msgspec
 
 from configdb_sync.common import jsonvalues
-from configdb_sync.common.jsonvalues import Json, Loads
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.redaction import describe_validation_error
 from configdb_sync.errors import DocumentError
 from configdb_sync.http.transport import HttpResponse
@@ -43,7 +43,7 @@ def is_json(response: HttpResponse) -> bool:
     return media_type == "application/json" or (media_type.startswith("application/") and media_type.endswith("+json"))
 
 
-def decode(response: HttpResponse, loads: Loads = jsonvalues.loads) -> Json:
+def decode(response: HttpResponse, loads: Callable[[bytes], Json] = jsonvalues.loads) -> Json:
     """Parse a response's body with ``loads``. Raises ``ValueError`` if it is not JSON."""
     if not is_json(response):
         content_type = re.sub(r"[^\w/+.; =-]", "?", response.headers.get("content-type", "") or "no type")[:60]

@@ -13,7 +13,7 @@ from typing import TypeVar
 
 from configdb_sync import errors
 from configdb_sync.common import jsonvalues
-from configdb_sync.common.jsonvalues import Json, Loads
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.http import json_bodies, urls
 from configdb_sync.http.tokens import TokenSource
 from configdb_sync.http.transport import HttpRequest, HttpResponse, Transport
@@ -227,7 +227,7 @@ class ApiSession:
         call: ApiCall,
         response: HttpResponse,
         parse: Callable[[Json], T],
-        loads: Loads = jsonvalues.loads,
+        loads: Callable[[bytes], Json] = jsonvalues.loads,
     ) -> T:
         """Decode a response and apply ``parse``. A ``ValueError`` from either becomes ``UnexpectedResponseError``."""
         try:

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import cache, partial
 
 import msgspec
 
 from configdb_sync.common import failpoints, formats
-from configdb_sync.common.jsonvalues import Document, ObjectReader, is_json_equal
+from configdb_sync.common.jsonvalues import Document, is_json_equal
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import HIERARCHY_KEY, RECORDS_DATA_SOURCE, LevelPath, parse_level_path
 from configdb_sync.configdb import changes
@@ -60,7 +60,6 @@ class OverrideStorage:
     client: ConfigDBClient
     environment_id: int
     definitions: Mapping[str, int]
-    _readers: dict[str, ObjectReader] = field(default_factory=dict, init=False, repr=False)
 
     @classmethod
     def open(cls, client: ConfigDBClient, environment_id: int) -> OverrideStorage:
@@ -295,10 +294,8 @@ class OverrideStorage:
     def _update_overrides_document(
         self, levels: LevelPath, source: str, update: changes.Transform, *, reread: bool = False
     ) -> None:
-        address, reader = self._build_address(levels, source), self._readers.setdefault(source, ObjectReader())
-        changes.update_document(
-            self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, parse=reader.loads, reread=reread
-        )
+        address = self._build_address(levels, source)
+        changes.update_document(self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, reread=reread)
 
     def list_raw_addresses(self, inventory: Inventory) -> list[RawAddress]:
         """Return the addresses of all raw overrides, without reading any node's values."""
@@ -315,13 +312,10 @@ class OverrideStorage:
 
     def _select_stored_blocks(self, levels: LevelPath, blocks: Collection[BlockDigest]) -> set[BlockDigest]:
         """Return those of ``blocks`` that are in the node's override documents now."""
-        documents = {}
-        for source in {block.data_source for block in blocks} & self.definitions.keys():
-            reader = self._readers.setdefault(source, ObjectReader())
-            definition = self.definitions[source]
-            documents[source], _ = self.client.get_with_etag(
-                self.environment_id, levels, definition, OVERRIDES, reader.loads
-            )
+        documents = {
+            source: self.client.get_overrides(self.environment_id, levels, self.definitions[source])
+            for source in {block.data_source for block in blocks} & self.definitions.keys()
+        }
         return {
             block
             for block in blocks

@@ -8,8 +8,9 @@ import threading
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import lru_cache, partial
 
+from configdb_sync.common.blocks import BlockMemo
 from configdb_sync.common.jsonvalues import ABSENT, Json, JsonOrAbsent, dumps_canonical, is_json_equal, loads
 from configdb_sync.common.masking import Masker, contains_mask
 from configdb_sync.hiera.keys import KeyPath
@@ -78,7 +79,7 @@ def parse_pattern(key: str | Sequence[str], value: str | None = None, *, exact: 
 
 
 class Search:
-    """Searches many documents for a pattern. Blocks that are shared with the previous document are searched once.
+    """Searches many documents for a pattern. Blocks that documents share are searched once.
 
     ``masker`` knows the secrets of all documents that have been searched. Thread-safe.
     """
@@ -88,18 +89,17 @@ class Search:
         self.masker = masker
         self._lock = threading.Lock()
         self._is_match_by_segment: dict[str, bool] = {}
-        self._matches_by_block: dict[tuple[str, str], tuple[Json, list[tuple[KeyPath, Json]]]] = {}
+        self._matches_by_block: BlockMemo[list[tuple[KeyPath, Json]]] = BlockMemo()
 
     def find_matches(self, data_source: str, document: Mapping[str, Json]) -> Iterator[tuple[KeyPath, Json]]:
         """Yield each matching key of a document with its value. A match does not include its subkeys."""
         with self._lock:
             self.masker = self.masker.with_secrets_in([document])
         for key, block in document.items():
-            cached_block, matches = self._matches_by_block.get((data_source, key), (ABSENT, []))
-            if cached_block is not block:
-                matches = list(self._find_matches_recursively((), [(key, block)]))
-                self._matches_by_block[data_source, key] = block, matches
-            yield from matches
+            yield from self._matches_by_block.compute((data_source, key), partial(self._search_block, key), block)
+
+    def _search_block(self, key: str, block: Json) -> list[tuple[KeyPath, Json]]:
+        return list(self._find_matches_recursively((), [(key, block)]))
 
     def _find_matches_recursively(
         self, parent_path: KeyPath, children: Iterable[tuple[str, Json]]

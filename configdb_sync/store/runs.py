@@ -188,7 +188,7 @@ class RunJournal:
         run_id, finished_at = self._run_info.id, self._clock.now().timestamp()
         connection.execute(sa.update(RUNS).where(RUNS.c.id == run_id).values(finished=finished_at, **run_columns))
         connection.execute(sa.delete(RUN_REPORTS).where(RUN_REPORTS.c.run == run_id))
-        connection.execute(sa.insert(RUN_REPORTS).values(run=run_id, body=compress_json(report)))
+        connection.execute(sa.insert(RUN_REPORTS).values(run=run_id, body=compress_json(report, chunk_depth=3)))
 
     def _write_node_results(self, connection: Connection, results: Sequence[tuple[RunNode, Sequence[Problem]]]) -> None:
         """Store the results of nodes, and replace their open problems."""

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from configdb_sync.common import failpoints
-from configdb_sync.common.jsonvalues import Document, dumps, hash_document
+from configdb_sync.common.jsonvalues import ABSENT, Document, dumps, is_json_equal
 from configdb_sync.common.names import LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import DocumentAddress, Etags
@@ -323,9 +323,15 @@ class _NodeApplier:
 
 
 def _may_undo_override(document: DocumentWork) -> bool:
-    """Return whether the run changes a file that earlier runs wrote overrides to."""
-    is_overridden = document.record is not None and not document.record.is_plain
-    return is_overridden and document.decision.file_action is not FileAction.NONE
+    """Return whether the run changes a file that earlier runs wrote overrides to, other than by repeating them."""
+    record, decision = document.record, document.decision
+    if record is None or record.is_plain or decision.file_action is FileAction.NONE:
+        return False
+    return not replace(record, overridden={}).is_plain or any(
+        not is_json_equal(written_value, decision.target.get(key, ABSENT))
+        for key, overridden_key in record.overridden.items()
+        for written_value in overridden_key.written_values
+    )
 
 
 def check_effective_data(
@@ -338,7 +344,7 @@ def check_effective_data(
     if etags is not None and etags.effective == decision.effective_digest:
         return
     effective = client.get_effective(address.env, address.levels, address.definition)
-    if hash_document(effective) != decision.effective_digest:
+    if client.hash_document(effective) != decision.effective_digest:
         raise UnexpectedResponseError(
             "ConfigDB's effective data does not match its values and overrides:"
             f" {_format_differing_keys(decision.effective, effective)}",

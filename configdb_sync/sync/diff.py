@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from itertools import islice
 
+from configdb_sync.common.blocks import BlockMemo
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.common.masking import Masker, Path
 from configdb_sync.common.value_format import MAX_VALUE_LENGTH, format_difference, format_masked_value
@@ -39,13 +40,28 @@ class LeafChange:
         return "-" if self.after is None else "~"
 
 
-def diff_documents(before: Document, after: Document, masker: Masker) -> tuple[LeafChange, ...]:
+DiffMemo = BlockMemo[tuple[LeafChange, ...]]
+
+
+def diff_documents(
+    before: Document, after: Document, masker: Masker, memo: DiffMemo | None = None
+) -> tuple[LeafChange, ...]:
     """Return the changed leaves in the order of ``after``, followed by the removed ones.
 
-    An added or removed mapping is reported leaf by leaf. Lists are leaves.
+    An added or removed mapping is reported leaf by leaf. Lists are leaves. Pass the same ``memo`` for all nodes, so
+    that a change that they have in common is computed, and kept in memory, once.
     """
-    masker = masker.with_secrets_in([before, after])
-    changes = _diff_values((), dict(before), dict(after), masker)
+    masker, memo = masker.with_secrets_in([before, after]), memo or DiffMemo()
+    changes: list[LeafChange] = []
+    for key in dict.fromkeys([*after, *before]):
+        old_block, new_block = before.get(key, ABSENT), after.get(key, ABSENT)
+        if old_block is not new_block:
+            changes += memo.compute(key, functools.partial(_diff_blocks, key), old_block, new_block, masker)
+    return tuple(changes)
+
+
+def _diff_blocks(key: str, before: JsonOrAbsent, after: JsonOrAbsent, masker: Masker) -> tuple[LeafChange, ...]:
+    changes = _diff_values((key,), before, after, masker)
     return tuple(replace(change, path=masker.mask_path(change.path)) for change in changes)
 
 

@@ -96,5 +96,6 @@ def _find_differing_sources(documents: Documents, other_documents: Documents, ke
     return frozenset(
         source
         for source, document in documents.items()
-        if not is_json_equal(get_value(document, key), get_value(other_documents, (source, *key)))
+        if document is not other_documents.get(source)
+        and not is_json_equal(get_value(document, key), get_value(other_documents, (source, *key)))
     )

@@ -15,7 +15,7 @@ from configdb_sync.overrides.warnings import (
 )
 from configdb_sync.store.approvals import UnsafeChange
 from configdb_sync.sync.decision import Decision, FileAction
-from configdb_sync.sync.diff import LeafChange, diff_documents, diff_new_document
+from configdb_sync.sync.diff import DiffMemo, LeafChange, diff_documents, diff_new_document
 from configdb_sync.sync.node_work import SourceDocument
 from configdb_sync.sync.plan import Digests, DocumentChange, NodePlan
 from configdb_sync.sync.remote_node import RemoteNode
@@ -55,22 +55,23 @@ class PlanBuilder:
 
 
 def build_document_change(
-    source: SourceDocument, remote: RemoteNode, stored_digest: str, decision: Decision, masker: Masker
+    source: SourceDocument, remote: RemoteNode, decision: Decision, masker: Masker, memo: DiffMemo
 ) -> DocumentChange:
     """Return the planned change to a document: the keys that differ in ConfigDB and in the file, and the digests."""
     data_source, node_values = source.data_source, decision.node_values
     value_changes: tuple[LeafChange, ...] = ()
     file_changes: tuple[LeafChange, ...] = ()
+    stored_digest = remote.get_values_digest(data_source)
     is_first_upload = stored_digest == EMPTY_DIGEST
     if stored_digest != node_values.digest:
         value_changes = (
             diff_new_document(node_values.values, masker)
             if is_first_upload
-            else diff_documents(remote.get_values(data_source), node_values.values, masker)
+            else diff_documents(remote.get_values(data_source), node_values.values, masker, memo)
         )
     if decision.file_action is not FileAction.NONE:
         file_values = {} if source.document is None else source.document.values
-        file_changes = diff_documents(file_values, decision.target, masker)
+        file_changes = diff_documents(file_values, decision.target, masker, memo)
     return DocumentChange(
         data_source=data_source,
         path=source.path,

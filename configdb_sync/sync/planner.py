@@ -39,7 +39,7 @@ from configdb_sync.sync.decision import (
     NodeValues,
     decide_document,
 )
-from configdb_sync.sync.diff import add_provenance
+from configdb_sync.sync.diff import DiffMemo, add_provenance
 from configdb_sync.sync.fingerprint import compute_files_digest, decode_fingerprint
 from configdb_sync.sync.node_hierarchy import read_hierarchy, record_hierarchy
 from configdb_sync.sync.node_identity import IdentityGuard, NodeIdentifier
@@ -104,6 +104,7 @@ class NodePlanner:
 
     def __init__(self, context: RunContext) -> None:
         self._context = context
+        self._diff_memo = DiffMemo()
         self._fingerprints = context.records.load_fingerprints()
         self._identifier = NodeIdentifier(context.options, context.roster)
         self._other_environments = OtherEnvironments(context.client, context.options.environment)
@@ -434,7 +435,7 @@ class NodePlanner:
         )
         change = None
         if stored_digest != node_values.digest or decision.file_action is not FileAction.NONE or updates_overrides:
-            change = build_document_change(source, remote, stored_digest, decision, get_masker())
+            change = build_document_change(source, remote, decision, get_masker(), self._diff_memo)
             if rendering is not None:
                 file_changes = add_provenance(change.file_changes, data_source, rendering)
                 change = replace(change, file_changes=file_changes, updates_overrides=updates_overrides)

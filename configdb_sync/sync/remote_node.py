@@ -78,7 +78,8 @@ class RemoteNode:
         definition_id = self._remote.get_definition_id(data_source)
         if definition_id is None or not self._may_have_documents or self._etags is not None:
             return
-        digest = hash_document(self._client.get_effective(self._environment_id, self.levels, definition_id))
+        effective = self._client.get_effective(self._environment_id, self.levels, definition_id)
+        digest = self._client.hash_document(effective)
         if digest in (EMPTY_DIGEST, synced_digest):
             self._inferred_etags[data_source] = Etags(digest, EMPTY_DIGEST, digest)
 
@@ -110,8 +111,8 @@ class RemoteNode:
             if definition_id is None or (etags and getattr(etags, kind) == EMPTY_DIGEST):
                 self._cache[data_source, kind] = {}
             else:
-                fetch = self._client.get_values if kind == "values" else self._client.get_overrides
-                self._cache[data_source, kind] = fetch(self._environment_id, self.levels, definition_id)
+                document = self._remote.documents.read(self.levels, definition_id, kind, self._etags)
+                self._cache[data_source, kind] = dict(document)
         return self._cache[data_source, kind]
 
     def get_records(self) -> dict[str, Json]:
@@ -215,7 +216,7 @@ class RemoteNode:
             return
         for (data_source, kind), document in self._cache.items():
             etags = self._get_etags(data_source) if kind == "values" else None
-            if etags is not None and etags.values != hash_document(document):
+            if etags is not None and etags.values != self._client.hash_document(document):
                 raise StaleResponseError(f"ConfigDB's values of {data_source} do not match their digest")
         if records_id is not None and not self._are_records_current(records_id):
             raise StaleResponseError("ConfigDB's responses disagree about the node's records")
@@ -253,7 +254,7 @@ class RemoteNode:
     def get_values_digest(self, data_source: str) -> str:
         """Return the digest of the stored values."""
         etags = self._get_etags(data_source)
-        return hash_document(self.get_values(data_source)) if etags is None else etags.values
+        return self._client.hash_document(self.get_values(data_source)) if etags is None else etags.values
 
     def get_effective(self, data_source: str) -> dict[str, Json]:
         """Return the effective data before this run, merged locally in the same way as on the server."""
@@ -264,7 +265,7 @@ class RemoteNode:
     def get_effective_digest(self, data_source: str) -> str:
         """Return the digest of the effective data before this run."""
         etags = self._get_etags(data_source)
-        return hash_document(self.get_effective(data_source)) if etags is None else etags.effective
+        return self._client.hash_document(self.get_effective(data_source)) if etags is None else etags.effective
 
 
 def _hash_possible_records_documents(records: dict[str, Json], hierarchy: Json) -> list[str]:

@@ -12,8 +12,6 @@ from hypothesis import strategies as st
 from configdb_sync.common.jsonvalues import (
     EMPTY_DIGEST,
     MAX_DEPTH,
-    DuplicateJsonKeyError,
-    ObjectReader,
     combine_digests,
     dumps,
     hash_document,
@@ -118,55 +116,6 @@ def test_iter_members_agrees_with_loads(
     assert str(try_iter_members(corrupt_text)) == str(try_loads(corrupt_text))
 
 
-def parse_with_one_reader(texts: list[str]) -> list[str]:
-    """Parse the texts with one ``ObjectReader``, and return each result as a string."""
-    reader = ObjectReader()
-    return [str(try_reader_loads(reader, text)) for text in texts]
-
-
-def try_reader_loads(reader: ObjectReader, text: str) -> Any:
-    """Return the value that ``reader`` reads, or the class ``ValueError`` if it rejects the text."""
-    try:
-        return reader.loads(text.encode(errors="surrogatepass"))
-    except ValueError:
-        return ValueError
-
-
-@given(st.lists(st.dictionaries(st.sampled_from("abc"), VALUES, max_size=3), max_size=5), st.sampled_from([None, 1]))
-def test_object_reader_agrees_with_loads(documents: list[dict[str, Any]], indent: int | None) -> None:
-    texts = [json.dumps(document, indent=indent) for document in documents]
-    assert parse_with_one_reader(texts) == [str(loads(text)) for text in texts]
-
-
-@pytest.mark.parametrize(
-    "text",
-    ['{"a":12}', '{"a":1.0}', '{"a":1', '{"a":1]', '{"a":1,}', '{"a":1 , "b":1}', '{"a":1}x', '{"a":1,"a":2}', "1"],
-)
-def test_object_reader_does_not_mistake_a_prefix_for_a_cached_value(text: str) -> None:
-    _, result_after_caching = parse_with_one_reader(['{"a":1}', text])
-    assert result_after_caching == str(try_loads(text))
-
-
-def test_object_reader_shares_equal_members() -> None:
-    reader = ObjectReader()
-    first, second = reader.loads('{"a":{"x":[1]},"b":[1]}'), reader.loads('{"b": [2], "a":{"x":[1]} }')
-    assert (first, second) == ({"a": {"x": [1]}, "b": [1]}, {"b": [2], "a": {"x": [1]}})
-    assert first["a"] is second["a"]
-    deep_text = '{"a":' + "[" * MAX_DEPTH + "]" * MAX_DEPTH + "}"
-    with pytest.raises(ValueError, match="deep"):
-        reader.loads(deep_text)
-
-
-@pytest.mark.parametrize("text", ['{"a":1,"a":1}', '{"a":1,"b":2,"\\u0061":3}', '{"b":[{"c":{"a":1,"a":2}}]}'])
-def test_duplicate_key_is_rejected_even_if_its_value_is_cached(text: str) -> None:
-    reader = ObjectReader()
-    reader.loads('{"a":1,"b":2}')
-    for parse in (loads, reader.loads):
-        with pytest.raises(DuplicateJsonKeyError) as caught:
-            parse(text)
-        assert caught.value.key == "a"
-
-
 def test_iter_members_yields_each_value_with_its_text() -> None:
     assert list(iter_members(' {"a" : [1, 2] ,"c":{"b":1.0}}\n')) == [
         ("a", [1, 2], "[1, 2]"),
@@ -175,3 +124,10 @@ def test_iter_members_yields_each_value_with_its_text() -> None:
     assert list(iter_members("{ }")) == []
     with pytest.raises(ValueError, match="deep"):
         list(iter_members('{"a":' + "[" * 100_000))
+
+
+@pytest.mark.parametrize(("other", "is_equal"), [(1, True), (1.0, False), (True, False)])
+def test_types_are_compared_next_to_a_shared_container(other: Any, is_equal: bool) -> None:
+    shared = {"nodes": [1]}
+    assert is_json_equal({"a": shared, "b": {"c": 1}}, {"b": {"c": other}, "a": shared}) is is_equal
+    assert is_json_equal([shared, 1], [shared, other]) is is_equal
