@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import json
 import sqlite3
+from collections import defaultdict
 from collections.abc import Callable, Mapping
 from contextlib import closing
 from dataclasses import dataclass
@@ -20,7 +21,7 @@ from sqlalchemy import Connection
 
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, combine_digests, decompress
 from configdb_sync.configdb_server import schema as configdb_schema
-from configdb_sync.configdb_server.contents import unpack_digests
+from configdb_sync.configdb_server.contents import find_block_positions, unpack_body, unpack_digests
 from configdb_sync.errors import DamagedStateError, StateError
 from configdb_sync.store import schema, tenant_schema
 from configdb_sync.store.bootstrap import STORE_TABLES, TableSet, open_and_migrate
@@ -61,20 +62,25 @@ def _is_state_row_intact(table: sa.Table, row: _Row) -> bool:
 
 
 class _ConfigDBRowCheck:
-    """Compares each content with its digests, and then each document with its contents."""
+    """Compares each version with its digests and its blocks, and then each document with its versions."""
 
     def __init__(self) -> None:
-        self._digests_by_address: dict[str | None, str] = {None: EMPTY_DIGEST}
+        self._block_positions: dict[int, set[int]] = defaultdict(set)
+        self._digests_by_version: dict[int | None, str] = {None: EMPTY_DIGEST}
 
     def __call__(self, table: sa.Table, row: _Row) -> bool:
         if table is configdb_schema.resource_definitions:
             json.loads(row["content"])
-        elif table is configdb_schema.contents:
-            self._digests_by_address[row["address"]] = row["digest"]
-            digest = combine_digests(unpack_digests(row["key_digests"]).items())
-            return digest == row["digest"] and _has_address(row["body"], row["address"])
+        elif table is configdb_schema.blocks:
+            return _has_address(row["body"], row["address"])
+        elif table is configdb_schema.version_blocks:
+            self._block_positions[row["version_id"]].add(row["position"])
+        elif table is configdb_schema.versions:
+            self._digests_by_version[row["id"]] = row["digest"]
+            has_blocks = find_block_positions(unpack_body(row["body"])) == self._block_positions.pop(row["id"], set())
+            return has_blocks and combine_digests(unpack_digests(row["key_digests"]).items()) == row["digest"]
         return table is not configdb_schema.documents or all(
-            self._digests_by_address.get(row[f"{kind}_content"]) == row[f"{kind}_digest"]
+            self._digests_by_version.get(row[f"{kind}_version_id"]) == row[f"{kind}_digest"]
             for kind in ("values", "overrides")
         )
 

@@ -23,7 +23,8 @@ from configdb_sync.configdb_server.api_types import (
     DefinitionUpdate,
     NestedDefinitionCreate,
 )
-from configdb_sync.configdb_server.contents import delete_all_unused_contents, serialize_value
+from configdb_sync.configdb_server.block_store import delete_unused_blocks
+from configdb_sync.configdb_server.contents import serialize_value
 from configdb_sync.configdb_server.document_paths import UNUSED_ID, is_valid_id, parse_id_or_name
 from configdb_sync.configdb_server.errors import DataConflictError, build_not_found_error, quote_name
 from configdb_sync.configdb_server.key_operations import KEY_OPERATIONS, KeyPaths, serialize_within_limits
@@ -105,7 +106,7 @@ def update_component(request: ConfigDBRequest, component_id: int) -> ApiResponse
             "another component has this name, or two of the resource definitions have the same name"
         ) from None
     if body.resource_definitions is not None:
-        delete_all_unused_contents(request.database)
+        delete_unused_blocks(request.database)
     return no_content_response()
 
 
@@ -282,5 +283,5 @@ def _delete_object(request: ConfigDBRequest, table: Table, row_id: int, object_t
     )
     if not is_deleted:
         raise build_not_found_error(object_type, row_id)
-    delete_all_unused_contents(request.database)
+    delete_unused_blocks(request.database)
     return no_content_response()

@@ -1,41 +1,38 @@
-"""The stored form of documents: compressed JSON text, addressed by its hash.
+"""The stored form of documents. No I/O.
 
-The digest of each top-level key is stored next to the text. This is enough to compute the ETag of merged data and the
+A document is stored as its *members*, the ``"key":value`` texts of its top-level keys. The large ones are the same on
+most nodes and in most versions, so they are stored once, as *blocks* that are addressed by their hash. The others are
+the lines of the version's ``body``, in which an empty line stands for a block.
+
+The digest of each key's value is stored next to the body. This is enough to compute the ETag of merged data and the
 effect of an override without loading any document.
 """
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import json
 import re
-import sys
-import threading
 import zlib
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from functools import cached_property
+from typing import Any
 
-from cachetools import LRUCache
-from sqlalchemy import Connection, bindparam, delete, exists
-from sqlalchemy.exc import IntegrityError
-
+from configdb_sync.common.blocks import BlockReader
 from configdb_sync.common.jsonvalues import (
+    DamagedValueError,
     Json,
-    check_depth,
     combine_digests,
     decompress,
     describe_type,
     dumps,
     hash_value,
-    iter_members,
+    is_object_text,
     join_members,
     loads,
 )
 from configdb_sync.configdb_server.errors import InvalidDataError, TooLargeError
-from configdb_sync.configdb_server.schema import contents, versions
-from configdb_sync.store.database import Database
 
 MAX_VALUES = 1_000_000
 """The maximum number of JSON values in a body, including nested ones. A parsed value needs far more memory than its
@@ -44,77 +41,69 @@ text. A document for 1,000 nodes has about a tenth of this."""
 MAX_KEYS = 20_000
 """The maximum number of top-level keys in a document. Each of them needs its own digest."""
 
+MIN_BLOCK_CHARS = 4096
+"""Smaller members stay in the body, where they compress better and need no row of their own."""
+
 _JSON_STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
 _ESCAPED_NUL = re.compile(r"(?<!\\)(?:\\\\)*\\u0000")
 _COMPRESSION_LEVEL = 1  # takes 2 ms for 220 KB, and the output is within 10% of the best level's
-_CACHE_OVERHEAD_PER_KEY = 400  # bytes for the Python objects around a cached key's strings
 _COUNT_BYTES = 4
 _DIGEST_BYTES = 32
 
 
 @dataclass(frozen=True)
-class DocumentContent:
-    """A document that is ready to be stored. ``text`` is compact ASCII JSON in the client's key order."""
+class Member:
+    """A top-level key: the digest of its value, and its ``"key":value`` text in compact ASCII JSON."""
 
+    digest: str
     text: str = field(repr=False)
-    address: str
-    digest: str
-    key_digests: Mapping[str, str]
+
+    @property
+    def is_block(self) -> bool:
+        """Whether the member is stored apart from its document."""
+        return len(self.text) >= MIN_BLOCK_CHARS
+
+    @cached_property
+    def text_hash(self) -> str:
+        """The SHA-256 of the text. Unlike ``digest``, it depends on the order of nested keys."""
+        return hashlib.sha256(self.text.encode("ascii")).hexdigest()
 
 
-class _Member(NamedTuple):
-    """A validated top-level key: the digest of its value, and its ``"key":value`` text."""
+@dataclass(frozen=True)
+class DocumentContent:
+    """A validated document. ``members`` are in the client's key order."""
 
-    digest: str
-    text: str
+    members: Mapping[str, Member] = field(default_factory=dict, repr=False)
 
+    @cached_property
+    def digest(self) -> str:
+        """The ``jsonvalues.hash_document`` of the document."""
+        return combine_digests((key, member.digest) for key, member in self.members.items())
 
-class _CachedDocument(NamedTuple):
-    """The members of a document with their text as received, and their approximate size in bytes."""
+    def to_text(self) -> str:
+        """Return the document as compact ASCII JSON."""
+        return join_members(member.text for member in self.members.values())
 
-    members: dict[str, tuple[_Member, str]]
-    size: int
+    def to_json(self) -> dict[str, Any]:
+        """Return the parsed document."""
+        document: dict[str, Any] = json.loads(self.to_text())
+        return document
 
 
 class ContentReader:
-    """Parses request bodies into ``DocumentContent``. Thread-safe.
+    """Parses request bodies. Blocks that the previous document of the data source had too are skipped. Thread-safe."""
 
-    The documents of a data source share most of their values, so the reader caches the latest document of each data
-    source and skips values whose text is unchanged. Entries depend only on the text and never go stale.
-    """
-
-    def __init__(self, max_cache_bytes: int = 32 << 20) -> None:
-        self._cache: LRUCache[str | int, _CachedDocument] = LRUCache(
-            max_cache_bytes, getsizeof=lambda entry: entry.size
-        )
-        self._lock = threading.Lock()
+    def __init__(self) -> None:
+        self._reader = BlockReader(_build_member)
 
     def read(self, data_source: str | int, text: str) -> DocumentContent:
         """Parse a document of a data source, which is given by name or ID.
 
         Raises ``ValueError`` for invalid JSON, and otherwise the same errors as ``build_content``.
         """
-        if not text.lstrip(" \t\n\r").startswith("{"):
+        if not is_object_text(text):
             return build_content(loads(text))
-        with self._lock:
-            previous_document = self._cache.get(data_source)
-        members: dict[str, tuple[_Member, str]] = {}
-        for key, value, value_text in iter_members(text, previous_document.members if previous_document else {}):
-            member = value if isinstance(value, _Member) else _build_member(key, value)
-            members[key] = member, value_text
-            _check_key_count(len(members))
-        stored_text = join_members(member.text for member, _ in members.values())
-        cached_bytes = sum(map(sys.getsizeof, (data_source, text, stored_text, *members)))
-        cached_bytes += _CACHE_OVERHEAD_PER_KEY * (len(members) + 1)
-        if cached_bytes <= self._cache.maxsize:
-            with self._lock:
-                self._cache[data_source] = _CachedDocument(members, cached_bytes)
-        return _build_content_from_text(stored_text, {key: member.digest for key, (member, _) in members.items()})
-
-
-def _build_member(key: str, value: Json) -> _Member:
-    check_depth([value])  # the list stands for the nesting level of the document itself
-    return _Member(hash_value(value), f"{serialize_value(key)}:{serialize_value(value)}")
+        return _collect_members(self._reader.iter_blocks(data_source, text))
 
 
 def build_content(document: Json) -> DocumentContent:
@@ -124,15 +113,20 @@ def build_content(document: Json) -> DocumentContent:
     """
     if not isinstance(document, dict):
         raise InvalidDataError(f"a document must be a JSON object, not {describe_type(document)}")
-    _check_key_count(len(document))
-    return _build_content_from_text(
-        serialize_value(document), {key: hash_value(value) for key, value in document.items()}
-    )
+    return _collect_members((key, _build_member(key, value)) for key, value in document.items())
 
 
-def _build_content_from_text(text: str, key_digests: Mapping[str, str]) -> DocumentContent:
-    address = hashlib.sha256(text.encode("ascii")).hexdigest()
-    return DocumentContent(text, address, combine_digests(key_digests.items()), key_digests)
+def _build_member(key: str, value: Json) -> Member:
+    return Member(hash_value(value), f"{serialize_value(key)}:{serialize_value(value)}")
+
+
+def _collect_members(members: Iterable[tuple[str, Member]]) -> DocumentContent:
+    members_by_key = {}
+    for key, member in members:
+        members_by_key[key] = member
+        if len(members_by_key) > MAX_KEYS:
+            raise TooLargeError(f"a document may have at most {MAX_KEYS} top-level keys")
+    return DocumentContent(members_by_key)
 
 
 def serialize_value(value: Json) -> str:
@@ -162,35 +156,50 @@ def _estimate_value_count(text: str) -> int:
     return sum(map(text.count, ",[{"))
 
 
-def _check_key_count(count: int) -> None:
-    if count > MAX_KEYS:
-        raise TooLargeError(f"a document may have at most {MAX_KEYS} top-level keys")
+def compress_text(text: str) -> bytes:
+    """Return the value of a ``body`` column."""
+    return zlib.compress(text.encode("ascii"), _COMPRESSION_LEVEL)
 
 
-def build_content_row(content: DocumentContent) -> dict[str, Any]:
-    """Return the row for the ``contents`` table. It must be referenced in the transaction that inserts it."""
+def pack_content(content: DocumentContent) -> dict[str, Any]:
+    """Return the columns ``digest``, ``key_digests`` and ``body`` of a version. They do not include its blocks."""
+    lines = (f"{'' if member.is_block else member.text}\n" for member in content.members.values())
     return {
-        "address": content.address,
         "digest": content.digest,
-        "body": zlib.compress(content.text.encode("ascii"), _COMPRESSION_LEVEL),
-        "key_digests": _pack_digests(content.key_digests),
+        "key_digests": _pack_digests({key: member.digest for key, member in content.members.items()}),
+        "body": compress_text("".join(lines)),
     }
 
 
-def decompress_body(body: bytes | None) -> str:
-    """Return the JSON text in a ``body`` column. For None, which means never written, return ``{}``."""
-    return "{}" if body is None else decompress(body).decode("ascii")
+def unpack_body(body: bytes) -> list[str]:
+    """Return the texts of the members in a version's ``body``, with an empty one for each block."""
+    return decompress(body).decode("ascii").split("\n")[:-1]
 
 
-def load_body(body: bytes | None) -> dict[str, Any]:
-    """Return the document in a ``body`` column."""
-    document: dict[str, Any] = json.loads(decompress_body(body))
-    return document
+def unpack_content(texts: list[str], key_digests: bytes, block_bodies: Mapping[int, bytes]) -> DocumentContent:
+    """Reverse ``pack_content``, given the result of ``unpack_body`` and the blocks by position.
+
+    Raises ``DamagedValueError`` if the parts do not fit together.
+    """
+    digests = unpack_digests(key_digests)
+    if len(digests) != len(texts) or block_bodies.keys() != find_block_positions(texts):
+        raise DamagedValueError
+    return DocumentContent(
+        {
+            key: Member(digest, texts[position] or decompress(block_bodies[position]).decode("ascii"))
+            for position, (key, digest) in enumerate(digests.items())
+        }
+    )
+
+
+def find_block_positions(texts: list[str]) -> set[int]:
+    """Return the positions at which the result of ``unpack_body`` lacks a block."""
+    return {position for position, text in enumerate(texts) if not text}
 
 
 def _pack_digests(digests: Mapping[str, str]) -> bytes:
     """Encode digests as their count, the raw digests, and the compressed keys. Digests do not compress."""
-    compressed_keys = zlib.compress(dumps(list(digests)).encode("ascii"), _COMPRESSION_LEVEL)
+    compressed_keys = compress_text(dumps(list(digests)))
     return len(digests).to_bytes(_COUNT_BYTES, "big") + bytes.fromhex("".join(digests.values())) + compressed_keys
 
 
@@ -201,19 +210,3 @@ def unpack_digests(data: bytes) -> dict[str, str]:
     keys = json.loads(decompress(data[keys_start:]))
     digest_starts = range(_COUNT_BYTES, keys_start, _DIGEST_BYTES)
     return {key: data[start : start + _DIGEST_BYTES].hex() for key, start in zip(keys, digest_starts, strict=True)}
-
-
-_DELETE_ALL_UNUSED = delete(contents).where(~exists().where(versions.c.content == contents.c.address))
-_DELETE_UNUSED = _DELETE_ALL_UNUSED.where(contents.c.address.in_(bindparam("addresses")))
-
-
-def delete_unused_contents(connection: Connection, addresses: list[str]) -> None:
-    """Delete the contents at ``addresses`` that no version refers to."""
-    connection.execute(_DELETE_UNUSED, {"addresses": addresses})
-
-
-def delete_all_unused_contents(database: Database) -> None:
-    """Delete all contents that no version refers to."""
-    # A concurrent write may reuse one of them. The foreign key then aborts this sweep, and a later one cleans up.
-    with contextlib.suppress(IntegrityError):
-        database.write(lambda connection: connection.execute(_DELETE_ALL_UNUSED).rowcount, retry_on_conflict=True)

@@ -127,7 +127,7 @@ def _build_resolve_query(locked_kind: Kind | None, *, by_name: bool) -> Select[A
         .select_from(linked_definitions)
         .where(_LINKS.c.environment_id == environment_id)
     )
-    columns = (_DOCUMENTS.c[f"{locked_kind}_{name}"].label(name) for name in ("version", "digest", "content"))
+    columns = (_DOCUMENTS.c[f"{locked_kind}_{name}"].label(name) for name in ("version", "digest", "version_id"))
     locked_document = (
         select(_DOCUMENTS.c.id, *columns)
         .where(
@@ -163,7 +163,7 @@ def locate_document(connection: Connection, environment_id: int, path: DocumentP
 def lock_document(connection: Connection, environment_id: int, path: DocumentPath) -> tuple[DocumentLocation, Row[Any]]:
     """Resolve a path like ``locate_document``, and lock and return the document's row in the same statement.
 
-    The row has the columns ``id``, ``version``, ``digest`` and ``content``. All are None if nothing is stored yet.
+    The row has the columns ``id``, ``version``, ``digest`` and ``version_id``, all None if nothing is stored yet.
     """
     return _resolve_path(connection, environment_id, path, path.kind)
 

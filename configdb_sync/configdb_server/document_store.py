@@ -7,20 +7,22 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass
 from typing import Any
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.common.jsonvalues import EMPTY_DIGEST, combine_digests
+from configdb_sync.common.jsonvalues import EMPTY_DIGEST, DamagedValueError, combine_digests
 from configdb_sync.common.names import PURGE_COMMENT, RECORDS_DATA_SOURCE, format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
+from configdb_sync.configdb_server.block_store import read_blocks, release_blocks, write_blocks
 from configdb_sync.configdb_server.contents import (
     DocumentContent,
-    build_content_row,
-    delete_unused_contents,
+    pack_content,
+    unpack_body,
+    unpack_content,
     unpack_digests,
 )
 from configdb_sync.configdb_server.document_paths import ROOT, DocumentLocation, DocumentPath, Kind, lock_document
@@ -36,36 +38,23 @@ history hides versions that are waiting to be pruned."""
 _DIGEST_BATCH_SIZE = 500
 
 _DOCUMENTS = schema.documents
-_CONTENTS = schema.contents
 _VERSIONS = schema.versions
-_VALUES = _CONTENTS.alias("values_content_row")
-_OVERRIDES = _CONTENTS.alias("overrides_content_row")
 
 ENVIRONMENT_PARAMETER = sa.bindparam("environment", type_=sa.BigInteger)
 
-_SELECT_KEY_DIGESTS = sa.select(_CONTENTS.c.address, _CONTENTS.c.key_digests).where(
-    _CONTENTS.c.address.in_(sa.bindparam("addresses"))
-)
-_SELECT_BODY = sa.select(_CONTENTS.c.body).where(_CONTENTS.c.address == sa.bindparam("address", type_=sa.Text))
-_DELETE_OLD_VERSIONS = (
-    sa.delete(_VERSIONS)
-    .where(
-        _VERSIONS.c.document_id == sa.bindparam("document"),
-        _VERSIONS.c.kind == sa.bindparam("kind"),
-        _VERSIONS.c.number <= sa.bindparam("last_version"),
-    )
-    .returning(_VERSIONS.c.content)
+_SELECT_KEY_DIGESTS = sa.select(_VERSIONS.c.id, _VERSIONS.c.key_digests).where(_VERSIONS.c.id.in_(sa.bindparam("ids")))
+_SELECT_CONTENT = sa.select(_VERSIONS.c.key_digests, _VERSIONS.c.body).where(
+    _VERSIONS.c.id == sa.bindparam("id", type_=sa.BigInteger)
 )
 
 
 @dataclass(frozen=True)
 class StoredDocument:
-    """Stored values or overrides. Version 0 means never written. ``body`` is also None if it was not loaded."""
+    """One version of stored values or overrides. Version 0 means never written, and has no ID."""
 
     version: int = 0
     digest: str = EMPTY_DIGEST
-    address: str | None = None
-    body: bytes | None = field(default=None, repr=False)
+    version_id: int | None = None
 
     @property
     def is_empty(self) -> bool:
@@ -82,13 +71,10 @@ class DocumentPair:
 
     @classmethod
     def from_row(cls, row: Any) -> DocumentPair:
-        """Build a pair from a row of ``documents``, with the bodies if the query selected them."""
-        columns = row._mapping  # noqa: SLF001  # public API, despite the underscore
+        """Build a pair from a row of ``documents``."""
         return cls(
-            StoredDocument(row.values_version, row.values_digest, row.values_content, columns.get("values_body")),
-            StoredDocument(
-                row.overrides_version, row.overrides_digest, row.overrides_content, columns.get("overrides_body")
-            ),
+            StoredDocument(row.values_version, row.values_digest, row.values_version_id),
+            StoredDocument(row.overrides_version, row.overrides_digest, row.overrides_version_id),
         )
 
     def get(self, kind: Kind) -> StoredDocument:
@@ -114,39 +100,31 @@ def build_chain_parameters(environment_id: int, levels: Sequence[tuple[str, str]
 
 
 @functools.lru_cache(64)
-def _build_chain_query(level_count: int, *, with_bodies: bool) -> sa.CompoundSelect[Any]:
+def _build_chain_query(level_count: int) -> sa.CompoundSelect[Any]:
     """Return a query for one data source's documents at ``level_count`` levels, from the root down."""
     query = sa.select(*(column for column in _DOCUMENTS.c if column.name != "environment_id"))
-    if with_bodies:
-        query = query.add_columns(
-            _VALUES.c.body.label("values_body"), _OVERRIDES.c.body.label("overrides_body")
-        ).select_from(
-            _DOCUMENTS.outerjoin(_VALUES, _VALUES.c.address == _DOCUMENTS.c.values_content).outerjoin(
-                _OVERRIDES, _OVERRIDES.c.address == _DOCUMENTS.c.overrides_content
-            )
-        )
     has_definition = _DOCUMENTS.c.definition_id == sa.bindparam("definition", type_=sa.BigInteger)
     # A union forces one index lookup per level. With IN lists, a database without statistics scans all documents of
     # the data source.
     return sa.union_all(*(query.where(*build_level_conditions(depth), has_definition) for depth in range(level_count)))
 
 
-def read_chain(connection: Connection, location: DocumentLocation, *, with_bodies: bool) -> list[DocumentPair]:
+def read_chain(connection: Connection, location: DocumentLocation) -> list[DocumentPair]:
     """Return the documents from the root down to ``location``. Levels without documents get an empty pair."""
-    return _read_pairs(connection, location, [ROOT, *location.levels], with_bodies=with_bodies)
+    return _read_pairs(connection, location, [ROOT, *location.levels])
 
 
 def read_pair(connection: Connection, location: DocumentLocation) -> DocumentPair:
-    """Return the values and overrides at ``location``, with their bodies."""
-    [pair] = _read_pairs(connection, location, [location.last_level], with_bodies=True)
+    """Return the values and overrides at ``location``."""
+    [pair] = _read_pairs(connection, location, [location.last_level])
     return pair
 
 
 def _read_pairs(
-    connection: Connection, location: DocumentLocation, levels: Sequence[tuple[str, str]], *, with_bodies: bool
+    connection: Connection, location: DocumentLocation, levels: Sequence[tuple[str, str]]
 ) -> list[DocumentPair]:
     parameters = {**build_chain_parameters(location.environment_id, levels), "definition": location.definition_id}
-    rows = connection.execute(_build_chain_query(len(levels), with_bodies=with_bodies), parameters).all()
+    rows = connection.execute(_build_chain_query(len(levels)), parameters).all()
     pairs_by_level = {(row.level, row.level_value): DocumentPair.from_row(row) for row in rows}
     return [pairs_by_level.get(level, DocumentPair()) for level in levels]
 
@@ -155,7 +133,7 @@ def compute_effective_digest(connection: Connection, chain: Sequence[DocumentPai
     """Return the digest of the data that results from merging ``chain``, root first, without loading any body."""
     documents = list_nonempty_documents(chain)
     key_digests = (
-        read_key_digests(connection, (document.address for document in documents)) if len(documents) > 1 else {}
+        read_key_digests(connection, (document.version_id for document in documents)) if len(documents) > 1 else {}
     )
     return merge_digests(documents, key_digests)
 
@@ -165,23 +143,33 @@ def list_nonempty_documents(chain: Iterable[DocumentPair]) -> list[StoredDocumen
     return [document for pair in chain for document in (pair.values, pair.overrides) if not document.is_empty]
 
 
-def merge_digests(documents: Sequence[StoredDocument], key_digests: Mapping[str | None, Mapping[str, str]]) -> str:
+def merge_digests(documents: Sequence[StoredDocument], key_digests: Mapping[int | None, Mapping[str, str]]) -> str:
     """Return the digest of the merged documents. ``key_digests`` is only needed if there is more than one."""
     if len(documents) <= 1:
         return documents[0].digest if documents else EMPTY_DIGEST
-    merged_digests = level_merge.merge_levels((key_digests[document.address], {}) for document in documents)
+    merged_digests = level_merge.merge_levels((key_digests[document.version_id], {}) for document in documents)
     return combine_digests(merged_digests.items())
 
 
-def read_key_digests(connection: Connection, addresses: Iterable[str | None]) -> dict[str | None, dict[str, str]]:
-    """Return the digests of top-level keys, by content address and key. The address None maps to an empty dict."""
-    unique_addresses = sorted({address for address in addresses if address is not None})
-    digests_by_address: dict[str | None, dict[str, str]] = {None: {}}
-    for start in range(0, len(unique_addresses), _DIGEST_BATCH_SIZE):
-        batch = unique_addresses[start : start + _DIGEST_BATCH_SIZE]
-        rows = connection.execute(_SELECT_KEY_DIGESTS, {"addresses": batch}).all()
-        digests_by_address.update((row.address, unpack_digests(row.key_digests)) for row in rows)
-    return digests_by_address
+def read_key_digests(connection: Connection, version_ids: Iterable[int | None]) -> dict[int | None, dict[str, str]]:
+    """Return the digests of top-level keys, by version ID and key. The ID None maps to an empty dict."""
+    unique_ids = sorted({version_id for version_id in version_ids if version_id is not None})
+    digests_by_id: dict[int | None, dict[str, str]] = {None: {}}
+    for start in range(0, len(unique_ids), _DIGEST_BATCH_SIZE):
+        rows = connection.execute(_SELECT_KEY_DIGESTS, {"ids": unique_ids[start : start + _DIGEST_BATCH_SIZE]}).all()
+        digests_by_id.update((row.id, unpack_digests(row.key_digests)) for row in rows)
+    return digests_by_id
+
+
+def read_content(connection: Connection, document: StoredDocument) -> DocumentContent:
+    """Return the content of a document. Raises ``DamagedValueError`` if a part of it is missing or damaged."""
+    if document.is_empty:
+        return DocumentContent()
+    row = connection.execute(_SELECT_CONTENT, {"id": document.version_id}).first()
+    if row is None or document.version_id is None:
+        raise DamagedValueError
+    texts = unpack_body(row.body)
+    return unpack_content(texts, row.key_digests, {} if all(texts) else read_blocks(connection, document.version_id))
 
 
 def write_document(
@@ -197,8 +185,7 @@ def write_document(
 ) -> StoredDocument:
     """Lock a document, replace it with ``transform(current)``, and return its new version and digest.
 
-    Writing an equal document changes nothing and adds no version. The current body is loaded for ``transform`` only
-    if ``must_exist`` is set.
+    Writing an equal document changes nothing and adds no version.
 
     Raises ``StaleETagError`` if a precondition fails, ``MissingObjectError`` if the document must exist but does not,
     and the errors of ``locate_document``.
@@ -213,61 +200,52 @@ def write_document(
             f"resource definition {location.definition_id} has no document at {format_level_path(location.levels)} "
             f"in environment {environment_id}"
         )
-    current = StoredDocument(row.version, row.digest, row.content)
+    current = StoredDocument(row.version, row.digest, row.version_id)
     if not preconditions.are_met(current.digest, exists=current.version > 0):
         raise StaleETagError(f"the stored {kind} do not match the precondition", etag=current.digest)
-    if must_exist and current.address is not None:
-        current = replace(current, body=connection.execute(_SELECT_BODY, {"address": current.address}).scalar_one())
     content = transform(current)
     if current.version > 0 and content.digest == current.digest:
         return current
     new_version = current.version + 1
-    address = request.database.cipher.derive_address(content.address)
     parameters = {
-        **build_content_row(content),
-        "address": address,
+        **pack_content(content),
         "document_id": row.id,
         "kind": kind,
         "number": new_version,
-        "content": address,
         "time": authorship.time,
         "author": authorship.author,
         "run": authorship.run,
         "comment": authorship.comment,
     }
     for statement in _build_write_statements(request.database.dialect, kind):
-        connection.execute(statement, parameters)
+        parameters["version_id"] = version_id = connection.execute(statement, parameters).scalar_one()
+    write_blocks(connection, version_id, content)
     if authorship.comment == PURGE_COMMENT and is_records_document(connection, location):
         _prune_versions(connection, row.id, kind, new_version - 1)
     elif new_version > request.limits.max_versions and new_version % _PRUNE_INTERVAL == 0:
         _prune_versions(connection, row.id, kind, new_version - request.limits.max_versions)
-    return StoredDocument(new_version, content.digest, address)
+    return StoredDocument(new_version, content.digest, version_id)
 
 
 @functools.cache
 def _build_write_statements(dialect: str, kind: str) -> Sequence[Any]:
-    """Return the statements that store a content, add a version and point the document at it."""
-    insert_content = (
-        get_dialect_insert(dialect)(_CONTENTS)
-        .values({column.name: sa.bindparam(column.name) for column in _CONTENTS.c})
-        .on_conflict_do_nothing()
+    """Return the statements that add a version and point the document at it. Each returns the version's ID."""
+    insert_version = (
+        sa.insert(_VERSIONS)
+        .values({column.name: sa.bindparam(column.name) for column in _VERSIONS.c if not column.primary_key})
+        .returning(_VERSIONS.c.id)
     )
-    insert_version = sa.insert(_VERSIONS).values({column.name: sa.bindparam(column.name) for column in _VERSIONS.c})
     update_document = (
         sa.update(_DOCUMENTS)
         .where(_DOCUMENTS.c.id == sa.bindparam("document_id"))
-        .values(
-            {
-                f"{kind}_version": sa.bindparam("number"),
-                f"{kind}_digest": sa.bindparam("digest"),
-                f"{kind}_content": sa.bindparam("content"),
-            }
-        )
+        .values({f"{kind}_version": sa.bindparam("number"), f"{kind}_digest": sa.bindparam("digest")})
+        .returning(_DOCUMENTS.c[f"{kind}_version_id"])
     )
     if dialect == "sqlite":
-        return insert_content, insert_version, update_document
-    # One round trip to PostgreSQL instead of three.
-    return (update_document.add_cte(insert_content.cte("new_content"), insert_version.cte("new_version")),)
+        return insert_version, update_document.values({f"{kind}_version_id": sa.bindparam("version_id")})
+    # One round trip to PostgreSQL instead of two.
+    new_version_id = sa.select(insert_version.cte("new_version").c.id).scalar_subquery()
+    return (update_document.values({f"{kind}_version_id": new_version_id}),)
 
 
 @functools.cache
@@ -301,7 +279,7 @@ def is_records_document(connection: Connection, location: DocumentLocation) -> b
 
 
 def _prune_versions(connection: Connection, document_id: int, kind: Kind, last_version: int) -> None:
-    """Delete the versions up to and including ``last_version``, and the contents that only they used."""
-    parameters = {"document": document_id, "kind": kind, "last_version": last_version}
-    addresses = connection.scalars(_DELETE_OLD_VERSIONS, parameters).all()
-    delete_unused_contents(connection, sorted(set(addresses)))
+    """Delete the versions up to and including ``last_version``, and the blocks that only they used."""
+    conditions = (_VERSIONS.c.document_id == document_id, _VERSIONS.c.kind == kind, _VERSIONS.c.number <= last_version)
+    release_blocks(connection, sa.select(_VERSIONS.c.id).where(*conditions))
+    connection.execute(sa.delete(_VERSIONS).where(*conditions))

@@ -11,12 +11,12 @@ from typing import Any
 from sqlalchemy import Connection, Select, select, union_all
 
 from configdb_sync.common.clock import from_microseconds
-from configdb_sync.common.jsonvalues import Json, dumps
+from configdb_sync.common.jsonvalues import Json
 from configdb_sync.common.names import LevelPath, format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.api_types import ETagsResponse, VersionResponse
-from configdb_sync.configdb_server.contents import DocumentContent, build_content, decompress_body, load_body
+from configdb_sync.configdb_server.contents import DocumentContent, build_content
 from configdb_sync.configdb_server.document_paths import (
     ROOT,
     UNUSED_ID,
@@ -36,6 +36,7 @@ from configdb_sync.configdb_server.document_store import (
     list_nonempty_documents,
     merge_digests,
     read_chain,
+    read_content,
     read_key_digests,
     read_pair,
     write_document,
@@ -57,13 +58,10 @@ from configdb_sync.web.requests import is_conditional
 from configdb_sync.web.responses import ApiResponse, json_response
 
 _DOCUMENTS = schema.documents
-_CONTENTS = schema.contents
 _VERSIONS = schema.versions
 _DEFINITIONS = schema.resource_definitions
 _LINKS = schema.environment_components
-_DOCUMENT_VERSIONS = _DOCUMENTS.join(_VERSIONS, _VERSIONS.c.document_id == _DOCUMENTS.c.id).join(
-    _CONTENTS, _CONTENTS.c.address == _VERSIONS.c.content
-)
+_DOCUMENT_VERSIONS = _DOCUMENTS.join(_VERSIONS, _VERSIONS.c.document_id == _DOCUMENTS.c.id)
 
 
 def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPath) -> ApiResponse:
@@ -80,10 +78,10 @@ def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
         if is_effective:
             return _render_effective_values(request, connection, location)
         if "version" in args:
-            return _render_document(
-                request, _fetch_version(connection, location, path.kind, args["version"], request.limits)
-            )
-        return _render_document(request, read_pair(connection, location).get(path.kind))
+            document = _fetch_version(connection, location, path.kind, args["version"], request.limits)
+        else:
+            document = read_pair(connection, location).get(path.kind)
+        return _render_document(request, connection, document)
 
     return request.query(build_response)
 
@@ -92,21 +90,23 @@ def put_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
     """Replace values or overrides."""
     with request.prefer_not_found(lambda connection: locate_document(connection, environment_id, path)):
         content = request.read_document(path.resource)
-    return _update_document(request, environment_id, path, lambda _: content)
+    return _update_document(request, environment_id, path, lambda _connection, _current: content)
 
 
 def run_key_operation(request: ConfigDBRequest, environment_id: int, path: DocumentPath, operation: str) -> ApiResponse:
     """Get, set or delete keys in a document."""
     with request.prefer_not_found(lambda connection: locate_document(connection, environment_id, path)):
         key_paths = convert_body(request.read_json(), KeyPaths)
-    if operation == "get":
-        pair = request.query(
-            lambda connection: read_pair(connection, locate_document(connection, environment_id, path))
-        )
-        return json_response(get_keys(load_body(pair.get(path.kind).body), key_paths))
 
-    def apply_operation(current_document: StoredDocument) -> DocumentContent:
-        document = KEY_OPERATIONS[operation](load_body(current_document.body), key_paths)
+    def read_current(connection: Connection) -> DocumentContent:
+        pair = read_pair(connection, locate_document(connection, environment_id, path))
+        return read_content(connection, pair.get(path.kind))
+
+    if operation == "get":
+        return json_response(get_keys(request.query(read_current).to_json(), key_paths))
+
+    def apply_operation(connection: Connection, current_document: StoredDocument) -> DocumentContent:
+        document = KEY_OPERATIONS[operation](read_content(connection, current_document).to_json(), key_paths)
         serialize_within_limits(document, request.limits.max_body_bytes)  # enforces the limits
         return build_content(document)
 
@@ -117,7 +117,7 @@ def _update_document(
     request: ConfigDBRequest,
     environment_id: int,
     path: DocumentPath,
-    transform: Callable[[StoredDocument], DocumentContent],
+    transform: Callable[[Connection, StoredDocument], DocumentContent],
     *,
     must_exist: bool = False,
 ) -> ApiResponse:
@@ -132,7 +132,7 @@ def _update_document(
             path,
             preconditions=preconditions,
             authorship=authorship,
-            transform=transform,
+            transform=functools.partial(transform, connection),
             must_exist=must_exist,
         )
 
@@ -140,43 +140,42 @@ def _update_document(
     return no_content_response(document.digest, document.version)
 
 
-def _render_document(request: ConfigDBRequest, document: StoredDocument) -> ApiResponse:
+def _render_document(request: ConfigDBRequest, connection: Connection, document: StoredDocument) -> ApiResponse:
     if (not_modified := _build_304_if_unchanged(request, document.digest)) is not None:
         return not_modified
+    return _render_content(request, read_content(connection, document), document.version)
+
+
+def _render_content(request: ConfigDBRequest, content: DocumentContent, version: int | None = None) -> ApiResponse:
     if "key" in request.args:
-        return json_response(_get_requested_key(request, load_body(document.body)))
-    return document_response(decompress_body(document.body), document.digest, document.version)
+        return json_response(_get_requested_key(request, content.to_json()))
+    return document_response(content.to_text(), content.digest, version)
 
 
 def _render_effective_values(
     request: ConfigDBRequest, connection: Connection, location: DocumentLocation
 ) -> ApiResponse:
+    chain = read_chain(connection, location)
     show_lookup = "show_lookup" in request.args
     if is_conditional(request.environ) and not show_lookup:
-        digest = compute_effective_digest(connection, read_chain(connection, location, with_bodies=False))
+        digest = compute_effective_digest(connection, chain)
         if (not_modified := _build_304_if_unchanged(request, digest)) is not None:
             return not_modified
-    chain = read_chain(connection, location, with_bodies=True)
+    contents = [(read_content(connection, pair.values), read_content(connection, pair.overrides)) for pair in chain]
     if show_lookup:
-        return _render_lookup(request, location, chain)
-    if "key" in request.args:
-        return json_response(_get_requested_key(request, _merge_chain(chain)))
-    documents = list_nonempty_documents(chain)
-    if len(documents) <= 1:
-        document = documents[0] if documents else StoredDocument()
-        return document_response(decompress_body(document.body), document.digest)
-    return document_response(dumps(_merge_chain(chain)), compute_effective_digest(connection, chain))
+        return _render_lookup(request, location, contents)
+    # Merging replaces whole members, so none has to be parsed.
+    members = level_merge.merge_levels((values.members, overrides.members) for values, overrides in contents)
+    return _render_content(request, DocumentContent(members))
 
 
-def _merge_chain(chain: list[DocumentPair]) -> dict[str, Json]:
-    return level_merge.merge_levels((load_body(pair.values.body), load_body(pair.overrides.body)) for pair in chain)
-
-
-def _render_lookup(request: ConfigDBRequest, location: DocumentLocation, chain: list[DocumentPair]) -> ApiResponse:
-    """Return each effective value as ``[value, level path]``."""
+def _render_lookup(
+    request: ConfigDBRequest, location: DocumentLocation, contents: list[tuple[DocumentContent, DocumentContent]]
+) -> ApiResponse:
+    """Return each effective value as ``[value, level path]``, given the values and overrides from the root down."""
     origins = level_merge.merge_with_origins(
-        (format_level_path(location.levels[:depth]), load_body(pair.values.body), load_body(pair.overrides.body))
-        for depth, pair in enumerate(chain)
+        (format_level_path(location.levels[:depth]), values.to_json(), overrides.to_json())
+        for depth, (values, overrides) in enumerate(contents)
     )
     if "key" not in request.args:
         return json_response({key: [value, level_path] for key, (value, level_path) in origins.items()})
@@ -206,7 +205,7 @@ def list_versions(request: ConfigDBRequest, environment_id: int, path: DocumentP
     def fetch_versions(connection: Connection) -> list[VersionResponse]:
         location = locate_document(connection, environment_id, path)
         query = (
-            select(*_VERSIONS.c, _CONTENTS.c.digest)
+            select(*(_VERSIONS.c[name] for name in ("number", "author", "run", "comment", "time", "digest")))
             .select_from(_DOCUMENT_VERSIONS)
             .where(*_build_version_conditions(location, path.kind, request.limits))
             .order_by(_VERSIONS.c.number.desc())
@@ -226,9 +225,7 @@ def revert_document(request: ConfigDBRequest, environment_id: int, path: Documen
     def revert(connection: Connection) -> StoredDocument:
         location = locate_document(connection, environment_id, path)
         old_document = _fetch_version(connection, location, path.kind, version, request.limits)
-        address = old_document.address or ""
-        key_digests = read_key_digests(connection, [address])[address]
-        content = DocumentContent(decompress_body(old_document.body), address, old_document.digest, key_digests)
+        content = read_content(connection, old_document)
         comment = authorship.comment or f"revert to version {old_document.version}"
         return write_document(
             request,
@@ -251,7 +248,7 @@ def _fetch_version(
         raise http_error(400, f"the version must be a number, not {quote_name(version_text)}")
     number = int(version_text) if len(version_text) < 10 else UNUSED_ID  # a longer number could overflow the column
     row = connection.execute(
-        select(_VERSIONS.c.number, _CONTENTS.c.digest, _CONTENTS.c.address, _CONTENTS.c.body)
+        select(_VERSIONS.c.number, _VERSIONS.c.digest, _VERSIONS.c.id)
         .select_from(_DOCUMENT_VERSIONS)
         .where(*_build_version_conditions(location, kind, limits), _VERSIONS.c.number == number)
     ).first()
@@ -259,7 +256,7 @@ def _fetch_version(
         raise MissingObjectError(
             f"version {quote_name(version_text, limit=20)} not found; '{kind}/history' lists the available versions"
         )
-    return StoredDocument(row.number, row.digest, row.address, row.body)
+    return StoredDocument(row.number, row.digest, row.id)
 
 
 def format_timestamp(microseconds: int) -> str:
@@ -287,13 +284,13 @@ def list_etags(request: ConfigDBRequest, environment_id: int, levels: LevelPath 
         check_levels(connection, environment_id, levels)
         chains = _read_all_chains(connection, environment_id, [ROOT, *levels])
         documents_to_merge = {definition_id: list_nonempty_documents(chain) for definition_id, chain in chains.items()}
-        addresses = (
-            document.address
+        version_ids = (
+            document.version_id
             for documents in documents_to_merge.values()
             if len(documents) > 1
             for document in documents
         )
-        key_digests = read_key_digests(connection, addresses)
+        key_digests = read_key_digests(connection, version_ids)
         return {
             str(definition_id): ETagsResponse(
                 values=chain[-1].values.digest,

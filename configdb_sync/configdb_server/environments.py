@@ -14,7 +14,7 @@ from configdb_sync.configdb_server.api_types import (
     LevelResponse,
     LevelUpdate,
 )
-from configdb_sync.configdb_server.contents import delete_all_unused_contents
+from configdb_sync.configdb_server.block_store import delete_unused_blocks
 from configdb_sync.configdb_server.document_paths import MAX_ID, is_valid_id
 from configdb_sync.configdb_server.errors import (
     DataConflictError,
@@ -84,7 +84,7 @@ def update_environment(request: ConfigDBRequest, environment_id: int) -> ApiResp
 
     run_environment_transaction(request.database, environment_id, apply_changes)
     if body.hierarchy_levels is not None:
-        delete_all_unused_contents(request.database)
+        delete_unused_blocks(request.database)
     return no_content_response()
 
 
@@ -97,7 +97,7 @@ def delete_environment(request: ConfigDBRequest, environment_id: int) -> ApiResp
 
     if not run_environment_transaction(request.database, environment_id, delete_row):
         raise build_not_found_error("environment", environment_id)
-    delete_all_unused_contents(request.database)
+    delete_unused_blocks(request.database)
     return no_content_response()
 
 

@@ -40,8 +40,8 @@ class _DocumentRow:
     depth: int
 
     @property
-    def addresses(self) -> tuple[str | None, str | None]:
-        return self.row.values_content, self.row.overrides_content
+    def version_ids(self) -> tuple[int | None, int | None]:
+        return self.row.values_version_id, self.row.overrides_version_id
 
     @property
     def has_overrides(self) -> bool:
@@ -70,11 +70,11 @@ def _build_overrides_responses(connection: Connection, documents: Sequence[_Docu
     # Documents at the same depth do not affect each other, so most siblings of the topmost override can be skipped.
     min_depth = min(document.depth for document in documents if document.has_overrides)
     relevant_documents = [document for document in documents if document.has_overrides or document.depth != min_depth]
-    digests_by_address = read_key_digests(
-        connection, (address for document in relevant_documents for address in document.addresses)
+    digests_by_version = read_key_digests(
+        connection, (version_id for document in relevant_documents for version_id in document.version_ids)
     )
     layers_by_row_id = {
-        document.row.id: LevelDigests(document.depth, *(digests_by_address[address] for address in document.addresses))
+        document.row.id: LevelDigests(document.depth, *map(digests_by_version.__getitem__, document.version_ids))
         for document in relevant_documents
     }
     return [
@@ -108,11 +108,6 @@ def _fetch_document_rows(connection: Connection, environment_id: int) -> Sequenc
         schema.components.c.name == format_records_component_name(environment_id)
     )
     is_records = (_DEFINITIONS.c.name == RECORDS_DATA_SOURCE) & _DEFINITIONS.c.component_id.in_(records_component)
-    is_current_version = (
-        (_VERSIONS.c.document_id == _DOCUMENTS.c.id)
-        & (_VERSIONS.c.kind == "overrides")
-        & (_VERSIONS.c.number == _DOCUMENTS.c.overrides_version)
-    )
     query = (
         select(
             *_DOCUMENTS.c, _DEFINITIONS.c.name, *(_VERSIONS.c[name] for name in ("author", "run", "comment", "time"))
@@ -124,7 +119,7 @@ def _fetch_document_rows(connection: Connection, environment_id: int) -> Sequenc
                 (_LINKS.c.component_id == _DEFINITIONS.c.component_id)
                 & (_LINKS.c.environment_id == _DOCUMENTS.c.environment_id),
             )
-            .outerjoin(_VERSIONS, is_current_version)
+            .outerjoin(_VERSIONS, _VERSIONS.c.id == _DOCUMENTS.c.overrides_version_id)
         )
         .where(in_environment, _DOCUMENTS.c.definition_id.in_(overridden_definitions), ~is_records)
         .order_by(_DOCUMENTS.c.definition_id)

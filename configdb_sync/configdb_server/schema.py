@@ -3,9 +3,9 @@
 One row of ``documents`` holds the values and the overrides of a data source at one level. The root level uses empty
 strings rather than NULL for the level and its value, so that the unique constraint applies to it.
 
-Values and overrides refer to ``contents`` by address. The address is the SHA-256 of the exact text, which preserves key
-order, whereas ``digest`` ignores key order (``jsonvalues.hash_document``). With encryption (U30), the address is an
-HMAC that does not change when the key is rotated.
+The content is in ``versions``, except for its large members, which all documents share (see ``contents``). The address
+of such a block is the SHA-256 of its text. With encryption (U30), it is an HMAC that does not change when the key is
+rotated.
 """
 
 from __future__ import annotations
@@ -71,16 +71,39 @@ hierarchy_levels = sa.Table(
     sqlite_autoincrement=True,
 )
 
-contents = sa.Table(
-    "contents",
+blocks = sa.Table(
+    "blocks",
     metadata,
     sa.Column("address", sa.String(64), primary_key=True),
-    sa.Column("digest", EncryptedText, nullable=False),
     sa.Column("body", EncryptedBytes, nullable=False),
-    sa.Column("key_digests", EncryptedBytes, nullable=False),
 )
 
-# The content columns need no foreign key, because the current version has one to the same row.
+version_blocks = sa.Table(
+    "version_blocks",
+    metadata,
+    sa.Column("version_id", build_id_type(), sa.ForeignKey("versions.id", ondelete="CASCADE"), primary_key=True),
+    sa.Column("position", sa.Integer, primary_key=True, autoincrement=False),
+    sa.Column("address", sa.String(64), sa.ForeignKey("blocks.address"), nullable=False, index=True),
+)
+
+versions = sa.Table(
+    "versions",
+    metadata,
+    sa.Column("id", build_id_type(), primary_key=True),
+    sa.Column("document_id", build_id_type(), sa.ForeignKey("documents.id", ondelete="CASCADE"), nullable=False),
+    sa.Column("kind", sa.String(9), nullable=False),
+    sa.Column("number", sa.Integer, nullable=False),
+    sa.Column("time", sa.BigInteger, nullable=False),  # microseconds since 1970, UTC
+    sa.Column("author", sa.Text, nullable=False),
+    sa.Column("run", sa.Text, nullable=True),
+    sa.Column("comment", sa.Text, nullable=True),
+    sa.Column("digest", EncryptedText, nullable=False),
+    sa.Column("key_digests", EncryptedBytes, nullable=False),
+    sa.Column("body", EncryptedBytes, nullable=False),
+    sa.UniqueConstraint("document_id", "kind", "number"),
+)
+
+# The IDs of the current versions have no foreign key, which would form a cycle. Those versions are never pruned.
 documents = sa.Table(
     "documents",
     metadata,
@@ -97,36 +120,20 @@ documents = sa.Table(
     sa.Column("level_value", sa.Text, nullable=False),
     sa.Column("values_version", sa.Integer, nullable=False, server_default="0"),
     sa.Column("values_digest", EncryptedText, nullable=False),
-    sa.Column("values_content", sa.String(64), nullable=True),
+    sa.Column("values_version_id", build_id_type(), nullable=True),
     sa.Column("overrides_version", sa.Integer, nullable=False, server_default="0"),
     sa.Column("overrides_digest", EncryptedText, nullable=False),
-    sa.Column("overrides_content", sa.String(64), nullable=True),
+    sa.Column("overrides_version_id", build_id_type(), nullable=True),
     sa.UniqueConstraint("environment_id", "definition_id", "level", "level_value"),
     sa.Index("ix_documents_place", "environment_id", "level", "level_value"),
     sqlite_autoincrement=True,
 )
 
-versions = sa.Table(
-    "versions",
-    metadata,
-    sa.Column("document_id", build_id_type(), sa.ForeignKey("documents.id", ondelete="CASCADE"), primary_key=True),
-    sa.Column("kind", sa.String(9), primary_key=True),
-    sa.Column("number", sa.Integer, primary_key=True, autoincrement=False),
-    sa.Column("content", sa.String(64), sa.ForeignKey("contents.address"), nullable=False, index=True),
-    sa.Column("time", sa.BigInteger, nullable=False),  # microseconds since 1970, UTC
-    sa.Column("author", sa.Text, nullable=False),
-    sa.Column("run", sa.Text, nullable=True),
-    sa.Column("comment", sa.Text, nullable=True),
-)
 
-
-def _update_content_references(connection: Connection, old_address: str, new_address: str) -> None:
-    """Make the documents and versions that refer to the content at ``old_address`` refer to ``new_address``."""
-    document_ids = sa.select(versions.c.document_id).where(versions.c.content == old_address)
-    for column in (documents.c.values_content, documents.c.overrides_content):
-        conditions = documents.c.id.in_(document_ids), column == old_address
-        connection.execute(sa.update(documents).where(*conditions).values({column: new_address}))
-    connection.execute(sa.update(versions).where(versions.c.content == old_address).values(content=new_address))
+def _update_block_references(connection: Connection, old_address: str, new_address: str) -> None:
+    """Make the versions that refer to the block at ``old_address`` refer to ``new_address``."""
+    references = sa.update(version_blocks).where(version_blocks.c.address == old_address)
+    connection.execute(references.values(address=new_address))
 
 
 SCHEMA = TableSet(
@@ -134,11 +141,8 @@ SCHEMA = TableSet(
     head="v0001",
     version_table="configdb_schema",
     encrypted_tables=(
-        EncryptedTable(
-            contents,
-            _update_content_references,
-            (versions.c.content, documents.c.values_content, documents.c.overrides_content),
-        ),
+        EncryptedTable(blocks, _update_block_references, (version_blocks.c.address,)),
+        EncryptedTable(versions),
         EncryptedTable(documents),
         EncryptedTable(resource_definitions),
     ),

@@ -10,7 +10,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.settings.state_directory import StateDirectory
 from configdb_sync.store import keyring
 from tests.support.command_line import CommandLine, Result
-from tests.support.trees import create_node_trees
+from tests.support.trees import add_large_block, create_node_trees
 
 
 @dataclass(frozen=True)
@@ -42,6 +42,7 @@ class Installation:
 def create_installation(installation: Installation) -> None:
     """Sync three nodes with an override, remove the third, delete a tenant, and create a backup and a dump."""
     nodes = create_node_trees(installation.root / "nodes", "1", "2", "3")
+    add_large_block(nodes / "node-1/etc/hiera/globals.yaml")
     keyring.create_key_file(installation.key_file)
     for command in (
         "sync --env 5 --from ROOT/nodes",

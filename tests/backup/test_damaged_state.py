@@ -157,6 +157,14 @@ def test_error_names_the_table_with_a_flipped_bit(
     assert f"table {table} " in installation.run("admin backup ROOT/new.tgz").err
 
 
+def test_document_without_its_block_counts_as_damage(installation: Installation) -> None:
+    damages.execute(installation.state / CONFIGDB_DATABASE_NAME, "DELETE FROM version_blocks")
+    assert "table versions " in installation.run("admin backup ROOT/new.tgz").err
+    result = installation.run("config get --level nodes=1 --resource globals")
+    assert result.code != ExitCode.OK
+    assert "damaged" in result.err
+
+
 def test_backup_with_a_record_of_an_unknown_shape_can_be_restored(installation: Installation) -> None:
     """Its checksum is right, so it is no damage. A sync treats it as lost."""
     damages.execute(installation.state / STATE_DATABASE_NAME, "UPDATE records SET body = ?", compress_json({"a": 1}))
@@ -274,7 +282,7 @@ def test_damage_in_postgresql_is_reported_as_damage(
     for command in ("admin load ROOT/good-dump", "sync --env 5 --from ROOT/nodes", "doctor"):
         installation.run_ok(command)
     for sql, commands in (
-        ("UPDATE contents SET body = set_byte(body, 8, get_byte(body, 8) # 1)", ["admin dump ROOT/dump --env 5"]),
+        ("UPDATE versions SET body = set_byte(body, 8, get_byte(body, 8) # 1)", ["admin dump ROOT/dump --env 5"]),
         ("DROP TABLE tenants CASCADE", ["tenant recover acme"]),
     ):
         with closing(DATABASES[STATE_DATABASE_NAME].open(url)) as database, database.transaction() as connection:

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from configdb_sync.configdb_server.contents import MIN_BLOCK_CHARS
 from configdb_sync.configdb_server.messages import ServerLimits
 from tests.configdb_server.helpers import run_in_threads
 from tests.support.configdb_server import NODE, ROOT, Api
@@ -81,19 +82,20 @@ def test_concurrent_creation_succeeds_only_once(server: Api) -> None:
     assert run_concurrently(lambda _: server.post("/environments", empty_environment).status_code, 8) == {201: 8}
 
 
-def test_cleanup_never_deletes_content_that_another_writer_reuses(make_server: Callable[..., Api]) -> None:
+def test_cleanup_never_deletes_a_block_that_another_writer_reuses(make_server: Callable[..., Api]) -> None:
     api = make_server(limits=ServerLimits(max_versions=1))
     api.create_sample_environment()
 
     def write_repeatedly(number: int) -> set[int]:
         url = f"/environments/5/cluster/{number % 4}/resources/globals/values"
-        return {api.put(url, {"a": (number + iteration) % 3}).status_code for iteration in range(12)}
+        documents = ({"a": [(number + iteration) % 3, "x" * MIN_BLOCK_CHARS]} for iteration in range(12))
+        return {api.put(url, document).status_code for document in documents}
 
-    # Eight writers cycle four documents through the same three contents.
+    # Eight writers cycle four documents through the same three blocks.
     assert run_in_threads(write_repeatedly, 8) == [{204}] * 8
     for cluster_number in range(4):
         url = f"/environments/5/cluster/{cluster_number}/resources/globals/values"
-        assert api.request_ok("GET", url)["a"] in range(3)
+        assert api.request_ok("GET", url)["a"][0] in range(3)
         assert len(api.request_ok("GET", url + "/history")) == 1
 
 

@@ -19,7 +19,8 @@ VALUES = st.recursive(
     lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text(max_size=3), inner, max_size=3),
     max_leaves=6,
 )
-DOCUMENTS = st.dictionaries(st.text(max_size=3), VALUES, max_size=4)
+BLOCKS = VALUES.map(lambda value: [value, "\n" * contents.MIN_BLOCK_CHARS])
+DOCUMENTS = st.dictionaries(st.text(max_size=3), VALUES | BLOCKS, max_size=4)
 read_content = partial(contents.ContentReader().read, "astute")
 
 
@@ -40,12 +41,17 @@ def test_content_round_trips(document: dict[str, Any], indent: int | None, only_
         return
     # The second read is served from the cache.
     for content in (contents.build_content(document), read_content(text), read_content(text)):
-        assert content.text == dumps(document)
+        assert content.to_text() == dumps(document)
         assert content.digest == hash_document(document)
-        assert dict(content.key_digests) == {key: hash_value(value) for key, value in document.items()}
-        row = contents.build_content_row(content)
-        assert is_json_equal(contents.load_body(row["body"]), document)
-        assert contents.unpack_digests(row["key_digests"]) == content.key_digests
+        row = contents.pack_content(content)
+        assert contents.unpack_digests(row["key_digests"]) == {
+            key: hash_value(value) for key, value in document.items()
+        }
+        members = enumerate(content.members.values())
+        blocks = {position: contents.compress_text(member.text) for position, member in members if member.is_block}
+        stored_content = contents.unpack_content(contents.unpack_body(row["body"]), row["key_digests"], blocks)
+        assert stored_content.to_text() == dumps(document)
+        assert is_json_equal(stored_content.to_json(), document)
 
 
 @given(st.lists(st.dictionaries(st.sampled_from("ab"), st.sampled_from([1, 12, 1.0, 1.25, "1", [1], [1, 2], True]))))
@@ -53,26 +59,6 @@ def test_cache_does_not_affect_the_result(documents: list[dict[str, Any]]) -> No
     reader = contents.ContentReader()
     for document in documents:
         assert reader.read("astute", dumps(document)) == contents.build_content(document)
-
-
-def test_only_changed_values_are_validated_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    validated_values: list[Any] = []
-    monkeypatch.setattr(contents, "check_depth", validated_values.extend)
-    reader = contents.ContentReader()
-    for uid in (1, 2):
-        reader.read("astute", dumps({"nodes": [1, 2], "uid": uid}))
-        reader.read("globals", dumps({"nodes": "other"}))
-    assert validated_values == [[1, 2], 1, "other", 2]
-
-
-@pytest.mark.parametrize(
-    "document", [{}, {"a": "x" * 20_000}, {"a": "x" * 200_000}, dict.fromkeys(map(str, range(99)))]
-)
-def test_cache_size_is_bounded(document: dict[str, Any]) -> None:
-    reader = contents.ContentReader(max_cache_bytes=100_000)
-    for number in range(200):
-        reader.read(str(number) * 1000, dumps(document))
-    assert len(repr(dict(reader._cache))) <= 100_000
 
 
 def test_depth_limit_includes_the_top_level() -> None:

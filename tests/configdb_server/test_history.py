@@ -9,7 +9,9 @@ from urllib.parse import quote
 import pytest
 import sqlalchemy
 
-from configdb_sync.common.jsonvalues import hash_document
+from configdb_sync.common.jsonvalues import dumps, hash_document
+from configdb_sync.common.names import PURGE_COMMENT, RECORDS_DATA_SOURCE
+from configdb_sync.configdb_server.contents import MIN_BLOCK_CHARS
 from configdb_sync.configdb_server.messages import ServerLimits
 from configdb_sync.store.engine import split_key_file
 from tests.support.configdb_server import CLUSTER, NODE, Api
@@ -95,33 +97,78 @@ def test_malformed_history_headers_are_rejected(server: Api, headers: dict[str, 
     assert server.request_ok("GET", NODE + "/values") == {}
 
 
-def count_content_rows(database_url: str) -> Any:
+def count_rows(database_url: str, table: str) -> Any:
     plain_url, _ = split_key_file(sqlalchemy.make_url(database_url.replace("postgresql:", "postgresql+psycopg:")))
     engine = sqlalchemy.create_engine(plain_url)
     try:
         with engine.connect() as connection:
-            return connection.exec_driver_sql("SELECT count(*) FROM contents").scalar()
+            return connection.exec_driver_sql(f"SELECT count(*) FROM {table}").scalar()
     finally:
         engine.dispose()
 
 
-def test_old_versions_and_unused_contents_are_deleted(make_server: Callable[..., Api], database_url: str) -> None:
+def build_document(number: int) -> dict[str, Any]:
+    """Return a document with a block that depends on ``number``, between two small members."""
+    return {"a": number, "nodes": [number, "x" * MIN_BLOCK_CHARS], "z": None}
+
+
+def test_old_versions_and_unused_blocks_are_deleted(make_server: Callable[..., Api], database_url: str) -> None:
     api = make_server(limits=ServerLimits(max_versions=3))
     api.create_sample_environment()
-    api.request_ok("PUT", CLUSTER + "/values", {"a": 0})
+    api.request_ok("PUT", CLUSTER + "/values", build_document(0))
     for number in range(10):
-        api.request_ok("PUT", NODE + "/values", {"a": number})
+        api.request_ok("PUT", NODE + "/values", build_document(number))
     assert [entry["version"] for entry in api.request_ok("GET", NODE + "/values/history")] == [10, 9, 8]
     assert api.get(NODE + "/values?version=7").status_code == 404
-    assert api.request_ok("GET", NODE + "/values?version=8") == {"a": 7}
+    assert api.request_ok("GET", NODE + "/values?version=8") == build_document(7)
     assert api.post(NODE + "/values/history/7/revert").status_code == 404
     for number in range(6):
-        api.request_ok("PUT", NODE + "/values", {"a": number % 2 + 20})
-    # Version 16 triggered pruning. The three remaining versions share two contents.
+        api.request_ok("PUT", NODE + "/values", build_document(number % 2 + 20))
+    # Version 16 triggered pruning. The three remaining versions share two blocks.
     assert [entry["version"] for entry in api.request_ok("GET", NODE + "/values/history")] == [16, 15, 14]
-    assert count_content_rows(database_url) == 3
-    # {"a": 0} is kept because the cluster level uses it too.
-    assert api.request_ok("GET", CLUSTER + "/values") == {"a": 0}
-    api.request_ok("PUT", NODE + "/overrides", {"a": 8})
+    assert (count_rows(database_url, "versions"), count_rows(database_url, "blocks")) == (4, 3)
+    # The first block is kept because the cluster level uses it too.
+    assert api.request_ok("GET", CLUSTER + "/values") == build_document(0)
+    api.request_ok("PUT", NODE + "/overrides", build_document(8))
     api.request_ok("DELETE", "/environments/5")
-    assert count_content_rows(database_url) == 0
+    assert count_rows(database_url, "blocks") == 0
+
+
+def test_purge_deletes_the_blocks_of_earlier_versions(api: Api, database_url: str) -> None:
+    """A long list of rules is a block, and may contain the secrets of a purged tenant."""
+    api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": [{"name": RECORDS_DATA_SOURCE}]})
+    api.request_ok("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": []})
+    url = f"/environments/5/resources/{RECORDS_DATA_SOURCE}/overrides"
+    for number in range(3):
+        api.request_ok("PUT", url, build_document(number))
+    assert api.put(url, build_document(1), headers={"X-Configdb-Comment": PURGE_COMMENT}).status_code == 204
+    assert count_rows(database_url, "blocks") == 1
+    assert api.request_ok("GET", url) == build_document(1)
+
+
+def test_documents_that_differ_share_their_equal_blocks(server: Api, database_url: str) -> None:
+    for number in range(3):
+        document = {**build_document(0), "a": number}
+        server.request_ok("PUT", NODE.replace("n1", f"n{number}") + "/values", document)
+    server.request_ok("PUT", CLUSTER + "/overrides", {"first": 1, "z": build_document(1)})
+    assert count_rows(database_url, "blocks") == 2
+    effective = server.get(NODE + "/values?effective")
+    assert effective.text == dumps({"first": 1, "z": None, **build_document(0), "a": 1}) + "\n"
+    assert effective.headers["ETag"].strip('"') == hash_document(effective.json or {})
+
+
+@pytest.mark.parametrize(
+    ("method", "path", "body"),
+    [
+        ("DELETE", "/environments/5", None),
+        ("DELETE", "/resource_definitions/1", None),
+        ("PATCH", "/environments/5", {"hierarchy_levels": ["cluster"]}),
+        ("PATCH", "/environments/5", {"components": []}),
+    ],
+)
+def test_blocks_are_deleted_with_their_documents(
+    server: Api, database_url: str, method: str, path: str, body: Any
+) -> None:
+    server.request_ok("PUT", NODE + "/values", build_document(0))
+    server.request_ok(method, path, body)
+    assert count_rows(database_url, "blocks") == count_rows(database_url, "versions")

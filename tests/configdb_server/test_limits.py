@@ -10,6 +10,7 @@ from urllib.parse import quote
 import pytest
 from werkzeug.test import TestResponse
 
+from configdb_sync.common import jsonvalues
 from configdb_sync.configdb_server import contents
 from configdb_sync.configdb_server.contents import MAX_VALUES
 from tests.configdb_server.helpers import assert_error
@@ -30,7 +31,7 @@ def put_text(api: Api, text: str) -> TestResponse:
 def test_document_with_too_many_values_is_rejected_before_parsing(server: Api, monkeypatch: pytest.MonkeyPatch) -> None:
     """Parsing 16 MiB of empty lists would take 22 seconds."""
     parse = Mock()
-    monkeypatch.setattr(contents, "iter_members", parse)
+    monkeypatch.setattr(jsonvalues, "iter_members", parse)
     monkeypatch.setattr(contents, "MAX_VALUES", 1000)
     for element in ("[]", "{}", "1", '""', '"\\""', "[[[]]]"):
         text = f'{{"a":[{",".join([element] * 1001)}]}}'

@@ -415,12 +415,12 @@ def test_no_acknowledged_write_is_lost_in_many_rounds(
 
 
 def test_all_writes_use_the_locks_module() -> None:
-    """The only other write transaction is the sweep of unused contents."""
+    """The only other write transaction is the sweep of unused blocks."""
     directory = Path(locks.__file__).parent
     writing_modules = {
         path.name for path in directory.glob("*.py") if re.search(r"\.(write|transaction)\(", path.read_text())
     }
-    assert writing_modules == {"locks.py", "contents.py"}
+    assert writing_modules == {"locks.py", "block_store.py"}
 
 
 def test_concurrently_allocated_environment_ids_are_unique(servers: list[Api]) -> None:

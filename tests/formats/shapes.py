@@ -48,7 +48,7 @@ ALL_FORMATS = {
     **{name: value for name, value in vars(formats).items() if isinstance(value, formats.StoredFormat)},
 }
 
-_USER_DATA_COLUMNS = {"contents.body", "tracked_nodes.body"}
+_USER_DATA_COLUMNS = {"blocks.body", "versions.body", "tracked_nodes.body"}
 
 
 class Description(TypedDict):

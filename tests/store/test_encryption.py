@@ -13,6 +13,7 @@ import pytest
 import sqlalchemy as sa
 
 from configdb_sync.configdb_server.app import create_app
+from configdb_sync.configdb_server.contents import MIN_BLOCK_CHARS
 from configdb_sync.configdb_server.schema import SCHEMA, open_configdb
 from configdb_sync.errors import StateError
 from configdb_sync.store import bootstrap, conversion, keyring
@@ -24,6 +25,7 @@ from tests.peers.postgresql import Cluster
 from tests.support.configdb_server import CLUSTER, NODE, ROOT, Api, TickingClock
 
 CANARY = "canary-Passw0rd-in-no-file"
+BLOCK = f"{CANARY} " * MIN_BLOCK_CHARS
 
 
 @pytest.fixture
@@ -54,8 +56,8 @@ def write_sample_documents(api: Api) -> None:
     api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": [{"name": "globals"}]})
     api.request_ok("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": ["cluster", "nodes"]})
     for number in range(3):
-        api.put(f"{ROOT}/values", {"password": CANARY, "number": number, "text": f"{CANARY} " * 300})
-    api.put(f"{CLUSTER}/values", {"same": CANARY})
+        api.put(f"{ROOT}/values", {"password": CANARY, "number": number, "text": BLOCK})
+    api.put(f"{CLUSTER}/values", {"same": CANARY, "cluster_text": BLOCK})
     api.put(f"{NODE}/values", {"same": CANARY})
     api.put(f"{NODE}/overrides", {"password": f"{CANARY}-2"})
 
@@ -93,7 +95,7 @@ def contains_plaintext(url: str, text: str) -> bool:
     with closing(Database(url, description="the test database")) as database, database.connect() as connection:
         rows = [
             str(tuple(row))
-            for table in ("contents", "documents", "versions")
+            for table in ("blocks", "documents", "versions")
             for row in connection.exec_driver_sql(f"SELECT * FROM {table}")
         ]
     return any(text in row for row in rows)
@@ -132,7 +134,7 @@ def test_database_is_encrypted_while_a_server_uses_it(
     assert server.request_ok("GET", f"{ROOT}/values")["number"] == 0
     assert list_keys_in_use(url) == {key_id}
     with closing(open_configdb(keyed_url)) as database, database.connect() as connection:
-        assert connection.exec_driver_sql("SELECT count(*) FROM contents").scalar() == 6
+        assert connection.exec_driver_sql("SELECT count(*) FROM blocks").scalar() == 2
 
 
 def test_encrypted_database_rejects_plaintext_from_any_process(url: str, key_file: Path, server: Api) -> None:
@@ -149,16 +151,14 @@ def test_encrypted_database_rejects_plaintext_from_any_process(url: str, key_fil
         pytest.raises(sa.exc.IntegrityError, match=TRIGGER_MESSAGE),
         database.transaction() as connection,
     ):
-        connection.exec_driver_sql("UPDATE contents SET digest = 'clear'")
+        connection.exec_driver_sql("UPDATE versions SET digest = 'clear'")
     # An encrypted body under a plain address, as a transaction that overlapped the conversion would write.
     with (
         closing(Database(url, description="the test database")) as database,
         pytest.raises(sa.exc.IntegrityError, match=TRIGGER_MESSAGE),
         database.transaction() as connection,
     ):
-        connection.exec_driver_sql(
-            f"INSERT INTO contents SELECT '{'0' * 64}', digest, body, key_digests FROM contents LIMIT 1"
-        )
+        connection.exec_driver_sql(f"INSERT INTO blocks SELECT '{'0' * 64}', body FROM blocks LIMIT 1")
     with pytest.raises(StateError, match=r"the ConfigDB database is encrypted with key .*, and no key file is set"):
         create_app(url)
     assert read_all_documents(server) == responses
@@ -248,7 +248,8 @@ def test_sqlite_files_keep_no_plaintext(url: str, key_file: Path, server: Api, d
         return b"".join(path.read_bytes() for path in directory.iterdir())
 
     with closing(Database(url, description="the test database")) as database, database.connect() as connection:
-        rows = connection.exec_driver_sql("SELECT body, address, digest FROM contents WHERE length(body) < 200").all()
+        query = "SELECT body, digest FROM versions UNION ALL SELECT body, address FROM blocks"
+        rows = connection.exec_driver_sql(query).all()
     plaintexts = [
         plaintext if isinstance(plaintext, bytes) else plaintext.encode() for row in rows for plaintext in row
     ]
@@ -259,7 +260,7 @@ def test_sqlite_files_keep_no_plaintext(url: str, key_file: Path, server: Api, d
     assert not any(plaintext in read_files() for plaintext in plaintexts)
     server.put(f"{NODE}/values", {"same": f"{CANARY}-5"})
     assert server.get(f"{NODE}/values").headers["ETag"].strip('"').encode() not in read_files()
-    assert zlib.compress(f'{{"same":"{CANARY}-5"}}'.encode(), 1) not in read_files()
+    assert zlib.compress(f'"same":"{CANARY}-5"\n'.encode(), 1) not in read_files()
 
 
 def test_convert_without_a_key_file_suggests_creating_one(tmp_path: Path) -> None:

@@ -23,7 +23,7 @@ from configdb_sync.store.schema import FINGERPRINTS
 from tests.peers.postgresql import Cluster
 from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine, create_command_line
-from tests.support.trees import create_node_trees
+from tests.support.trees import add_large_block, create_node_trees
 
 CANARY = "canary-Passw0rd-in-no-file"
 SECRET_COLUMNS = [
@@ -109,6 +109,7 @@ def cli(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CommandLine:
 def fill_databases(cli: CommandLine, directory: Path) -> None:
     """Store values, rules, both kinds of history, reports, problems, findings and an approval."""
     nodes_dir = create_node_trees(directory / "trees", "1", "2")
+    add_large_block(nodes_dir / "node-1/etc/hiera/globals.yaml")
     source = ("--env", 5, "--from", nodes_dir)
     assert cli("sync", *source).code == ExitCode.OK
     for cli.mimics_tuning_box in (True, False):
@@ -173,7 +174,7 @@ def test_postgresql_keeps_no_plaintext_in_tables_indexes_or_statistics(
     fill_databases(cli, tmp_path)
     execute = postgresql.superuser.exec_driver_sql
     plaintexts = read_plaintexts(postgresql.superuser)
-    execute("CREATE STATISTICS pairs (mcv) ON address, digest FROM contents")
+    execute("CREATE STATISTICS pairs (mcv) ON kind, digest FROM versions")
     execute("ANALYZE")
     execute("ANALYZE")  # The first samples become dead rows.
     execute("DELETE FROM fingerprints")  # ANALYZE would now keep this table's samples.
@@ -189,7 +190,7 @@ def test_postgresql_keeps_no_plaintext_in_tables_indexes_or_statistics(
     assert find_in_files(postgresql.directory, plaintexts) == set()
     execute("ANALYZE")
     sampled_columns = set(execute("SELECT tablename || '.' || attname FROM pg_stats").scalars())
-    assert {"contents.body", "contents.digest", "records.body"}.isdisjoint(sampled_columns)
+    assert {"blocks.body", "versions.body", "versions.digest", "records.body"}.isdisjoint(sampled_columns)
     assert cli("override", "list", "--env", 5).code == ExitCode.OK
 
 

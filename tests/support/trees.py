@@ -50,3 +50,9 @@ def create_node_trees(root: Path, *node_ids: str, env: int = 5) -> Path:
     for node_id in node_ids:
         create_node_tree(root, node_id, env)
     return root
+
+
+def add_large_block(path: Path) -> None:
+    """Append a key that the embedded ConfigDB stores apart from its document."""
+    with path.open("a") as file:
+        file.write(f"large_block: {list(range(2000))}\n")

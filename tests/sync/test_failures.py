@@ -501,7 +501,7 @@ def test_configdb_database_failure_reveals_no_value(
 ) -> None:
     assert sync(cli, nodes_dir).code == ExitCode.OK
     with closing(sqlite3.connect(cli.state / "configdb.sqlite")) as database:
-        database.execute("DROP TABLE contents")
+        database.execute("DROP TABLE versions")
     assignment = ("-k", "a", "--type", "str", "--value-file", "-")
     result = cli("config", "override", *SKIP_TYPO_CHECKS, "--env", 5, "-r", "globals", *assignment, stdin="CANARY")
     assert result.code == ExitCode.USAGE

@@ -1,4 +1,4 @@
-"""Create the tables for components, definitions, environments, documents, contents and versions."""
+"""Create the tables for components, definitions, environments, documents, versions and blocks."""
 
 from __future__ import annotations
 
@@ -71,17 +71,6 @@ def upgrade() -> None:
 
 def _create_document_tables() -> None:
     op.create_table(
-        "contents",
-        sa.Column("address", sa.String(64), primary_key=True),
-        _build_text_column("digest"),
-        sa.Column("body", sa.LargeBinary, nullable=False),
-        sa.Column("key_digests", sa.LargeBinary, nullable=False),
-    )
-    if op.get_bind().dialect.name == "postgresql":
-        # These columns are already compressed, so stop PostgreSQL from trying again on every write.
-        for column in ("body", "key_digests"):
-            op.execute(f"ALTER TABLE contents ALTER COLUMN {column} SET STORAGE EXTERNAL")
-    op.create_table(
         "documents",
         _build_id_column(),
         _build_environment_column(),
@@ -97,20 +86,39 @@ def _create_document_tables() -> None:
     op.create_index("ix_documents_place", "documents", ["environment_id", "level", "level_value"])
     op.create_table(
         "versions",
-        sa.Column("document_id", _build_id_type(), _build_foreign_key("documents.id"), primary_key=True),
-        sa.Column("kind", sa.String(9), primary_key=True),
-        sa.Column("number", sa.Integer, primary_key=True, autoincrement=False),
-        sa.Column("content", sa.String(64), sa.ForeignKey("contents.address"), nullable=False, index=True),
+        _build_id_column(),
+        sa.Column("document_id", _build_id_type(), _build_foreign_key("documents.id"), nullable=False),
+        sa.Column("kind", sa.String(9), nullable=False),
+        sa.Column("number", sa.Integer, nullable=False),
         sa.Column("time", sa.BigInteger, nullable=False),
         _build_text_column("author"),
         sa.Column("run", sa.Text),
         sa.Column("comment", sa.Text),
+        _build_text_column("digest"),
+        sa.Column("key_digests", sa.LargeBinary, nullable=False),
+        sa.Column("body", sa.LargeBinary, nullable=False),
+        sa.UniqueConstraint("document_id", "kind", "number"),
     )
+    op.create_table(
+        "blocks",
+        sa.Column("address", sa.String(64), primary_key=True),
+        sa.Column("body", sa.LargeBinary, nullable=False),
+    )
+    op.create_table(
+        "version_blocks",
+        sa.Column("version_id", _build_id_type(), _build_foreign_key("versions.id"), primary_key=True),
+        sa.Column("position", sa.Integer, primary_key=True, autoincrement=False),
+        sa.Column("address", sa.String(64), sa.ForeignKey("blocks.address"), nullable=False, index=True),
+    )
+    if op.get_bind().dialect.name == "postgresql":
+        # These columns are already compressed, so stop PostgreSQL from trying again on every write.
+        for table, column in (("versions", "key_digests"), ("versions", "body"), ("blocks", "body")):
+            op.execute(f"ALTER TABLE {table} ALTER COLUMN {column} SET STORAGE EXTERNAL")
 
 
 def _build_document_columns(kind: str) -> list[sa.Column[Any]]:
     return [
         sa.Column(f"{kind}_version", sa.Integer, nullable=False, server_default="0"),
         _build_text_column(f"{kind}_digest"),
-        sa.Column(f"{kind}_content", sa.String(64)),
+        sa.Column(f"{kind}_version_id", _build_id_type()),
     ]
