@@ -13,7 +13,7 @@ else:
     def __getattr__(name: str) -> object:
         if name == "Workspace":
             # Deferred: the API loads SQLAlchemy, which `configdb-sync --help` does not need.
-            from configdb_sync.api import Workspace
+            from configdb_sync.api.workspace import Workspace
 
             return Workspace
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,157 +1,22 @@
-"""The public Python API. It wires the other packages together, returns values and never prints."""
+"""The public Python API. It wires the other packages together, returns values and never prints.
 
-from configdb_sync.api.environment import Environment
-from configdb_sync.api.nodes import KnownNode, NodeDetails, Replacement
-from configdb_sync.api.overrides import REMOVE
-from configdb_sync.api.tenants import Tenants
-from configdb_sync.api.watch import Watcher, WatchReport
-from configdb_sync.api.workspace import Workspace
-from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.common.jsonvalues import ABSENT
-from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
-from configdb_sync.deploy.noop import PropertyChange
-from configdb_sync.deploy.planning import Batch, ChangedKey, DeploymentPlan
-from configdb_sync.deploy.quick import UnknownTaskError
-from configdb_sync.deploy.report import (
-    DeploymentFailedError,
-    DeploymentReport,
-    ServiceStoppedError,
-    TaskResult,
-    TransactionResult,
-)
-from configdb_sync.deploy.runner import DeploymentListener
-from configdb_sync.deploy.transactions import UndeployedChangesError
-from configdb_sync.errors import (
-    BusyError,
-    ConfigDBError,
-    ConfigDBSyncError,
-    NailgunError,
-    NewerFormatError,
-    PlanChangedError,
-    SettingsError,
-    UnknownNameError,
-    UnsafeError,
-)
-from configdb_sync.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
-from configdb_sync.history.undo import NoSuchEntryError, UndoConflictError
-from configdb_sync.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
-from configdb_sync.nailgun.transactions import TaskStatus
-from configdb_sync.overrides.edits import NoSuchRuleError
-from configdb_sync.overrides.file import InvalidFileError
-from configdb_sync.overrides.file_edit import TakeoverError
-from configdb_sync.overrides.node_data import RawOverride
-from configdb_sync.overrides.raw_documents import RawResult
-from configdb_sync.overrides.results import (
-    ApplyResult,
-    ChangeResult,
-    ExportResult,
-    OverrideStatus,
-    RemovedOverride,
-    ValueChange,
-)
-from configdb_sync.overrides.rules import Change, DamagedRulesError, Rule, Scope
-from configdb_sync.overrides.states import DeploymentState, NodeState, State
-from configdb_sync.overrides.validation import (
-    InvalidRuleError,
-    RuleConflictError,
-    Secret,
-    TypeMismatchError,
-    UnknownKeyError,
-)
-from configdb_sync.overrides.warnings import OverrideWarning, WarningKind
-from configdb_sync.queries.explanation import Explanation
-from configdb_sync.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
-from configdb_sync.queries.stored_keys import StoredKey
-from configdb_sync.store.approvals import APPROVAL_LIFETIME_RUNS
-from configdb_sync.store.findings import SKIPPED, FindingKind, StoredFinding
-from configdb_sync.store.runs import RunNode, StoredRun
-from configdb_sync.sync.plan import Plan
-from configdb_sync.sync.report import Report
-from configdb_sync.tenants.errors import TenantError
+The names in ``public`` are imported on first use, because every command loads this package but needs only a part of it.
+"""
 
-__all__ = [
-    "ABSENT",
-    "APPROVAL_LIFETIME_RUNS",
-    "REMOVE",
-    "SKIPPED",
-    "AmbiguousNodeError",
-    "ApplyResult",
-    "Batch",
-    "BusyError",
-    "Change",
-    "ChangeDetails",
-    "ChangeEntry",
-    "ChangeResult",
-    "ChangedKey",
-    "Comparison",
-    "ConfigDBError",
-    "ConfigDBSyncError",
-    "DamagedRulesError",
-    "DeploymentFailedError",
-    "DeploymentListener",
-    "DeploymentPlan",
-    "DeploymentReport",
-    "DeploymentState",
-    "Environment",
-    "ExitCode",
-    "Explanation",
-    "ExportResult",
-    "FindingKind",
-    "InvalidFileError",
-    "InvalidRuleError",
-    "KnownNode",
-    "Log",
-    "LookupResult",
-    "MissingKeyError",
-    "NailgunError",
-    "NewerFormatError",
-    "NoSuchEntryError",
-    "NoSuchKeyError",
-    "NoSuchRuleError",
-    "Node",
-    "NodeDetails",
-    "NodeState",
-    "NotOverriddenError",
-    "OverrideStatus",
-    "OverrideWarning",
-    "Plan",
-    "PlanChangedError",
-    "PropertyChange",
-    "RawOverride",
-    "RawResult",
-    "RemovedOverride",
-    "Replacement",
-    "Report",
-    "Rule",
-    "RuleConflictError",
-    "RunDetails",
-    "RunNode",
-    "Scope",
-    "SearchResult",
-    "Secret",
-    "ServiceStoppedError",
-    "SettingsError",
-    "State",
-    "StoredFinding",
-    "StoredKey",
-    "StoredRun",
-    "TakeoverError",
-    "TaskResult",
-    "TaskStatus",
-    "TenantError",
-    "Tenants",
-    "TransactionResult",
-    "TypeMismatchError",
-    "UndeployedChangesError",
-    "UndoConflictError",
-    "UnknownKeyError",
-    "UnknownNameError",
-    "UnknownNodeError",
-    "UnknownTaskError",
-    "UnsafeError",
-    "ValueChange",
-    "WarningKind",
-    "WatchReport",
-    "Watcher",
-    "Workspace",
-]
+import importlib
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from configdb_sync.api.public import *  # noqa: F403
+else:
+
+    def __getattr__(name: str) -> object:
+        # Python also asks for the submodules that are not loaded yet. Their names are in lower case.
+        if name == "__all__" or name[:1].isupper():
+            public = importlib.import_module(f"{__name__}.public")
+            if hasattr(public, name):
+                return getattr(public, name)
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+    def __dir__() -> list[str]:
+        return sorted({*globals(), *__getattr__("__all__")})

@@ -11,6 +11,9 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import Inventory
 from configdb_sync.overrides.rules import ALL_NODES, Scope
 
+DEFAULT_BATCH_SIZE = "20%"
+"""How many nodes ``deploy`` redeploys at once."""
+
 Key: TypeAlias = str | Sequence[str]
 """A key in Puppet's syntax (``a."b.c".d``), or its segments."""
 

@@ -1,4 +1,7 @@
-"""One Fuel environment and the operations on it."""
+"""One Fuel environment and the operations on it.
+
+Each operation imports its implementation when it is called, so that a lookup does not wait for the code of a sync.
+"""
 
 from __future__ import annotations
 
@@ -6,30 +9,30 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
-from configdb_sync.api import deployment, runs
-from configdb_sync.api.arguments import Key, Names, parse_names, parse_selection
-from configdb_sync.api.config import Config
-from configdb_sync.api.history import History
-from configdb_sync.api.nodes import EnvironmentNodes
-from configdb_sync.api.overrides import Overrides
+from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, Key, Names, parse_names, parse_selection
 from configdb_sync.api.queries import Queries
-from configdb_sync.api.runs import SyncJob
 from configdb_sync.api.session import Session
-from configdb_sync.api.sources import find_last_source
 from configdb_sync.common.clock import generate_run_id
-from configdb_sync.deploy.planning import DEFAULT_BATCH_SIZE, DeploymentPlan
-from configdb_sync.deploy.report import DeploymentReport
-from configdb_sync.deploy.runner import DeploymentListener
 from configdb_sync.hiera.layers import PuppetCaller
 from configdb_sync.inventory.keys import parse_key
 from configdb_sync.queries.results import Comparison, LookupResult, SearchResult
 from configdb_sync.queries.search import KeyMatch, parse_pattern
 from configdb_sync.queries.stored_keys import StoredKey
-from configdb_sync.sync.plan import Plan
-from configdb_sync.sync.report import ProgressListener, Report
-from configdb_sync.sync.run_options import Stage
+
+if TYPE_CHECKING:
+    from configdb_sync.api.config import Config
+    from configdb_sync.api.history import History
+    from configdb_sync.api.nodes import EnvironmentNodes
+    from configdb_sync.api.overrides import Overrides
+    from configdb_sync.api.runs import SyncJob
+    from configdb_sync.deploy.planning import DeploymentPlan
+    from configdb_sync.deploy.report import DeploymentReport
+    from configdb_sync.deploy.runner import DeploymentListener
+    from configdb_sync.sync.plan import Plan
+    from configdb_sync.sync.report import ProgressListener, Report
+    from configdb_sync.sync.run_options import Stage
 
 Side = Literal["node", "configdb"]
 """The side that wins when a change is ambiguous."""
@@ -46,20 +49,28 @@ class Environment:
     @property
     def nodes(self) -> EnvironmentNodes:
         """The environment's nodes."""
+        from configdb_sync.api.nodes import EnvironmentNodes
+
         return EnvironmentNodes(self.id, self.session, self.source)
 
     @property
     def overrides(self) -> Overrides:
         """The environment's override rules."""
+        from configdb_sync.api.overrides import Overrides
+
         return Overrides(self.id, self.session)
 
     def check_source(self) -> None:
         """Raise ``ConfigDBSyncError`` unless a sync could reach the nodes' files. Nothing is changed."""
+        from configdb_sync.api import runs
+
         options = runs.build_run_options(self.session.settings, self.id)
         runs.check_source(self.session, self._get_source_or_last_used(), options)
 
     def _get_source_or_last_used(self) -> str | Path:
         """Return the source that the caller chose, else the source of the last sync."""
+        from configdb_sync.api.sources import find_last_source
+
         return find_last_source(self.session, self.id) if self.source is None else self.source
 
     def _format_default_source(self, source: str | Path) -> str | None:
@@ -69,11 +80,15 @@ class Environment:
     @property
     def config(self) -> Config:
         """The environment's raw ConfigDB documents."""
+        from configdb_sync.api.config import Config
+
         return Config(self.id, self.session)
 
     @property
     def history(self) -> History:
         """The environment's runs and changes."""
+        from configdb_sync.api.history import History
+
         return History(self.id, self.session, lambda: self.id)
 
     def plan(
@@ -92,6 +107,8 @@ class Environment:
         Raises ``SettingsError`` for invalid arguments or a missing source, and another ``ConfigDBSyncError`` if
         ConfigDB, Nailgun or the message bus fails. Problems with single nodes are part of the plan.
         """
+        from configdb_sync.api import runs
+
         options = runs.build_run_options(self.session.settings, self.id, accept=accept)
         selection, source = parse_selection(node, role), self._get_source_or_last_used()
         with runs.open_run(self.session, source, options, listener, selection=selection) as run:
@@ -125,6 +142,8 @@ class Environment:
         ``PlanChangedError`` if the digest does not match. Once work on the nodes has begun, failures
         are reported instead of raised: check ``Report.exit_code``.
         """
+        from configdb_sync.api import deployment, runs
+
         session = replace(self.session, run_id=run_id or generate_run_id())
         options = runs.build_run_options(session.settings, self.id, accept=accept)
         options = replace(options, plan_digest=digest, stage=stage)
@@ -164,6 +183,8 @@ class Environment:
         Raises ``SettingsError`` for invalid arguments or for ``quick`` without manifests, and another
         ``ConfigDBSyncError`` if ConfigDB or Nailgun fails.
         """
+        from configdb_sync.api import deployment
+
         options = deployment.parse_options(quick=quick, task=task, batch=batch, noop=noop)
         request = deployment.DeploymentRequest(self.id, parse_selection(node, role), options)
         return deployment.plan_deployment(self.session, request)
@@ -194,6 +215,9 @@ class Environment:
         ``BusyError`` if a transaction or another deployment is running, and ``UndeployedChangesError``. Once anything
         has been done, failures are reported instead: check ``DeploymentReport.exit_code``.
         """
+        from configdb_sync.api import deployment
+        from configdb_sync.deploy.runner import DeploymentListener
+
         options = deployment.parse_options(quick=quick, task=task, batch=batch, noop=noop)
         return deployment.deploy(
             self.session,

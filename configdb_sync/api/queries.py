@@ -11,9 +11,7 @@ from itertools import islice
 from pathlib import Path
 
 from configdb_sync.api.arguments import Selection
-from configdb_sync.api.readers import load_reader_map
 from configdb_sync.api.session import Session
-from configdb_sync.api.sources import can_forget_nodes
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import LevelPath, format_names
 from configdb_sync.configdb import changes, model
@@ -25,10 +23,8 @@ from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.hiera.layers import LayerBuilder, NodeSettings, PuppetCaller
 from configdb_sync.hiera.lookup import HieraLookupError, MergeStrategy
 from configdb_sync.http.session import NO_RETRIES
-from configdb_sync.inventory.discovery import select_in_source
 from configdb_sync.inventory.keys import is_overlapping, suggest_keys
 from configdb_sync.inventory.nodes import Inventory, Node, UnknownNodeError
-from configdb_sync.nodes.directory import DirectoryNodes
 from configdb_sync.overrides.storage import OverrideStorage
 from configdb_sync.queries import comparison, explanation
 from configdb_sync.queries.comparison import Difference
@@ -37,6 +33,7 @@ from configdb_sync.queries.node_settings import read_node_settings
 from configdb_sync.queries.results import Comparison, LookupResult, MatchT, MissingKeyError, SearchResult
 from configdb_sync.queries.search import KeyMatch, Pattern, Search, group_matches
 from configdb_sync.queries.stored_keys import StoredKey, find_stored_keys
+from configdb_sync.readers.model import ReaderMap
 
 
 @dataclass
@@ -129,9 +126,7 @@ class Queries:
                 nodes = self._read_settings_from_files(files, custom_hierarchy, caller)
                 client, environment = None, None
             first_node = next(nodes)
-            key_readers = find_key_readers(
-                load_reader_map(self.session, self.environment_id) if explain else None, first_node, key
-            )
+            key_readers = find_key_readers(self._load_reader_map() if explain else None, first_node, key)
             strategy = strategy or key_readers.default_merge
             try:
                 lookup, unknown_variables = _look_up_on_nodes(first_node, nodes, key, strategy)
@@ -257,11 +252,20 @@ class Queries:
                 self._describe_missing_nodes(inventory, nodes),
             )
 
+    def _load_reader_map(self) -> ReaderMap | None:
+        # Deferred: only an explanation needs the manifests and Nailgun's tasks.
+        from configdb_sync.api.readers import load_reader_map
+
+        return load_reader_map(self.session, self.environment_id)
+
     def _describe_missing_nodes(self, inventory: Inventory, nodes: Iterable[Node]) -> list[str]:
         """Return a note if any of the nodes may have been removed from Fuel. ConfigDB keeps the data of such nodes."""
         node_ids = [node.id for node in nodes if node.id in inventory.missing_ids]
         if not node_ids:
             return []
+        # Deferred: it loads the clients for all sources of nodes.
+        from configdb_sync.api.sources import can_forget_nodes
+
         note = f"This includes old data of nodes that the last full sync did not find: {format_names(node_ids)}."
         if can_forget_nodes(self.session, self.environment_id):
             return [f"{note} To drop removed nodes, see `configdb-sync node forget --env {self.environment_id}`."]
@@ -291,6 +295,10 @@ class Queries:
         self, directory: Path, custom_hierarchy: hierarchy.Hierarchy | None, caller: PuppetCaller
     ) -> Iterator[NodeSettings]:
         """Yield the settings of each selected node in a directory of node trees."""
+        # Deferred: other queries read only ConfigDB.
+        from configdb_sync.inventory.discovery import select_in_source
+        from configdb_sync.nodes.directory import DirectoryNodes
+
         layer_builder = LayerBuilder(self.session.settings.data_sources, caller=caller)
         source = DirectoryNodes(directory, env=self.environment_id, writable=self.session.settings.writable)
         reader = HieraReader()

@@ -47,10 +47,10 @@ from configdb_sync.store.database import Database
 from configdb_sync.store.engine import with_key_file
 from configdb_sync.store.keyring import Keyring
 from configdb_sync.store.records import load_fqdns
-from configdb_sync.tenants.registry import Registry, open_registry
 
 if TYPE_CHECKING:
     from configdb_sync.nailgun.client import NailgunClient
+    from configdb_sync.tenants.registry import Registry
 
 MASTER = Master()
 """The files of the Fuel master, if this machine is one."""
@@ -166,6 +166,9 @@ class Session:
 
     def open_registry(self, connections: int = 8) -> Registry:
         """Open the registry of tenants."""
+        # Deferred: most commands never look at tenants.
+        from configdb_sync.tenants.registry import Registry, open_registry
+
         return Registry(open_registry(self.database_url, connections=connections))
 
     def load_known_fqdns(self, environment_id: int) -> dict[str, tuple[str, ...]]:

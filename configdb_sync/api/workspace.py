@@ -1,27 +1,26 @@
-"""The entry point of the Python API."""
+"""The entry point of the Python API. Like ``environment``, it imports each operation when it is called."""
 
 from __future__ import annotations
 
 import os
 from contextlib import closing
 from pathlib import Path
-from typing import Self
+from typing import TYPE_CHECKING, Self
 
 from configdb_sync.api.arguments import Names, Selection, parse_selection
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.history import History
-from configdb_sync.api.node_selection import select_node_ids
 from configdb_sync.api.session import Session, open_session
-from configdb_sync.api.sources import MCOLLECTIVE
-from configdb_sync.api.tenants import Tenants
 from configdb_sync.common.clock import Clock
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import is_node_id
-from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.settings import parsers
 from configdb_sync.settings.loader import MAX_ENVIRONMENT_ID, check_setting_names
 from configdb_sync.store.approvals import Approvals
 from configdb_sync.store.runs import RunStore
+
+if TYPE_CHECKING:
+    from configdb_sync.api.history import History
+    from configdb_sync.api.tenants import Tenants
 
 
 class Workspace:
@@ -67,11 +66,15 @@ class Workspace:
     @property
     def history(self) -> History:
         """The runs and changes of the environment in the ``env`` setting, else of all environments."""
+        from configdb_sync.api.history import History
+
         return History(None, self.session, lambda: self.environment().id)
 
     @property
     def tenants(self) -> Tenants:
         """The tenants, and the environments and data sources that they own."""
+        from configdb_sync.api.tenants import Tenants
+
         return Tenants(self.session, lambda: self.environment().id)
 
     def __enter__(self) -> Self:
@@ -124,6 +127,10 @@ class Workspace:
         self, environment_id: int | None, *, node: Names | None, role: Names | None
     ) -> tuple[str, ...]:
         """Return the MCollective identities of the selected nodes. Node IDs and ``master`` need no environment."""
+        from configdb_sync.api.node_selection import select_node_ids
+        from configdb_sync.api.sources import MCOLLECTIVE
+        from configdb_sync.nailgun.model import MASTER_UID
+
         names, roles = parse_selection(node, role)
         identities = tuple(name for name in names if name == MASTER_UID or is_node_id(name))
         other_names = tuple(name for name in names if name not in identities)

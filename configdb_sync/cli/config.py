@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from configdb_sync.api import Environment
+from configdb_sync.api.environment import Environment
 from configdb_sync.cli.assignments import parse_non_secret_assignment, reject_secrets
 from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (

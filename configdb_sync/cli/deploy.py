@@ -10,6 +10,7 @@ import click
 from msgspec import Struct
 
 from configdb_sync.api import Batch, DeploymentListener, DeploymentPlan, DeploymentReport, Environment, Report
+from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE
 from configdb_sync.cli.help import command, replace_parameter_names_in_error
 from configdb_sync.cli.options import (
     PLAN_SETTINGS,
@@ -27,7 +28,6 @@ from configdb_sync.cli.output import (
     show_notes,
 )
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.deploy.planning import DEFAULT_BATCH_SIZE
 from configdb_sync.deploy.report import TransactionResult
 from configdb_sync.deploy.text import (
     format_batch,

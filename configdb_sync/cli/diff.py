@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 import click
 import msgspec
 
-from configdb_sync.api import Workspace
 from configdb_sync.api.session import Session
+from configdb_sync.api.workspace import Workspace
 from configdb_sync.cli.help import command
 from configdb_sync.cli.history_output import VERSION_DIFF_TABLE, VersionDiffOutput, show_version_diff
 from configdb_sync.cli.options import (

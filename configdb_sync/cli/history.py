@@ -7,9 +7,9 @@ from typing import Any
 
 import click
 
-from configdb_sync.api import Workspace
 from configdb_sync.api.history import DocumentHistory, History
 from configdb_sync.api.session import Session
+from configdb_sync.api.workspace import Workspace
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.history_output import (
     ENTRY_TABLE,

@@ -10,7 +10,7 @@ from typing import Any, Literal
 import click
 import msgspec
 
-from configdb_sync.api import Environment
+from configdb_sync.api.environment import Environment
 from configdb_sync.api.nodes import KnownNode
 from configdb_sync.cli.help import CommandGroup, add_options_to_suggestions, replace_parameter_names
 from configdb_sync.cli.options import (

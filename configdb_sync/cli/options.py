@@ -12,9 +12,8 @@ from typing import Any, TypeVar
 
 import click
 
-from configdb_sync.api import Workspace
-from configdb_sync.api.workspace import Workspace
 from configdb_sync.api.session import Session, open_session
+from configdb_sync.api.workspace import Workspace
 from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption
 from configdb_sync.cli.output import set_log_run_id
 from configdb_sync.common.private_files import read_text_file

@@ -11,7 +11,7 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.api import DeploymentState, Environment, Secret
+from configdb_sync.api.environment import Environment
 from configdb_sync.cli import execution
 from configdb_sync.cli.assignments import parse_non_secret_assignment
 from configdb_sync.cli.help import EditGroup
@@ -48,6 +48,8 @@ from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_assignment
 from configdb_sync.overrides.results import ChangeResult, OverrideRecord
+from configdb_sync.overrides.states import DeploymentState
+from configdb_sync.overrides.validation import Secret
 
 _USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"
 _SYNC_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "keep_runs", *BUS_SETTINGS)

@@ -10,7 +10,7 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.api import Environment
+from configdb_sync.api.environment import Environment
 from configdb_sync.cli.help import DocumentedCommand, add_options_to_suggestions
 from configdb_sync.cli.options import file_option, read_text, reason_option, show_secrets_option, with_environment
 from configdb_sync.cli.output import output_option, show_json, show_message, write_output_file

@@ -10,7 +10,7 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.api import Environment
+from configdb_sync.api.environment import Environment
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,

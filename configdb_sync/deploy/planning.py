@@ -23,8 +23,6 @@ from configdb_sync.overrides.service_options import ServiceOption
 from configdb_sync.readers.model import ReaderMap
 from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 
-DEFAULT_BATCH_SIZE = "20%"
-
 _CONTROL_PLANE_ROLES = ("controller", "database", "keystone", "neutron", "rabbitmq")
 """The controller's role, and its tags that can be moved to other nodes from Fuel 9.2 on."""
 

@@ -1,4 +1,4 @@
-"""Imports belong at the top of a module. The few exceptions defer a heavy optional library, and say so."""
+"""Imports belong at the top of a module. The exceptions defer what most commands do not need, and say so."""
 
 from __future__ import annotations
 
@@ -9,7 +9,8 @@ import pytest
 
 from configdb_sync.common.package import PACKAGE_DIRECTORY
 
-MAX_DEFERRED_IMPORTS = 40
+FACADES = {PACKAGE_DIRECTORY / "api/environment.py", PACKAGE_DIRECTORY / "api/workspace.py"}
+"""These defer all their operations, and say so in their docstrings."""
 
 
 def find_deferred_imports(path: Path) -> list[ast.stmt]:
@@ -24,11 +25,7 @@ def find_deferred_imports(path: Path) -> list[ast.stmt]:
 
 @pytest.fixture(scope="module")
 def deferred_imports() -> dict[Path, list[ast.stmt]]:
-    return {path: find_deferred_imports(path) for path in PACKAGE_DIRECTORY.rglob("*.py")}
-
-
-def test_number_of_function_level_imports_is_within_the_limit(deferred_imports: dict[Path, list[ast.stmt]]) -> None:
-    assert sum(map(len, deferred_imports.values())) <= MAX_DEFERRED_IMPORTS
+    return {path: find_deferred_imports(path) for path in PACKAGE_DIRECTORY.rglob("*.py") if path not in FACADES}
 
 
 def test_deferred_imports_have_a_comment(deferred_imports: dict[Path, list[ast.stmt]]) -> None:

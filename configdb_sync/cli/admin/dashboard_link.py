@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import click
 
-from configdb_sync.api import Environment
 from configdb_sync.api.dashboard_link import update_dashboard_link
+from configdb_sync.api.environment import Environment
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import CONNECTION_SETTINGS, NAILGUN_SETTINGS, with_environment
 from configdb_sync.cli.output import show_message

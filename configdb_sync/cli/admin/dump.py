@@ -6,8 +6,8 @@ from pathlib import Path
 
 import click
 
-from configdb_sync.api import Environment
 from configdb_sync.api.dumps import load_dump, write_dump
+from configdb_sync.api.environment import Environment
 from configdb_sync.api.session import Session
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (

@@ -9,7 +9,7 @@ from typing import Any
 import click
 import msgspec
 
-from configdb_sync.api import Environment
+from configdb_sync.api.environment import Environment
 from configdb_sync.api.hiera_backend import BackendRemoval, remove_hiera_backend
 from configdb_sync.cli.help import CommandGroup, replace_parameter_names
 from configdb_sync.cli.options import (
