@@ -43,16 +43,6 @@ def require_environment(client: ConfigDBClient, env_id: int) -> StoredEnvironmen
     return environment
 
 
-def resolve_address(client: ConfigDBClient, env_id: int, levels: LevelPath, data_source: str) -> DocumentAddress:
-    """Return the address of a data source at a level.
-
-    Raises ``UnknownNameError`` if the environment or data source does not exist, and ``SettingsError`` if ``levels`` is
-    not a prefix of the environment's hierarchy. Both errors list the valid choices.
-    """
-    environment = require_environment(client, env_id)
-    return resolve_address_in(client, environment, client.get_definitions(environment), levels, data_source)
-
-
 def resolve_address_in(
     client: ConfigDBClient,
     environment: StoredEnvironment,
@@ -60,7 +50,11 @@ def resolve_address_in(
     levels: LevelPath,
     data_source: str,
 ) -> DocumentAddress:
-    """Like ``resolve_address``, for an environment and definitions that have already been read."""
+    """Return the address of a data source at a level of an environment that has these definitions.
+
+    Raises ``UnknownNameError`` if the data source does not exist, and ``SettingsError`` if ``levels`` is not a prefix
+    of the environment's hierarchy. Both errors list the valid choices.
+    """
     env_id = environment.id
     ordered_levels = order_levels(client, environment, levels)
     if data_source not in definitions:

@@ -39,13 +39,11 @@ class RawOverride:
     """An override that was written to ConfigDB directly. It replaces an entire top-level key.
 
     ``hidden_by`` is the deeper level that has the same key for this node, if any. ConfigDB prefers that level.
-    ``is_hidden_by_values`` is true if it would stay hidden even without the deeper overrides.
     """
 
     address: RawAddress
     value: Json = field(repr=False)
     hidden_by: LevelPath | None = None
-    is_hidden_by_values: bool = field(default=False, compare=False)
 
     @property
     def key(self) -> KeyPath:
@@ -102,9 +100,7 @@ class NodeData:
                         rendered.setdefault(source, {})[key] = block
                     else:
                         address = RawAddress(source, levels, key)
-                        raw_overrides.append(
-                            RawOverride(address, block, deepest_levels.get(key), key in values[source])
-                        )
+                        raw_overrides.append(RawOverride(address, block, deepest_levels.get(key)))
                         deepest_levels.setdefault(key, levels)
                 for key, block in _filter_keys(level_values, keys).items():
                     values[source].setdefault(key, block)

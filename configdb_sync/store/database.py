@@ -131,13 +131,11 @@ class Database:
         *,
         description: str,
         connections: int = 8,
-        outage_timeout: float = _OUTAGE_TIMEOUT_SECONDS,
         clock: Clock | None = None,
     ) -> None:
         """Create the engine. The URL may include a ``key_file`` parameter.
 
-        ``outage_timeout`` is the number of seconds to wait for an unavailable PostgreSQL server. Raises ``StateError``
-        for an unsupported URL or unusable file, and ``SettingsError`` for an unusable key file.
+        Raises ``StateError`` for an unsupported URL or unusable file, and ``SettingsError`` for an unusable key file.
         """
         self.description = description
         self.url, key_file = split_key_file(parse_database_url(url, description))
@@ -148,7 +146,7 @@ class Database:
         self._engine = create_engine(self.url, description, connections)
         self.cipher.attach(self._engine.dialect)
         self._outage = OutageTracker(
-            clock or SystemClock(), outage_timeout, wait_at_startup=has_multiple_hosts(self.url)
+            clock or SystemClock(), _OUTAGE_TIMEOUT_SECONDS, wait_at_startup=has_multiple_hosts(self.url)
         )
         self._write_counter = itertools.count(1)
         self._read_engine = self._snapshot_engine = self._engine

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api.embedded import connect_embedded
-from configdb_sync.configdb import changes
 from configdb_sync.configdb.dump import InvalidDumpError, LoadConflictError
 from configdb_sync.errors import EnvironmentMismatchError, NotFoundError, SettingsError
 from tests.cli.support import ConfigDBCommands
+from tests.support.addresses import resolve_address
 from tests.support.command_line import CommandLine, create_command_line
 from tests.support.trees import create_node_trees
 
@@ -30,7 +30,7 @@ def dump_directory(run_command: ConfigDBCommands, database_url: str, tmp_path: P
     """A dump of environment 7, with an override and a document whose names are not ASCII."""
     run_command("config override", "-k", "debug", "-t", "int", "-v", "1")
     with connect_embedded(database_url) as client:  # Only another tool can create a level that is not a node's ID.
-        address = changes.resolve_address(client, 7, (("nodes", "node 47"),), "override/plugins")
+        address = resolve_address(client, 7, (("nodes", "node 47"),), "override/plugins")
         client.put_values(7, address.levels, address.definition, {"é/☃": None})
     run_command.without_document("admin dump", "--env", "7", str(tmp_path / "dump"))
     return tmp_path / "dump"

@@ -14,6 +14,7 @@ from configdb_sync.configdb.model import OVERRIDES, DocumentAddress, DocumentEdi
 from configdb_sync.errors import ConcurrentChangeError, ConnectionLostError, SettingsError
 from configdb_sync.http.session import RetryPolicy
 from tests.configdb.support import NODE, FakeTransport, fake_timing, json_response
+from tests.support.addresses import resolve_address
 
 
 def set_override(client: ConfigDBClient, address: DocumentAddress, key: tuple[str, ...], value: int) -> DocumentEdit:
@@ -29,17 +30,17 @@ def address(embedded: ConfigDBClient) -> DocumentAddress:
     environment = embedded.create_environment(5, [component.id], ["cluster", "nodes"])
     definition_id = embedded.get_definitions(environment)["globals"].id
     embedded.put_values(5, (), definition_id, {"block": {"root": 1}, "other": 0})
-    return changes.resolve_address(embedded, 5, (("nodes", "46"), ("cluster", "c")), "globals")
+    return resolve_address(embedded, 5, (("nodes", "46"), ("cluster", "c")), "globals")
 
 
 def test_levels_are_sorted_outermost_first(embedded: ConfigDBClient, address: DocumentAddress) -> None:
     assert address.levels == (("cluster", "c"), ("nodes", "46"))
     assert address.innermost
     assert address.level_text == "/cluster/c/nodes/46/"
-    assert not changes.resolve_address(embedded, 5, (("cluster", "c"),), "globals").innermost
-    assert not changes.resolve_address(embedded, 5, (), "globals").innermost
+    assert not resolve_address(embedded, 5, (("cluster", "c"),), "globals").innermost
+    assert not resolve_address(embedded, 5, (), "globals").innermost
     with pytest.raises(SettingsError, match="no level path nodes"):
-        changes.resolve_address(embedded, 5, NODE, "globals")
+        resolve_address(embedded, 5, NODE, "globals")
 
 
 def test_concurrent_writers_do_not_overwrite_each_other(embedded: ConfigDBClient, address: DocumentAddress) -> None:

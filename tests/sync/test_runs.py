@@ -12,10 +12,10 @@ from configdb_sync import Workspace
 from configdb_sync.api import session
 from configdb_sync.api.embedded import connect_embedded
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.configdb import changes
 from configdb_sync.errors import BusyError
 from configdb_sync.http.transport import HttpRequest, HttpResponse
 from configdb_sync.store.lease import Lease
+from tests.support.addresses import resolve_address
 from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine, Result, snapshot_contents
 from tests.support.nailgun import Nailgun
@@ -95,7 +95,7 @@ class TestPlan:
                 cli.interceptor = None
                 # Use the client directly, because a command would wait for the run's lock.
                 with connect_embedded(f"sqlite:///{cli.state}/configdb.sqlite") as client:
-                    address = changes.resolve_address(client, 5, (("nodes", "2"),), "globals")
+                    address = resolve_address(client, 5, (("nodes", "2"),), "globals")
                     client.put_overrides(5, address.levels, address.definition, {"use_syslog": 7})
             return None
 

@@ -1,0 +1,14 @@
+"""Look up documents in ConfigDB by the name of their data source."""
+
+from __future__ import annotations
+
+from configdb_sync.common.names import LevelPath
+from configdb_sync.configdb import changes
+from configdb_sync.configdb.client import ConfigDBClient
+from configdb_sync.configdb.model import DocumentAddress
+
+
+def resolve_address(client: ConfigDBClient, env_id: int, levels: LevelPath, data_source: str) -> DocumentAddress:
+    """Return the address of a data source at a level."""
+    environment = changes.require_environment(client, env_id)
+    return changes.resolve_address_in(client, environment, client.get_definitions(environment), levels, data_source)
