@@ -52,7 +52,7 @@ def write(root: Path, runtime_packages: Iterable[Mapping[str, Any]] = ()) -> Non
     """
     wheel_components = (
         component
-        for dist_info in sorted(root.glob("vendor/*/*.dist-info"))
+        for dist_info in sorted(root.glob("vendor/*.dist-info"))
         for component in iter_wheel_components(dist_info)
     )
     components = {

@@ -12,6 +12,8 @@ import tempfile
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+import conda_packages
+import cpython
 import man_page
 import peers
 import plugin_runtime
@@ -44,8 +46,8 @@ REQUIRED_FILES = (
     *("metadata.yaml", "environment_config.yaml", "deployment_tasks.yaml", "repositories/ubuntu/Packages.gz"),
     *("deployment_scripts/upload_data_to_configdb", "deployment_scripts/configdb-sync"),
     *("deployment_scripts/hiera_backend", "deployment_scripts/puppet/configdb/lib/configdb_hiera.rb"),
-    *("configdb_sync/cli/main.py", "vendor/common/click/__init__.py", "vendor/common/psycopg/__init__.py"),
-    *("bom.cdx.json", "licenses"),
+    *("configdb_sync/cli/main.py", "vendor/click/__init__.py", "vendor/psycopg/__init__.py"),
+    *("runtime/bin/python3", "bom.cdx.json", "licenses"),
     *(f"share/{path}" for path in (man_page.MAN_PAGE_PATH, man_page.COMPLETION_PATH)),
 )
 
@@ -167,10 +169,10 @@ def main() -> int:
             run_fpb("check", ROOT)
             print("The plugin's files are valid.")
             return 0
-        print(plugin_runtime.describe_python(os.environ))
+        print(f"Python: CPython {cpython.read_version()} from {conda_packages.CHANNEL}")
         peers.install(["rpm"], base=())
         print(build(arguments.directory.resolve()))
-    except (PackageError, plugin_runtime.BuildError, OSError) as error:
+    except (PackageError, OSError) as error:
         print(f"plugin: {error}", file=sys.stderr)
         return 1
     return 0

@@ -1,8 +1,8 @@
 """Add a portable Python (``runtime/``) and the libraries (``vendor/``) to the plugin.
 
-A Fuel master has Python 2.7 and may have no internet access. ``cpython.json`` pins the bundled Python, and
-``CONFIGDB_SYNC_RUNTIME=none`` omits it. The libraries are the manylinux2014 wheels of ``requirements.txt`` for several
-Python versions. ``bom.cdx.json`` lists everything, and ``licenses/`` holds the license texts.
+A Fuel master has Python 2.7 and may have no internet access. ``cpython.json`` pins the bundled Python, and the
+libraries are the manylinux2014 wheels of ``requirements.txt`` for that version. ``bom.cdx.json`` lists everything, and
+``licenses/`` holds the license texts.
 """
 
 from __future__ import annotations
@@ -25,7 +25,6 @@ import pip_directory
 
 ROOT = Path(__file__).resolve().parents[2]
 ERROR_PREFIX = "pre_build_hook: "
-PYTHONS = "3.11 3.12 3.13"
 PLATFORMS = ("manylinux2014_x86_64", "manylinux_2_17_x86_64", "manylinux2010_x86_64", "manylinux1_x86_64")
 # pbr depends on setuptools, but nothing imports it at run time.
 EXCLUDED_PACKAGES = frozenset({"setuptools"})
@@ -35,40 +34,18 @@ class BuildError(Exception):
     """The runtime or the libraries cannot be added."""
 
 
-def is_python_bundled(environ: Mapping[str, str]) -> bool:
-    """Return whether the plugin gets its own Python. Raises ``BuildError`` for an unknown setting."""
-    value = environ.get("CONFIGDB_SYNC_RUNTIME", "")
-    if value not in {"", "none"}:
-        raise BuildError(
-            f"CONFIGDB_SYNC_RUNTIME is {value!r}; unset it to bundle the pinned Python, or set it to 'none'"
-        )
-    return not value
-
-
-def describe_python(environ: Mapping[str, str]) -> str:
-    """Return a line that names the Python that a build bundles. Raises ``BuildError``."""
-    if is_python_bundled(environ):
-        return f"Python: CPython {cpython.read_version()} from {conda_packages.CHANNEL}"
-    return "no Python in the plugin: the master must have one (CONFIGDB_SYNC_RUNTIME=none)"
-
-
-def bundle_runtime_and_libraries(root: Path, environ: Mapping[str, str], cache: Path) -> None:
+def bundle_runtime_and_libraries(root: Path, cache: Path) -> None:
     """Recreate ``runtime/``, ``vendor/``, ``licenses/`` and the bill of materials below ``root``.
 
     Raises ``BuildError``.
     """
     for name in ("runtime", "vendor", bill.LICENSE_DIRECTORY):
         shutil.rmtree(root / name, ignore_errors=True)
-    python_versions = set(environ.get("CONFIGDB_SYNC_PYTHONS", PYTHONS).split())
-    runtime_packages = []
     try:
         build_tools.load(cache)
-        if is_python_bundled(environ):
-            runtime_packages = cpython.build(root / "runtime", cache)
-            check_binaries(root / "runtime", elf_versions.LIMITS)
-            python_versions.add(cpython.read_minor_version())
-        for python_version in sorted(python_versions):
-            unpack_libraries(root, python_version, cache)
+        runtime_packages = cpython.build(root / "runtime", cache)
+        check_binaries(root / "runtime", elf_versions.LIMITS)
+        unpack_libraries(root / "vendor", cache)
         check_binaries(root / "vendor", elf_versions.LIMITS)
         bill.write(root, runtime_packages)
     except (bill.BillError, conda_packages.CondaError, cpython.RuntimeBuildError, pip_directory.PipError) as error:
@@ -89,16 +66,12 @@ def _list_files(directory: Path) -> Iterator[Path]:
     return (path for path in sorted(directory.rglob("*")) if path.is_file() and not path.is_symlink())
 
 
-def unpack_libraries(root: Path, python_version: str, cache: Path) -> None:
-    """Unpack the wheels of ``requirements.txt`` for a Python version. Pure Python ones go to ``vendor/common``."""
+def unpack_libraries(target: Path, cache: Path) -> None:
+    """Unpack the wheels of ``requirements.txt`` for the bundled Python into ``target``."""
+    python_version = cpython.read_minor_version()
     abi_tag = f"cp{python_version.replace('.', '')}"
     wheel_dir = cache / "plugin" / abi_tag
-    full_lock_text = (ROOT / "requirements.txt").read_text(encoding="utf-8")
-    # A backport for some Python versions must not hide the standard module on the others.
-    conditional_names = {
-        name.replace("-", "_") for name in re.findall(r"^([\w.-]+)==\S+ *;", full_lock_text, flags=re.MULTILINE)
-    }
-    lock_text = filter_lock(full_lock_text, python_version)
+    lock_text = filter_lock((ROOT / "requirements.txt").read_text(encoding="utf-8"), python_version)
     cached_lock = wheel_dir / "requirements.txt"
     if not cached_lock.exists() or cached_lock.read_text(encoding="utf-8") != lock_text:
         shutil.rmtree(wheel_dir, ignore_errors=True)
@@ -107,16 +80,9 @@ def unpack_libraries(root: Path, python_version: str, cache: Path) -> None:
         new_lock.write_text(lock_text, encoding="utf-8")
         _download_wheels(new_lock, python_version, abi_tag, wheel_dir)
         new_lock.rename(cached_lock)
-    (root / "vendor" / abi_tag).mkdir(parents=True)
     for wheel in sorted(wheel_dir.glob("*.whl")):
-        name = wheel.name.split("-")[0]
-        is_common = wheel.name.endswith("-none-any.whl") and name not in conditional_names
-        if name in EXCLUDED_PACKAGES:
-            continue
-        target = root / "vendor" / ("common" if is_common else abi_tag)
-        if is_common and list(target.glob(f"{name}-*.dist-info")):
-            continue
-        _unpack_wheel(wheel, target)
+        if wheel.name.split("-")[0] not in EXCLUDED_PACKAGES:
+            _unpack_wheel(wheel, target)
 
 
 def check_binaries(directory: Path, limits: Mapping[str, tuple[int, ...]]) -> None:
@@ -195,8 +161,7 @@ def describe_sizes(root: Path, names: Iterable[str]) -> str:
 def main() -> int:
     cache = Path(os.environ.get("CONFIGDB_SYNC_CACHE", ROOT / ".cache"))
     try:
-        print(describe_python(os.environ))
-        bundle_runtime_and_libraries(ROOT, os.environ, cache)
+        bundle_runtime_and_libraries(ROOT, cache)
         remove_bytecode(ROOT)
     except (BuildError, OSError) as error:
         print(f"{ERROR_PREFIX}{error}", file=sys.stderr)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
-import sys
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
@@ -28,15 +27,14 @@ Bus = Callable[[Mapping[str, Tree]], "contextlib.AbstractContextManager[None]"]
 NailgunServer = Callable[[Nailgun], "contextlib.AbstractContextManager[None]"]
 
 ROOT = Path(__file__).resolve().parents[2]
-VERSION = f"{sys.version_info.major}.{sys.version_info.minor}"
 
 
 @pytest.fixture(scope="session")
 def rpm(needs_rpm: None, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The RPM, built with the default options."""
+    """The RPM, built without the caller's settings for pip."""
     with pytest.MonkeyPatch.context() as patch:
         for name in list(os.environ):
-            if name in {"CONFIGDB_SYNC_RUNTIME", "CONFIGDB_SYNC_PYTHONS"} or name.startswith("PIP_"):
+            if name.startswith("PIP_"):
                 patch.delenv(name)
         return build_plugin.build(tmp_path_factory.mktemp("rpm"))
 

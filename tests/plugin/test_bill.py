@@ -46,7 +46,7 @@ def test_license_is_read_from_the_metadata(declaration: str, expected: str, tmp_
 def test_missing_license_or_text_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(BillError, match="thing declares no license"):
         list(bill.iter_wheel_components(create_wheel(tmp_path / "a", "thing", "Summary: x")))
-    create_wheel(tmp_path / "vendor/common", "thing", "License: MIT")
+    create_wheel(tmp_path / "vendor", "thing", "License: MIT")
     with pytest.raises(BillError, match=r"thing 1\.2 lacks the text"):
         bill.write(tmp_path)
 

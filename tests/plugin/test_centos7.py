@@ -104,11 +104,10 @@ def configdb_url(master: Jail, authority: Authority) -> Iterator[str]:
 
 
 def test_every_native_module_loads_under_glibc_2_17(master: Jail) -> None:
-    tag = "cp" + cpython.read_minor_version().replace(".", "")
     code = f"""
 import ctypes, os, pathlib, platform, zoneinfo
 plugin = pathlib.Path("/{DIRECTORY}")
-for path in (*plugin.glob("runtime/**/*.so"), *plugin.glob("vendor/{tag}/**/*.so")):
+for path in (*plugin.glob("runtime/**/*.so"), *plugin.glob("vendor/**/*.so")):
     ctypes.CDLL(path)
 print(os.confstr("CS_GNU_LIBC_VERSION"), platform.python_version(), zoneinfo.ZoneInfo("Asia/Tokyo"))
 """

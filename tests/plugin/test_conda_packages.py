@@ -114,7 +114,6 @@ def test_failed_download_fails_the_build_with_a_one_line_error(
     """The message passes through fuel-plugin-builder, which adds a traceback."""
     (cache / "fpb").symlink_to(pip_directory.install(fpb.PINS, ROOT / ".cache/fpb", "--no-build-isolation"))
     monkeypatch.setenv("CONFIGDB_SYNC_CACHE", str(cache))
-    monkeypatch.delenv("CONFIGDB_SYNC_RUNTIME", raising=False)
     with serve_nailgun(Forbidden()) as url:
         monkeypatch.setenv(MIRROR_VARIABLE, url.replace("://", "://user:CANARY@") + "/t/CANARY/mirror")
         assert subprocess.call([sys.executable, build_plugin.__file__, tmp_path / "dist"]) == 1

@@ -1,4 +1,4 @@
-"""F5: the launcher searches for Python in a fixed order, needs no environment, and explains its failures."""
+"""F5: the launcher runs the bundled Python, needs no environment, and explains its failures."""
 
 from __future__ import annotations
 
@@ -18,24 +18,17 @@ PATH = "/usr/bin:/bin"
 
 @pytest.fixture
 def plugin_dir(tmp_path: Path) -> Path:
-    """A plugin directory with the launchers, and with empty library directories for two Python versions."""
+    """A plugin directory with the launchers."""
     directory = tmp_path / "a plugin"
     shutil.copytree(ROOT / "deployment_scripts", directory / "deployment_scripts")
-    for name in ("common", "cp311", "cp312"):
-        (directory / "vendor" / name).mkdir(parents=True)
     return directory
 
 
-def create_fake_python(path: Path, version: str | None) -> Path:
-    """Create a fake Python that prints its arguments and environment.
-
-    When the launcher probes it with ``-c``, it reports ``version``, or fails like a Python that is too old if that is
-    None.
-    """
+def create_fake_python(path: Path) -> Path:
+    """Create a fake Python that prints its arguments and environment."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    probe_reply = "exit 1" if version is None else f"echo cp{version.replace('.', '')}; exit"
     path.write_text(
-        f'#!/bin/sh\n[ "$1" = -c ] && {{ {probe_reply}; }}\n'
+        "#!/bin/sh\n"
         'echo "$0"; echo "$*"; echo "$PYTHONPATH"; echo "$LC_ALL $PYTHONIOENCODING ${PYTHONHOME-none} ${HOME-none}"\n'
         'echo "${CONFIGDB_SYNC_STATE-none}"\n'
     )
@@ -51,56 +44,18 @@ def run_launcher(
 
 
 def test_launcher_runs_the_bundled_python_with_a_clean_environment(plugin_dir: Path) -> None:
-    runtime = create_fake_python(plugin_dir / "runtime/bin/python3", "3.12")
+    runtime = create_fake_python(plugin_dir / "runtime/bin/python3")
     process = run_launcher(plugin_dir, "--stage", "pre", "--env", "5", PYTHONHOME="/nowhere", LC_ALL="tlh")
     executable, arguments, python_path, locale_and_homes, state_directory = process.stdout.splitlines()
     assert executable == str(runtime)
     assert arguments == "-m configdb_sync sync --from mcollective --stage pre --env 5"
-    assert python_path == f"{plugin_dir}:{plugin_dir}/vendor/common:{plugin_dir}/vendor/cp312"
+    assert python_path == f"{plugin_dir}:{plugin_dir}/vendor"
     assert locale_and_homes == "C utf-8:backslashreplace none none"  # the fake prints "none" for an unset variable
     assert state_directory == "none"
 
 
-def test_launcher_prefers_the_explicit_then_the_bundled_then_the_system_python(
-    plugin_dir: Path, tmp_path: Path
-) -> None:
-    explicit_python = create_fake_python(tmp_path / "my own/python", "3.11")
-    system_python = create_fake_python(tmp_path / "bin/python3.11", "3.11")
-    runtime = create_fake_python(plugin_dir / "runtime/bin/python3", "3.12")
-    path = f"{tmp_path / 'bin'}:{PATH}"
-    assert run_launcher(plugin_dir, path=path, CONFIGDB_SYNC_PYTHON=str(explicit_python)).stdout.startswith(
-        str(explicit_python)
-    )
-    assert run_launcher(plugin_dir, path=path).stdout.startswith(str(runtime))
-    # A Python that cannot run, or has no libraries, is skipped.
-    runtime.write_bytes(b"\x7fELF of another machine")
-    create_fake_python(tmp_path / "bin/python3.13", "3.13")
-    assert run_launcher(plugin_dir, path=path).stdout.startswith(str(system_python))
-
-
-@pytest.mark.parametrize("version", [None, "3.14"])
-def test_missing_python_fails_with_a_one_line_explanation(
-    plugin_dir: Path, tmp_path: Path, version: str | None
-) -> None:
-    for name in ("python3", "python3.11", "python3.12", "python3.13"):
-        create_fake_python(tmp_path / "bin" / name, version)
-    process = run_launcher(plugin_dir, path=f"{tmp_path / 'bin'}:{PATH}")
-    assert process.returncode == 2
-    assert process.stderr.startswith("failed: no Python for configdb-sync")
-    for text in ("cp311 cp312", "CONFIGDB_SYNC_RUNTIME", "CONFIGDB_SYNC_PYTHON"):
-        assert text in process.stderr
-    assert len(process.stderr.splitlines()) == 1
-
-
-def test_unusable_explicit_python_is_an_error(plugin_dir: Path, tmp_path: Path) -> None:
-    create_fake_python(plugin_dir / "runtime/bin/python3", "3.12")
-    process = run_launcher(plugin_dir, CONFIGDB_SYNC_PYTHON=str(create_fake_python(tmp_path / "old", None)))
-    assert process.returncode == 2
-    assert f"CONFIGDB_SYNC_PYTHON={tmp_path / 'old'}" in process.stderr
-
-
 def test_launcher_works_through_a_link(plugin_dir: Path, tmp_path: Path) -> None:
-    runtime = create_fake_python(plugin_dir / "runtime/bin/python3", "3.12")
+    runtime = create_fake_python(plugin_dir / "runtime/bin/python3")
     (tmp_path / "link").symlink_to(plugin_dir / "deployment_scripts/configdb-sync")
     process = subprocess.run(
         [tmp_path / "link", "history", "list"], env={"PATH": PATH}, capture_output=True, text=True, check=False
@@ -108,22 +63,20 @@ def test_launcher_works_through_a_link(plugin_dir: Path, tmp_path: Path) -> None
     assert process.stdout.splitlines()[:2] == [str(runtime), "-m configdb_sync history list"]
 
 
-@pytest.mark.parametrize("has_fallback", [True, False])
-def test_last_error_line_of_the_bundled_python_is_shown(plugin_dir: Path, tmp_path: Path, has_fallback: bool) -> None:
+def test_last_error_line_of_the_bundled_python_is_shown(plugin_dir: Path, tmp_path: Path) -> None:
     (plugin_dir / "runtime/bin").mkdir(parents=True)
     (plugin_dir / "runtime/bin/python3").write_text(
         "#!/bin/sh\necho 'a first line' >&2\n"
         "echo 'python3: error while loading shared libraries: libx.so.1' >&2\nexit 127\n"
     )
     (plugin_dir / "runtime/bin/python3").chmod(0o755)
-    for name in ("python3", "python3.11", "python3.12", "python3.13"):
-        create_fake_python(tmp_path / "bin" / name, "3.12" if has_fallback else None)
+    create_fake_python(tmp_path / "bin/python3")  # The launcher must not fall back to it.
     process = run_launcher(plugin_dir, path=f"{tmp_path / 'bin'}:{PATH}")
     assert "error while loading shared libraries: libx.so.1" in process.stderr
     assert "a first line" not in process.stderr
     assert len(process.stderr.splitlines()) == 1
-    assert process.returncode == (0 if has_fallback else 2)
-    assert process.stderr.startswith("warning:" if has_fallback else "failed:")
+    assert process.returncode == 2
+    assert process.stderr.startswith("failed:")
 
 
 def _get_bytecode_cache_dir(jail: Jail) -> Path:

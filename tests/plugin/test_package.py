@@ -18,7 +18,7 @@ import pytest
 import yaml
 
 from tests.plugin import jail as jails
-from tests.plugin.conftest import ROOT, VERSION
+from tests.plugin.conftest import ROOT
 from tests.plugin.jail import Jail
 from tests.plugin.tasks import enable_plugin, run_stage
 from tests.support.command_line import snapshot_contents
@@ -58,7 +58,9 @@ def test_rpm_contains_the_plugin_and_no_development_files(rpm: Path) -> None:
         "/include/",
     )
     assert [name for name in paths if any(part in f"/{name}/" for part in forbidden_parts)] == []
-    assert {f"vendor/cp{VERSION.replace('.', '')}", "runtime/bin/python3", "vendor/common/requests"} <= paths
+    assert {"runtime/bin/python3", "vendor/requests"} <= paths
+    python_tags = {tag for name in paths for tag in re.findall(r"\.cpython-(\d+)-", name)}
+    assert python_tags == {cpython.read_minor_version().replace(".", "")}
     modules = {str(path.relative_to(ROOT)) for path in (ROOT / "configdb_sync").rglob("*.py")}
     assert modules <= paths
     backend = {
@@ -86,7 +88,7 @@ def test_bill_of_materials_lists_every_component_with_version_and_license(master
     components = {component.name: component for component in Bom.from_json(bill).components}
     locked_names = set(re.findall(r"^([\w.-]+)==", (ROOT / "requirements.txt").read_text(), flags=re.MULTILINE))
     vendored_names = {
-        re.split(r"-\d", path.name)[0].replace("_", "-").lower() for path in root.glob("vendor/*/*.dist-info")
+        re.split(r"-\d", path.name)[0].replace("_", "-").lower() for path in root.glob("vendor/*.dist-info")
     }
     assert vendored_names <= components.keys()
     assert locked_names - components.keys() <= {"setuptools", "legacy-cgi"}
@@ -239,7 +241,7 @@ def test_plain_fpb_build_works(tmp_path: Path) -> None:
     (directory / "configdb_sync/__pycache__").mkdir(exist_ok=True)
     (directory / "configdb_sync/__pycache__/x.pyc").touch()
     (directory / "repositories/ubuntu").mkdir(parents=True, exist_ok=True)
-    variables = {"PYTHON": sys.executable, "CONFIGDB_SYNC_RUNTIME": "none", "CONFIGDB_SYNC_PYTHONS": VERSION}
+    variables = {"PYTHON": sys.executable, "CONFIGDB_SYNC_CACHE": str(ROOT / ".cache")}
     command = [sys.executable, str(ROOT / "script/support/fpb.py"), "--build", "."]
     process = subprocess.run(
         command, cwd=directory, env=os.environ | variables, capture_output=True, text=True, check=False
@@ -247,7 +249,7 @@ def test_plain_fpb_build_works(tmp_path: Path) -> None:
     assert process.returncode == 0, process.stdout + process.stderr
     (rpm,) = directory.glob("configdb-sync-*.noarch.rpm")
     listing = subprocess.run(["rpm", "-qpl", rpm], capture_output=True, text=True, check=True).stdout
-    for name in ("tests/plugin/test_package.py", "vendor/common/click/__init__.py", "deployment_scripts/configdb-sync"):
+    for name in ("tests/plugin/test_package.py", "vendor/click/__init__.py", "deployment_scripts/configdb-sync"):
         assert f"/{DIRECTORY}/{name}\n" in listing
     assert "__pycache__" not in listing
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 import shutil
-import sys
 from pathlib import Path
 
 import cpython
@@ -14,22 +13,14 @@ import plugin_runtime
 import pytest
 from plugin_runtime import BuildError, check_binaries, filter_lock
 
-from tests.plugin.conftest import ROOT, VERSION
+from tests.plugin.conftest import ROOT
 
 
-def test_cpython_lock_file_pins_exact_builds_of_a_supported_version() -> None:
+def test_cpython_lock_file_pins_exact_builds() -> None:
     for package in json.loads(cpython.LOCK_FILE.read_text())["packages"]:
         assert "/{name}-{version}-{build}.".format(**package) in package["file"]
         assert re.fullmatch("[0-9a-f]{64}", package["sha256"])
     assert "://" not in cpython.LOCK_FILE.read_text()
-    assert cpython.read_minor_version() in plugin_runtime.PYTHONS.split()
-
-
-def test_runtime_variable_must_be_unset_or_none() -> None:
-    assert cpython.read_version() in plugin_runtime.describe_python({})
-    assert "no Python" in plugin_runtime.describe_python({"CONFIGDB_SYNC_RUNTIME": "none"})
-    with pytest.raises(BuildError, match="CONFIGDB_SYNC_RUNTIME is '/srv/python'; unset it"):
-        plugin_runtime.describe_python({"CONFIGDB_SYNC_RUNTIME": "/srv/python"})
 
 
 def test_bytecode_is_removed_except_in_hidden_directories(tmp_path: Path) -> None:
@@ -59,21 +50,11 @@ def test_lock_file_is_filtered_for_the_target_python() -> None:
 
 
 @pytest.mark.needs("package-index")
-def test_the_libraries_for_every_python_run_on_centos_7(tmp_path: Path) -> None:
+def test_the_libraries_run_on_centos_7(tmp_path: Path) -> None:
     """No binary in the locked wheels needs a newer glibc or C++ library than CentOS 7 has."""
-    for version in plugin_runtime.PYTHONS.split():
-        plugin_runtime.unpack_libraries(tmp_path, version, ROOT / ".cache")
-    check_binaries(tmp_path / "vendor", elf_versions.LIMITS)
-    binaries = list((tmp_path / "vendor").rglob("*.so*"))
-    for version in plugin_runtime.PYTHONS.split():
-        tag = version.replace(".", "")
-        file_names = {path.name for path in binaries if f"cpython-{tag}-x86_64" in path.name}
-        assert any(name.startswith("_yaml") for name in file_names), version
-        # The other packages with native code.
-        for package in ("psutil", "wrapt", "msgpack", "markupsafe", "sqlalchemy", "psycopg_binary"):
-            assert list((tmp_path / "vendor" / f"cp{tag}" / package).rglob("*.so")), (package, version)
-        # Python 3.13 needs a backport of cgi, which must not hide the standard module on older versions.
-        assert (tmp_path / "vendor" / f"cp{tag}" / "cgi.py").exists() is (version == "3.13")
-    assert not (tmp_path / "vendor/common/cgi.py").exists()
-    assert not any(path.is_relative_to(tmp_path / "vendor/common") for path in binaries)
-    assert VERSION in plugin_runtime.PYTHONS or sys.version_info >= (3, 14)
+    plugin_runtime.unpack_libraries(tmp_path, ROOT / ".cache")
+    check_binaries(tmp_path, elf_versions.LIMITS)
+    for package in ("yaml", "psutil", "wrapt", "msgpack", "markupsafe", "sqlalchemy", "psycopg_binary"):
+        assert list((tmp_path / package).rglob("*.so")), package
+    # The lock file has this backport only for the Python versions that lack the standard module.
+    assert (tmp_path / "cgi.py").exists()
