@@ -73,7 +73,6 @@ class BusRpc(Rpc):
         requests: Mapping[str, Mapping[str, RpcValue]],
         *,
         timeout: float,
-        repeatable: bool = True,
     ) -> Iterator[Outcome]:
         """Send each node its own request and yield the outcomes; see ``Rpc.call_each``."""
         caller = self._settings.signer.caller
@@ -83,7 +82,7 @@ class BusRpc(Rpc):
             if id(data) not in body_cache:
                 body_cache[id(data)] = envelope.build_rpc_request(agent, action, caller, data)
         bodies = {identity: body_cache[id(data)] for identity, data in requests.items()}
-        return self._prepare_call(agent, bodies, timeout, repeatable)
+        return self._prepare_call(agent, bodies, timeout)
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         """Return the identities of the nodes that reply to a ping; see ``Rpc.discover``."""
@@ -123,9 +122,7 @@ class BusRpc(Rpc):
                 reply_filter.responders.discard(reply.sender)
                 self._increment_counter("unreadable")
 
-    def _prepare_call(
-        self, agent: str, bodies: Mapping[str, bytes], timeout: float, repeatable: bool
-    ) -> Iterator[Outcome]:
+    def _prepare_call(self, agent: str, bodies: Mapping[str, bytes], timeout: float) -> Iterator[Outcome]:
         """Validate every identity and request size now, and return an iterator that performs the call lazily."""
         connector, max_bytes = self._settings.connector, self._settings.limits.request_bytes
         for identity, body in bodies.items():
@@ -138,10 +135,9 @@ class BusRpc(Rpc):
         nodes = NodeQueue(bodies, self._settings.limits.window, timeout)
         return self._iter_outcomes(
             _Call(agent, bodies, timeout, nodes, _ReplyFilter(self._settings, bodies, self._increment_counter)),
-            repeatable,
         )
 
-    def _iter_outcomes(self, call: _Call, repeatable: bool) -> Iterator[Outcome]:
+    def _iter_outcomes(self, call: _Call) -> Iterator[Outcome]:
         """Perform the call and yield each node's outcome, reconnecting if the connection is lost."""
         nodes = call.nodes
         connection: BrokerConnection | None = None
@@ -164,9 +160,6 @@ class BusRpc(Rpc):
                     if error.is_permanent:
                         raise _build_aborted_call_error(error, nodes.pending, lost_connections) from error
                     self._increment_counter("lost_connections")
-                    if not repeatable:
-                        reason = "the connection was lost after the request was sent, so the node may have executed it"
-                        yield from [NoReply(identity, reason) for identity in nodes.abandon_sent()]
                     nodes.mark_all_absent(self._clock.monotonic())
                     call.next_ping_at = 0.0
                     if lost_connections > self._settings.limits.reconnects and nodes.has_pending:
@@ -360,13 +353,6 @@ class NodeQueue:
         """Queue an absent node's request, now that the node has replied to a ping."""
         if self._absent_since.pop(identity, None) is not None:
             self._waiting.append(identity)
-
-    def abandon_sent(self) -> list[str]:
-        """Remove and return the nodes that were sent a request and have not replied."""
-        identities = list(self._sent_at)
-        self._sent_at.clear()
-        self._slot_taken_at.clear()
-        return identities
 
     def pop_expired(self, now: float) -> list[str]:
         """Remove and return the nodes that have timed out."""

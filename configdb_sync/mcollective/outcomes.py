@@ -63,10 +63,6 @@ class ReplyCounts:
 class Rpc(Protocol):
     """Calls agents on nodes. Callers depend only on this protocol, so that tests can substitute a fake bus."""
 
-    @property
-    def counts(self) -> ReplyCounts:
-        """Counters of discarded messages and lost connections."""
-
     def call_each(
         self,
         agent: str,
@@ -74,14 +70,13 @@ class Rpc(Protocol):
         requests: Mapping[str, Mapping[str, RpcValue]],
         *,
         timeout: float,
-        repeatable: bool = True,
     ) -> Iterator[Outcome]:
         """Call nodes concurrently and yield exactly one outcome per identity, in order of arrival.
 
         ``requests`` maps each identity to the action's inputs. ``timeout`` is in seconds and starts when a node's
-        request is sent. If ``repeatable`` is true, requests are resent after a lost connection even though a node may
-        have received them. Raises ``BusError`` if the bus is unusable and ``MarshalError`` if the inputs cannot be
-        serialized.
+        request is sent. Requests are resent after a lost connection even though a node may have received them, so
+        they must be safe to repeat. Raises ``BusError`` if the bus is unusable and ``MarshalError`` if the inputs
+        cannot be serialized.
         """
 
     def call(
@@ -92,11 +87,10 @@ class Rpc(Protocol):
         identities: Sequence[str],
         *,
         timeout: float,
-        repeatable: bool = True,
     ) -> Iterator[Outcome]:
         """Like ``call_each``, but with the same inputs for every node. Duplicate identities are called once."""
         requests = dict.fromkeys(identities, data)
-        return self.call_each(agent, action, requests, timeout=timeout, repeatable=repeatable)
+        return self.call_each(agent, action, requests, timeout=timeout)
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         """Return the sorted identities of the nodes that reply to a ping.

@@ -15,7 +15,7 @@ from configdb_sync.api import sources
 from configdb_sync.api.session import Session
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.errors import BusError, ConfigDBSyncError, EnvironmentMismatchError, NailgunError
-from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply, ReplyCounts
+from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply
 from configdb_sync.nailgun.model import NailgunNode
 from tests.support.command_line import CommandLine, Result, create_command_line
 from tests.support.rpc import SequentialRpc
@@ -27,7 +27,6 @@ class FakeBus(SequentialRpc):
 
     environments: Mapping[str, int]
     called_ids: list[str] = field(default_factory=list)
-    counts: ReplyCounts = field(default_factory=ReplyCounts)
 
     def call_node(self, node_id: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
         self.called_ids.append(node_id)

@@ -241,26 +241,6 @@ def test_b04_call_fails_after_too_many_reconnects() -> None:
     assert error.value.phase == "call"
 
 
-def test_unrepeatable_request_is_not_resent() -> None:
-    def drop_connection(peer: Peer) -> None:
-        peer.accept_login()
-        requests = peer.iter_requests()
-        first, _ = next(requests), next(requests)
-        peer.send_reply(first)
-
-    with run_broker(drop_connection, reply_to_all) as broker, BusRpc(broker.build_settings(window=2)) as rpc:
-        outcomes = {
-            outcome.identity: outcome
-            for outcome in rpc.call("a", "b", {}, ["1", "2", "3", "4"], timeout=60, repeatable=False)
-        }
-    assert isinstance(outcomes["1"], Reply)
-    abandoned_ids = [identity for identity, outcome in outcomes.items() if isinstance(outcome, NoReply)]
-    # Nodes that already had the request are abandoned. The others get it after the reconnect.
-    assert abandoned_ids
-    assert all("may have executed it" in outcomes[identity].reason for identity in abandoned_ids)  # type: ignore[union-attr]
-    assert isinstance(outcomes["4"], Reply)
-
-
 def test_b08_duplicate_reply_does_not_hide_a_silent_node() -> None:
     clock = FastForwardClock()
 

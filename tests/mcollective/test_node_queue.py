@@ -62,13 +62,6 @@ def test_node_gets_a_full_timeout_after_a_reconnect() -> None:
     assert not queue.has_pending
 
 
-def test_sent_requests_can_be_abandoned() -> None:
-    queue = NodeQueue("abcd", window=2, timeout=60)
-    pop_sendable_nodes(queue, 0)
-    assert queue.abandon_sent() == ["a", "b"]
-    assert pop_sendable_nodes(queue, 0) == ["c", "d"]
-
-
 steps = st.lists(
     st.one_of(
         st.tuples(st.just("wait"), st.floats(0, 30)),

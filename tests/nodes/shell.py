@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from configdb_sync.errors import NodeError
-from configdb_sync.mcollective.outcomes import ErrorReply, Outcome, Reply, ReplyCounts
+from configdb_sync.mcollective.outcomes import ErrorReply, Outcome, Reply
 from configdb_sync.nodes.node_files import NodeSnapshot, ReadLimits
 from configdb_sync.nodes.remote.command_output import CommandOutput
 from configdb_sync.nodes.remote.commands import CommandBuilder
@@ -68,7 +68,6 @@ class ShellRpc(SequentialRpc):
     environ: Mapping[str, str] | None = None
     intercept: Callable[[str, str, Mapping[str, Any]], Outcome | None] | None = None
     requests: list[tuple[str, Mapping[str, Any]]] = field(default_factory=list)
-    counts: ReplyCounts = field(default_factory=ReplyCounts)
 
     def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
         self.requests.append((agent, data))

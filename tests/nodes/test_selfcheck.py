@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply, ReplyCounts
+from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
 from configdb_sync.nodes.mcollective import NodeCheck, check_over_bus
 
 EMPTY_LISTING = b"configdb-sync 1\0t /etc/hiera\0/etc/hiera\0end"
@@ -22,7 +22,6 @@ class FakeRpc:
     def __init__(self, shell_outcome: Outcome, upload_outcome: Outcome) -> None:
         self.outcomes = {"execute_shell_command": shell_outcome, "uploadfile": upload_outcome}
         self.requests: list[tuple[str, Mapping[str, Any]]] = []
-        self.counts = ReplyCounts()
 
     def call(
         self, agent: str, action: str, data: Mapping[str, Any], identities: Sequence[str], **_: Any

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 from configdb_sync.mcollective import envelope
 from configdb_sync.mcollective.envelope import Signer
-from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply, ReplyCounts
+from configdb_sync.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
 from tests.support.rpc import SequentialRpc
 from tests.support.simulator.nodes import SimulatedNodes
 
@@ -21,7 +21,6 @@ class DirectRpc(SequentialRpc):
     """An ``Rpc`` for simulated nodes. Messages are encoded and signed as on the real bus."""
 
     nodes: SimulatedNodes
-    counts: ReplyCounts = field(default_factory=ReplyCounts)
 
     def call_node(self, identity: str, agent: str, action: str, data: Mapping[str, Any]) -> Outcome:
         body = envelope.build_rpc_request(agent, action, SIGNER.caller, data)

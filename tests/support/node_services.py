@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from configdb_sync.deploy.option_files import OPTION_FILES
-from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply, ReplyCounts, Rpc
+from configdb_sync.mcollective.outcomes import NoReply, Outcome, Reply, Rpc
 from configdb_sync.nodes.services import NodeServices
 
 _ticks = itertools.count(1)
@@ -100,10 +100,6 @@ class ServiceBus(Rpc):
     def services(self) -> NodeServices:
         """The product's client for these nodes."""
         return NodeServices(lambda: nullcontext(self), 60)
-
-    @property
-    def counts(self) -> ReplyCounts:
-        return ReplyCounts()
 
     def call_each(
         self, agent: str, action: str, requests: Mapping[str, Mapping[str, Any]], **_options: Any

@@ -23,7 +23,6 @@ class SequentialRpc:
         identities: Sequence[str],
         *,
         timeout: float,
-        repeatable: bool = True,
     ) -> Iterator[Outcome]:
         return self.call_each(agent, action, dict.fromkeys(identities, data), timeout=timeout)
 
@@ -34,7 +33,6 @@ class SequentialRpc:
         requests: Mapping[str, Mapping[str, Any]],
         *,
         timeout: float,
-        repeatable: bool = True,
     ) -> Iterator[Outcome]:
         for identity, data in requests.items():
             yield self.call_node(identity, agent, action, data)
