@@ -174,7 +174,7 @@ def _open_target(session: Session, request: DeploymentRequest) -> Iterator[_Targ
     environment_id, nailgun = request.environment_id, session.connect_nailgun()
     with nailgun or nullcontext(), closing(session.open_database()) as database:
         version = nailgun and nailgun.get_version()
-        if request.options.is_noop and version and not version.supports_noop:
+        if request.options.is_noop and version and not version.supports_run_options:
             raise SettingsError(
                 f"Fuel {version.release} does not support `noop`, and would really run the tasks",
                 hint="`dry_run` shows the plan",

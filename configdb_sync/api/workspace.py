@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 class Workspace:
-    """A state directory and the settings that go with it. Use it as a context manager.
+    """A state directory and the settings that go with it.
 
     The keyword arguments are named as in the settings file. Like command-line options, they take
     precedence over ``CONFIGDB_SYNC_*`` variables and over ``settings_file`` (U3). ``author`` is recorded in the

@@ -41,9 +41,8 @@ class FixedToken:
 class RenewableToken:
     """Fetches a token on first use, and again only after it is rejected. One thread fetches for all."""
 
-    def __init__(self, fetch: Callable[[], str], renew: Callable[[], str] | None = None) -> None:
+    def __init__(self, fetch: Callable[[], str]) -> None:
         self._fetch = fetch
-        self._renew = renew or fetch
         self._lock = threading.Lock()
         self._token: str | None = None
 
@@ -58,7 +57,7 @@ class RenewableToken:
         """Fetch a new token, unless another thread already has. Return None if the token is unchanged."""
         with self._lock:
             if self._token is None or self._token == rejected_token:
-                self._token = self._renew()
+                self._token = self._fetch()
             return self._token if self._token != rejected_token else None
 
 

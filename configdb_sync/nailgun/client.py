@@ -388,13 +388,13 @@ class NailgunClient:
         ):
             raise ValueError("run_tasks needs at least one task and one node, and node IDs must be numbers")
         version = self.get_version()
-        if noop and not version.supports_noop:
+        if noop and not version.supports_run_options:
             raise RunRefusedError(
                 f"Fuel {version.release} is not known to support noop runs, and might really run the tasks",
                 hint="`noop` requires Fuel 9.1 to 11",
             )
         query = f"nodes={','.join(sorted(set(nodes), key=int))}&force=1" + ("&noop_run=1" if noop else "")
-        if tasks is None and not version.can_force_graph:
+        if tasks is None and not version.supports_run_options:
             tasks = [task.id for task in self.get_deployment_tasks(env)]
         # From Fuel 9.1 on, naming all tasks would skip those of old-style plugins, which Nailgun does not list.
         resource, body = ("deploy", {}) if tasks is None else ("deploy_tasks", sorted(set(tasks)))

@@ -47,13 +47,11 @@ class NailgunVersion(msgspec.Struct, frozen=True):
         check_printable(release=self.release)
 
     @property
-    def can_force_graph(self) -> bool:
-        """Whether the release is known to force a deployment of some nodes. Fuel 9.0 forces only named tasks."""
-        return _RELEASES_AFTER_9_0.fullmatch(self.release) is not None
+    def supports_run_options(self) -> bool:
+        """Whether the release is known to force a whole graph on some nodes, and to honor ``noop_run``.
 
-    @property
-    def supports_noop(self) -> bool:
-        """Whether the release is known to honor ``noop_run``. Fuel 9.0.1 (which says ``9.0``) really runs tasks."""
+        Fuel 9.0 forces only named tasks, and 9.0.1 (which says ``9.0``) really runs the tasks of a noop run.
+        """
         return _RELEASES_AFTER_9_0.fullmatch(self.release) is not None
 
 

@@ -73,8 +73,7 @@ def get_statuses(client: NailgunClient, transaction: Transaction, *tasks: str) -
     ],
 )
 def test_only_known_releases_support_noop_and_a_forced_graph(version: str, is_supported: bool) -> None:
-    assert NailgunVersion(version).supports_noop == is_supported
-    assert NailgunVersion(version).can_force_graph == is_supported
+    assert NailgunVersion(version).supports_run_options == is_supported
 
 
 @ALL_RELEASES
