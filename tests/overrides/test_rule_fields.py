@@ -132,7 +132,7 @@ def test_every_optional_field_distinguishes_rules(rules: list[Rule], name: str) 
 @pytest.mark.parametrize("name", OPTIONAL_FIELDS)
 def test_rules_that_were_stored_before_a_field_was_added_get_its_default(rules: list[Rule], name: str) -> None:
     change = Change(revision=1, action="set", author="alice", time=ManualClock().now(), added=tuple(rules))
-    document: dict[str, Any] = NO_RULES.apply(change, max_history=1).to_document()
+    document: dict[str, Any] = NO_RULES.apply(change).to_document()
     for stored_rule in (*document["rules"], *document["history"][0]["added"]):
         del stored_rule[name]
     with pytest.raises(DamagedRulesError):
