@@ -27,9 +27,9 @@ if TYPE_CHECKING:
     from configdb_sync.api.nodes import EnvironmentNodes
     from configdb_sync.api.overrides import Overrides
     from configdb_sync.api.runs import SyncJob
-    from configdb_sync.deploy.planning import DeploymentPlan
-    from configdb_sync.deploy.report import DeploymentReport
-    from configdb_sync.deploy.runner import DeploymentListener
+    from configdb_sync.deploy.planning import RolloutPlan
+    from configdb_sync.deploy.report import RolloutReport
+    from configdb_sync.deploy.runner import RolloutListener
     from configdb_sync.sync.plan import Plan
     from configdb_sync.sync.report import ProgressListener, Report
     from configdb_sync.sync.run_options import Stage
@@ -133,7 +133,7 @@ class Environment:
         In addition to the arguments of ``plan``:
 
         - ``digest``: apply exactly the plan with this digest, or nothing.
-        - ``stage``: run as this task of a Fuel deployment (F5). In a batch of ``deploy``, it syncs only that batch.
+        - ``stage``: run as this stage of a deployment (F5). In a batch of ``deploy``, it syncs only that batch.
         - ``run_id``: an ID that no earlier run had. By default a new one is generated.
         - ``on_note``: is called with a message if nodes are skipped because they are in another environment.
         - ``supervise``: returns a context manager that encloses the run, such as a watchdog.
@@ -142,7 +142,7 @@ class Environment:
         ``PlanChangedError`` if the digest does not match. Once work on the nodes has begun, failures
         are reported instead of raised: check ``Report.exit_code``.
         """
-        from configdb_sync.api import deployment, runs
+        from configdb_sync.api import rollout, runs
 
         session = replace(self.session, run_id=run_id or generate_run_id())
         options = runs.build_run_options(session.settings, self.id, accept=accept)
@@ -151,14 +151,14 @@ class Environment:
         job = runs.SyncJob(session, options)
         with supervise(job):
             if stage is not None and selection.selects_all_nodes:
-                selection = parse_selection(deployment.find_running_batch(session, self.id), None)
+                selection = parse_selection(rollout.find_running_batch(session, self.id), None)
             with runs.open_run(session, source, options, listener, on_note, selection=selection) as run:
                 report = replace(job.execute(run), default_source=self._format_default_source(source))
         report = replace(report, deployment=job.summarize_deployment(report))
         job.update_dashboard_link()
         return runs.PrintableReport(**vars(report))
 
-    def plan_deployment(
+    def plan_rollout(
         self,
         *,
         node: Names | None = None,
@@ -167,7 +167,7 @@ class Environment:
         task: Names | None = None,
         batch: int | str = DEFAULT_BATCH_SIZE,
         noop: bool = False,
-    ) -> DeploymentPlan:
+    ) -> RolloutPlan:
         """Return what ``deploy`` would do, without changing anything (U34).
 
         It covers the nodes on which an override was set, changed, removed or has expired since their last deployment,
@@ -183,11 +183,11 @@ class Environment:
         Raises ``SettingsError`` for invalid arguments or for ``quick`` without manifests, and another
         ``ConfigDBSyncError`` if ConfigDB or Nailgun fails.
         """
-        from configdb_sync.api import deployment
+        from configdb_sync.api import rollout
 
-        options = deployment.parse_options(quick=quick, task=task, batch=batch, noop=noop)
-        request = deployment.DeploymentRequest(self.id, parse_selection(node, role), options)
-        return deployment.plan_deployment(self.session, request)
+        options = rollout.parse_options(quick=quick, task=task, batch=batch, noop=noop)
+        request = rollout.RolloutRequest(self.id, parse_selection(node, role), options)
+        return rollout.plan_rollout(self.session, request)
 
     def deploy(
         self,
@@ -199,34 +199,34 @@ class Environment:
         batch: int | str = DEFAULT_BATCH_SIZE,
         noop: bool = False,
         allow_stop: Names | None = None,
-        confirm: Callable[[DeploymentPlan], bool] = lambda _: True,
-        listener: DeploymentListener | None = None,
-    ) -> DeploymentReport:
+        confirm: Callable[[RolloutPlan], bool] = lambda _: True,
+        listener: RolloutListener | None = None,
+    ) -> RolloutReport:
         """Sync the nodes whose overrides have changed, and have Fuel redeploy them in batches (U34).
 
         Services may restart. It stops if a task fails, or if a service that ran before a batch no longer runs. A batch
-        that an interrupted call left behind is finished first. In addition to the arguments of ``plan_deployment``:
+        that an interrupted call left behind is finished first. In addition to the arguments of ``plan_rollout``:
 
         - ``allow_stop``: the services that the change is meant to stop, as names or globs.
         - ``confirm``: gets the plan, and returns whether to proceed. It is called again if the sync adds to the plan.
         - ``listener``: is notified of each sync and batch, and of the transactions' progress.
 
-        Raises what ``plan_deployment`` raises, ``SettingsError`` without Nailgun or if the plugin is not enabled,
-        ``BusyError`` if a transaction or another deployment is running, and ``UndeployedChangesError``. Once anything
-        has been done, failures are reported instead: check ``DeploymentReport.exit_code``.
+        Raises what ``plan_rollout`` raises, ``SettingsError`` without Nailgun or if the plugin is not enabled,
+        ``BusyError`` if a transaction or another rollout is running, and ``UndeployedChangesError``. Once anything
+        has been done, failures are reported instead: check ``RolloutReport.exit_code``.
         """
-        from configdb_sync.api import deployment
-        from configdb_sync.deploy.runner import DeploymentListener
+        from configdb_sync.api import rollout
+        from configdb_sync.deploy.runner import RolloutListener
 
-        options = deployment.parse_options(quick=quick, task=task, batch=batch, noop=noop)
-        return deployment.deploy(
+        options = rollout.parse_options(quick=quick, task=task, batch=batch, noop=noop)
+        return rollout.deploy(
             self.session,
-            deployment.DeploymentRequest(self.id, parse_selection(node, role), options),
+            rollout.RolloutRequest(self.id, parse_selection(node, role), options),
             self._get_source_or_last_used(),
             lambda node_ids: self.sync(node=node_ids),
             allowed_stops=parse_names(allow_stop, "allow_stop"),
             confirm=confirm,
-            listener=listener or DeploymentListener(),
+            listener=listener or RolloutListener(),
         )
 
     def lookup(

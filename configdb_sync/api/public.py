@@ -10,16 +10,16 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.jsonvalues import ABSENT
 from configdb_sync.configdb.edits import NoSuchKeyError, NotOverriddenError
 from configdb_sync.deploy.noop import PropertyChange
-from configdb_sync.deploy.planning import Batch, ChangedKey, DeploymentPlan
+from configdb_sync.deploy.planning import Batch, ChangedKey, RolloutPlan
 from configdb_sync.deploy.quick import UnknownTaskError
 from configdb_sync.deploy.report import (
-    DeploymentFailedError,
-    DeploymentReport,
+    RolloutFailedError,
+    RolloutReport,
     ServiceStoppedError,
     TaskResult,
     TransactionResult,
 )
-from configdb_sync.deploy.runner import DeploymentListener
+from configdb_sync.deploy.runner import RolloutListener
 from configdb_sync.deploy.transactions import UndeployedChangesError
 from configdb_sync.errors import (
     BusyError,
@@ -87,10 +87,6 @@ __all__ = [
     "ConfigDBError",
     "ConfigDBSyncError",
     "DamagedRulesError",
-    "DeploymentFailedError",
-    "DeploymentListener",
-    "DeploymentPlan",
-    "DeploymentReport",
     "DeploymentState",
     "Environment",
     "ExitCode",
@@ -122,6 +118,10 @@ __all__ = [
     "RemovedOverride",
     "Replacement",
     "Report",
+    "RolloutFailedError",
+    "RolloutListener",
+    "RolloutPlan",
+    "RolloutReport",
     "Rule",
     "RuleConflictError",
     "RunDetails",

@@ -31,11 +31,11 @@ from configdb_sync.nodes.selection import SelectedNodes
 from configdb_sync.nodes.services import NodeServices
 from configdb_sync.settings.loader import Settings
 from configdb_sync.store.runs import RunStore
-from configdb_sync.sync.deployment import format_note_log_line
 from configdb_sync.sync.file_source import FileSource
 from configdb_sync.sync.nailgun_source import NailgunSource
 from configdb_sync.sync.node_work import DocumentSource
 from configdb_sync.sync.run_options import RunOptions
+from configdb_sync.sync.stages import format_note_log_line
 
 if TYPE_CHECKING:
     from configdb_sync.mcollective.client import BusRpc

@@ -56,7 +56,7 @@ class DatabaseKind:
 def _is_state_row_intact(table: sa.Table, row: _Row) -> bool:
     if table is tenant_schema.TENANTS:
         return isinstance(json.loads(row["metadata"]), dict)
-    if table is schema.DEPLOYMENTS or table is schema.TRACKED_NODES:
+    if table is schema.ROLLOUTS or table is schema.TRACKED_NODES:
         return isinstance(json.loads(row["body"]), dict)
     return all(decompress(value) for value in row.values() if isinstance(value, bytes))
 

@@ -9,7 +9,7 @@ from typing import Self
 import click
 from msgspec import Struct
 
-from configdb_sync.api import Batch, DeploymentListener, DeploymentPlan, DeploymentReport, Environment, Report
+from configdb_sync.api import Batch, Environment, Report, RolloutListener, RolloutPlan, RolloutReport
 from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE
 from configdb_sync.cli.help import command, replace_parameter_names_in_error
 from configdb_sync.cli.options import (
@@ -32,8 +32,8 @@ from configdb_sync.deploy.report import TransactionResult
 from configdb_sync.deploy.text import (
     format_batch,
     format_progress,
-    render_deployment_plan,
-    render_deployment_report,
+    render_rollout_plan,
+    render_rollout_report,
 )
 from configdb_sync.errors import SettingsError
 from configdb_sync.sync.render.outputs import ProblemOutput
@@ -57,7 +57,7 @@ class BatchOutput(Struct, frozen=True):
     tasks: dict[str, list[str]] | None
 
 
-class DeploymentPlanOutput(Struct, frozen=True):
+class RolloutPlanOutput(Struct, frozen=True):
     """What ``deploy`` would do. ``not_quick`` and ``left_out`` have reasons by node ID."""
 
     environment: int
@@ -71,7 +71,7 @@ class DeploymentPlanOutput(Struct, frozen=True):
     warnings: list[str]
 
     @classmethod
-    def from_plan(cls, plan: DeploymentPlan) -> Self:
+    def from_plan(cls, plan: RolloutPlan) -> Self:
         """Convert a plan."""
         return cls(
             environment=plan.environment,
@@ -96,7 +96,7 @@ class DeploymentPlanOutput(Struct, frozen=True):
         )
 
 
-class DeploymentReportOutput(Struct, frozen=True):
+class RolloutReportOutput(Struct, frozen=True):
     """What ``deploy`` did. ``syncs`` are run IDs.
 
     Each planned node is ``deployed``, ``not_started``, or has keys that are ``undeployed`` although its batch began.
@@ -104,7 +104,7 @@ class DeploymentReportOutput(Struct, frozen=True):
 
     exit_code: int
     declined: bool
-    plan: DeploymentPlanOutput
+    plan: RolloutPlanOutput
     syncs: list[str]
     transactions: list[TransactionResult]
     deployed: list[str]
@@ -114,12 +114,12 @@ class DeploymentReportOutput(Struct, frozen=True):
     problems: list[ProblemOutput]
 
     @classmethod
-    def from_report(cls, report: DeploymentReport) -> Self:
+    def from_report(cls, report: RolloutReport) -> Self:
         """Convert a report."""
         return cls(
             exit_code=int(report.exit_code),
             declined=report.is_declined,
-            plan=DeploymentPlanOutput.from_plan(report.plan),
+            plan=RolloutPlanOutput.from_plan(report.plan),
             syncs=[sync.run_id for sync in report.syncs],
             transactions=list(report.transactions),
             deployed=list(report.deployed_ids),
@@ -130,7 +130,7 @@ class DeploymentReportOutput(Struct, frozen=True):
         )
 
 
-class _ProgressPrinter(DeploymentListener):
+class _ProgressPrinter(RolloutListener):
     """Shows progress on standard error: a bar on a terminal, and otherwise a line for each quarter."""
 
     def __init__(self) -> None:
@@ -187,7 +187,7 @@ class _ProgressPrinter(DeploymentListener):
 @click.option("--dry-run", is_flag=True, help="Show the plan, and change nothing.")
 @click.option("--noop", is_flag=True, help="Sync, and show what Puppet would change. Not on Fuel 9.0.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@output_option(DeploymentPlanOutput | DeploymentReportOutput, formats=("text", "json"))
+@output_option(RolloutPlanOutput | RolloutReportOutput, formats=("text", "json"))
 def deploy(
     env: Environment,
     *,
@@ -214,16 +214,16 @@ def deploy(
         raise SettingsError("--yes cannot be combined with --dry-run", hint="give only one of them")
     is_text = output_format == "text"
     if dry_run:
-        plan = env.plan_deployment(node=node, role=role, quick=quick, task=task, batch=batch, noop=noop)
+        plan = env.plan_rollout(node=node, role=role, quick=quick, task=task, batch=batch, noop=noop)
         if is_text:
-            show_escaped_lines(render_deployment_plan(plan))
+            show_escaped_lines(render_rollout_plan(plan))
         else:
-            show_json(DeploymentPlanOutput.from_plan(plan))
+            show_json(RolloutPlanOutput.from_plan(plan))
         return ExitCode.OK
 
-    def confirm(plan: DeploymentPlan) -> bool:
+    def confirm(plan: RolloutPlan) -> bool:
         # The question must not appear without the plan, even if standard output is redirected.
-        show_escaped_lines(render_deployment_plan(plan), err=not (is_text and yes))
+        show_escaped_lines(render_rollout_plan(plan), err=not (is_text and yes))
         if not (yes or _is_interactive()):
             raise SettingsError("there is no terminal to ask for confirmation", hint="give --dry-run or --yes")
         return yes or click.confirm("Sync and run Puppet in noop mode?" if noop else "Deploy?", err=True)
@@ -248,9 +248,9 @@ def deploy(
     for error in report.problems:
         replace_parameter_names_in_error(error)
     if is_text:
-        show_escaped_lines(render_deployment_report(report))
+        show_escaped_lines(render_rollout_report(report))
     else:
-        show_json(DeploymentReportOutput.from_report(report))
+        show_json(RolloutReportOutput.from_report(report))
     return report.exit_code
 
 

@@ -1,4 +1,4 @@
-"""Print the results of ``plan`` and ``sync``, end a hung run in time, and act as a deployment task (U14, F5)."""
+"""Print the results of ``plan`` and ``sync``, end a hung run in time, and act as a stage (U14, F5)."""
 
 from __future__ import annotations
 
@@ -20,7 +20,11 @@ from configdb_sync.cli.output import create_progress, format_json, show_lines
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.private_files import write_file_atomically
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-from configdb_sync.sync.deployment import (
+from configdb_sync.sync.plan import Plan
+from configdb_sync.sync.render.formats import build_output, detect_format, render_result
+from configdb_sync.sync.report import Report
+from configdb_sync.sync.run_options import Stage
+from configdb_sync.sync.stages import (
     DEFAULT_POLICY,
     FailureKind,
     FailurePolicy,
@@ -29,10 +33,6 @@ from configdb_sync.sync.deployment import (
     format_stage_error,
     format_stage_log,
 )
-from configdb_sync.sync.plan import Plan
-from configdb_sync.sync.render.formats import build_output, detect_format, render_result
-from configdb_sync.sync.report import Report
-from configdb_sync.sync.run_options import Stage
 
 CLEANUP_TIMEOUT_SECONDS = 1.0
 
@@ -89,8 +89,8 @@ def _render_lines(result: Plan | Report, output_format: str, *, brief: bool) -> 
 
 
 @dataclass
-class DeploymentTask:
-    """The task of a Fuel deployment that runs the command. ``policy`` is replaced once the settings are read.
+class StageTask:
+    """The stage that runs the command, as a task of Fuel's. ``policy`` is replaced once the settings are read.
 
     However the run ends, the last line of the log tells the operator what to do, and the exit code tells Fuel whether
     to continue.
@@ -137,14 +137,14 @@ def _build_internal_error(error: Exception) -> ConfigDBSyncError:
 def sync(
     env: Environment,
     writer: ResultWriter,
-    task: DeploymentTask | None = None,
+    task: StageTask | None = None,
     *,
     node: Sequence[str] | None = None,
     role: Sequence[str] | None = None,
     accept: Side | None = None,
     digest: str | None = None,
 ) -> ExitCode:
-    """Sync under a watchdog, and print the report or the deployment task's log.
+    """Sync under a watchdog, and print the report or the stage's log.
 
     The run has the same ID as the command's log lines, so a command can call this only once.
     """

@@ -14,7 +14,7 @@ from configdb_sync.api.environment import Environment, Side
 from configdb_sync.api.session import Session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.cli import execution
-from configdb_sync.cli.execution import DeploymentTask, ResultWriter
+from configdb_sync.cli.execution import ResultWriter, StageTask
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     PLAN_SETTINGS,
@@ -51,18 +51,18 @@ def _accept_options(function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _stage_option(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Add ``--stage``. The command receives a ``DeploymentTask`` as ``task``, which also handles its errors."""
+    """Add ``--stage``. The command receives a ``StageTask`` as ``task``, which also handles its errors."""
 
     @click.option(
         "--stage",
         type=click.Choice([stage.value for stage in Stage]),
-        help="Run as this task of a Fuel deployment: print a short log and apply --failure-policy.",
+        help="Run as this stage of a Fuel deployment: print a short log and apply --failure-policy.",
     )
     @functools.wraps(function)
     def wrapper(*args: Any, stage: str | None, **kwargs: Any) -> Any:
         if stage is None:
             return function(*args, task=None, **kwargs)
-        task = DeploymentTask(Stage(stage))
+        task = StageTask(Stage(stage))
         return task.run(lambda: function(*args, task=task, **kwargs))
 
     return wrapper
@@ -119,7 +119,7 @@ def sync(
     accept: Side | None,
     output_format: str,
     report: Path | None,
-    task: DeploymentTask | None,
+    task: StageTask | None,
     digest: str | None,
     verbose: bool,
 ) -> ExitCode:

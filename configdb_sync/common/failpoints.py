@@ -58,7 +58,7 @@ EXPORT_NAMES = frozenset({"backup-written", "dump-file-written"})
 """The steps at which a backup or a dump is still in its staging directory."""
 
 DEPLOY_NAMES = frozenset({"transaction-recorded", "transaction-requested", "transaction-started", "transaction-ended"})
-"""The steps of each transaction of a deployment."""
+"""The steps of each transaction of a rollout."""
 
 _ALL_NAMES = RUN_NAMES.union(RESTORE_NAMES, EXPORT_NAMES, TENANT_NAMES, RULES_NAMES, ENCRYPTION_NAMES, DEPLOY_NAMES)
 

@@ -1,4 +1,4 @@
-"""What one call of ``deploy`` leaves for the next: the open batch, and the services that it found stopped (U34)."""
+"""What one rollout leaves for the next: the open batch, and the services that it found stopped (U34)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import sqlalchemy as sa
 from configdb_sync.deploy.planning import Batch
 from configdb_sync.errors import DamagedStateError
 from configdb_sync.store.database import Database
-from configdb_sync.store.schema import DEPLOYMENTS
+from configdb_sync.store.schema import ROLLOUTS
 
 
 @dataclass(frozen=True)
@@ -44,15 +44,15 @@ class JournalEntry:
 
 
 @dataclass(frozen=True)
-class DeploymentJournal:
-    """Stores an environment's entry in the state database. Only the holder of the deployment lock may save it."""
+class RolloutJournal:
+    """Stores an environment's entry in the state database. Only the holder of the rollout lock may save it."""
 
     database: Database
     environment_id: int
 
     def load(self) -> JournalEntry:
         """Return the entry. Raises ``DamagedStateError``."""
-        query = sa.select(DEPLOYMENTS.c.body).where(DEPLOYMENTS.c.environment == self.environment_id)
+        query = sa.select(ROLLOUTS.c.body).where(ROLLOUTS.c.environment == self.environment_id)
         body = self.database.read(lambda connection: connection.execute(query).scalar())
         if body is None:
             return JournalEntry()
@@ -60,13 +60,13 @@ class DeploymentJournal:
             return msgspec.json.decode(body, type=JournalEntry)
         except msgspec.DecodeError:
             raise DamagedStateError(
-                f"the record of the last deployment of environment {self.environment_id} is damaged",
-                hint=f"restore a backup, or delete its row from the table {DEPLOYMENTS.name} of the state database",
+                f"the journal of the last rollout of environment {self.environment_id} is damaged",
+                hint=f"restore a backup, or delete its row from the table {ROLLOUTS.name} of the state database",
             ) from None
 
     def save(self, entry: JournalEntry) -> None:
         """Replace the entry."""
         body = msgspec.json.encode(entry, order="deterministic")
-        insert = self.database.insert(DEPLOYMENTS).values(environment=self.environment_id, body=body)
+        insert = self.database.insert(ROLLOUTS).values(environment=self.environment_id, body=body)
         upsert = insert.on_conflict_do_update(index_elements=["environment"], set_={"body": insert.excluded.body})
         self.database.write(lambda connection: connection.execute(upsert))

@@ -50,7 +50,7 @@ class BatchSize(NamedTuple):
 
 @dataclass(frozen=True)
 class PlanOptions:
-    """How to deploy. See ``Environment.plan_deployment``."""
+    """How to deploy. See ``Environment.plan_rollout``."""
 
     batch_size: BatchSize
     is_quick: bool = False
@@ -65,7 +65,7 @@ class ChangedKey:
     Attributes:
         key: The key, with secrets masked.
         path, digest: The key and its override, as in ``KeyDeployment``.
-        readers: The tasks that may read it, or None without manifests. They only explain a complete deployment.
+        readers: The tasks that may read it, or None without manifests. They only explain a complete rollout.
         is_removed: Its override was removed or has expired.
         is_pending: The change has not been synced yet.
         options: The service options under the key.
@@ -164,12 +164,12 @@ class Batch:
 
 
 @dataclass(frozen=True)
-class DeploymentPlan:
+class RolloutPlan:
     """What ``deploy`` would do.
 
     Attributes:
         batches: The transactions, in order. A sync of its nodes precedes and follows each.
-        complete_reasons: By node ID, why a node runs all tasks although a quick deployment was requested.
+        complete_reasons: By node ID, why a node runs all tasks although a quick rollout was requested.
         left_out: The selected nodes that need a deployment or a sync but cannot get it, each with the reason.
         postponed_ids: The nodes that need a deployment, but were not selected.
         pending_ids: The selected nodes that need a sync, even if there are no batches, except those that are left out.
@@ -192,7 +192,7 @@ class DeploymentPlan:
         keys = {node_id: node_keys for batch in self.batches for node_id, node_keys in batch.keys.items()}
         return {node_id: keys[node_id] for node_id in sorted(keys, key=natural_sort_key)}
 
-    def exceeds(self, confirmed: DeploymentPlan) -> bool:
+    def exceeds(self, confirmed: RolloutPlan) -> bool:
         """Return whether this plan has a change, a task or a warning that a confirmed one lacks."""
         return not (self._list_effects() <= confirmed._list_effects() and set(self.warnings) <= set(confirmed.warnings))
 
@@ -209,13 +209,13 @@ def build_plan(
     selected_ids: Collection[str] | None,
     options: PlanOptions,
     reader_map: ReaderMap | None,
-) -> DeploymentPlan:
-    """Plan the deployment of the changed keys. Raises ``UnknownTaskError``.
+) -> RolloutPlan:
+    """Plan the rollout of the changed keys. Raises ``UnknownTaskError``.
 
     Args:
         nodes: All nodes of the environment.
         selected_ids: The nodes to deploy, or None for all.
-        reader_map: Required for a quick deployment.
+        reader_map: Required for a quick rollout.
     """
     selected = [changes for changes in nodes if selected_ids is None or changes.node.id in selected_ids]
     left_out = {
@@ -243,7 +243,7 @@ def build_plan(
         warnings += _warn_about_split_secrets(nodes, batches)
     elif batches:
         warnings.append(f"in a noop run {GLOBALS_TASK} writes nothing, so changes to the values it derives are missed")
-    return DeploymentPlan(
+    return RolloutPlan(
         environment_id,
         batches=batches,
         complete_reasons=reasons,

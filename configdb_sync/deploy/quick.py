@@ -1,4 +1,4 @@
-"""Choose the tasks of a quick deployment (U34). This module does no I/O.
+"""Choose the tasks of a quick rollout (U34). This module does no I/O.
 
 They are what Deploy Changes would run if the keys had changed in Fuel, plus the keys' readers. Readers alone are not
 safe: ``top-role-compute`` reads ``debug`` and stops Nova, and the task that starts Nova again reads no such key. Fuel

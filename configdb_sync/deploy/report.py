@@ -1,4 +1,4 @@
-"""The outcome of a deployment, and the errors and exit code that follow from it (U34). This module does no I/O."""
+"""The outcome of a rollout, and the errors and exit code that follow from it (U34). This module does no I/O."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from configdb_sync.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.common.masking import Masker
 from configdb_sync.deploy.noop import PropertyChange, extract_changes
-from configdb_sync.deploy.planning import Batch, DeploymentPlan
+from configdb_sync.deploy.planning import Batch, RolloutPlan
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.hiera.keys import KeyPath
 from configdb_sync.nailgun.model import MASTER_UID
@@ -24,11 +24,11 @@ RETRY_HINT = "run `configdb-sync deploy` again"
 _PUPPET_LOG = "/var/log/puppet.log"
 
 
-class DeploymentFailedError(ConfigDBSyncError):
+class RolloutFailedError(ConfigDBSyncError):
     """A task failed or did not run, or its outcome could not be checked."""
 
 
-class ServiceStoppedError(DeploymentFailedError):
+class ServiceStoppedError(RolloutFailedError):
     """A service that ran before a batch does not run after it."""
 
 
@@ -81,25 +81,25 @@ class TransactionResult:
                 node_ids_by_task[result.task].append(result.node)
         return dict(node_ids_by_task)
 
-    def find_failures(self) -> Iterator[DeploymentFailedError]:
+    def find_failures(self) -> Iterator[RolloutFailedError]:
         """Yield why the finished transaction did not do its work, even if Nailgun calls it ``ready``."""
         failed_tasks = self.group_nodes(TaskStatus.ERROR)
         for task, node_ids in failed_tasks.items():
-            yield DeploymentFailedError(
+            yield RolloutFailedError(
                 f"the task {task} failed on {_format_location(node_ids)} in transaction {self.id}",
                 hint=f"see {_PUPPET_LOG} there, then {RETRY_HINT}",
             )
         if failed_tasks:
             return
         if self.status == "error":
-            yield DeploymentFailedError(
+            yield RolloutFailedError(
                 f"transaction {self.id} failed: {self.message or 'Nailgun gives no reason'}",
                 hint=f"see the logs of Nailgun and Astute on the master, then {RETRY_HINT}",
             )
             return
         unfinished_tasks = self.group_nodes(TaskStatus.PENDING, TaskStatus.RUNNING, TaskStatus.MISSING)
         for task, node_ids in unfinished_tasks.items():
-            yield DeploymentFailedError(
+            yield RolloutFailedError(
                 f"transaction {self.id} ended without running the task {task} on {_format_location(node_ids)}",
                 hint=f"check with `fuel node` that the node is online, then {RETRY_HINT}",
             )
@@ -149,7 +149,7 @@ def mask_message(message: str, masker: Masker) -> str:
 
 
 @dataclass(frozen=True)
-class DeploymentReport:
+class RolloutReport:
     """The outcome of ``deploy``.
 
     Attributes:
@@ -163,7 +163,7 @@ class DeploymentReport:
         is_declined: The plan was not confirmed.
     """
 
-    plan: DeploymentPlan
+    plan: RolloutPlan
     syncs: tuple[Report, ...] = ()
     transactions: tuple[TransactionResult, ...] = ()
     errors: tuple[ConfigDBSyncError, ...] = ()

@@ -1,4 +1,4 @@
-"""The flow of a deployment: resume, plan, confirm, and then sync, run and check each batch (U34).
+"""The flow of a rollout: resume, plan, confirm, and then sync, run and check each batch (U34).
 
 Only the open batch is recorded. What remains to be done after an interruption follows from a new plan.
 """
@@ -12,8 +12,8 @@ from typing import Protocol
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import natural_sort_key
 from configdb_sync.deploy.journal import JournalEntry, OpenBatch
-from configdb_sync.deploy.planning import Batch, ChangedKey, DeploymentPlan, NodeChanges
-from configdb_sync.deploy.report import RETRY_HINT, DeploymentFailedError, DeploymentReport, TransactionResult
+from configdb_sync.deploy.planning import Batch, ChangedKey, NodeChanges, RolloutPlan
+from configdb_sync.deploy.report import RETRY_HINT, RolloutFailedError, RolloutReport, TransactionResult
 from configdb_sync.deploy.services import ServiceSupervisor, describe_stopped
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
@@ -23,8 +23,8 @@ from configdb_sync.sync.render.wording import format_node_ids, group_by_line
 from configdb_sync.sync.report import Report
 
 
-class DeploymentListener:
-    """Receives the progress of a deployment. This base class ignores it."""
+class RolloutListener:
+    """Receives the progress of a rollout. This base class ignores it."""
 
     def on_sync_done(self, report: Report) -> None:
         """Handle a finished sync."""
@@ -36,10 +36,10 @@ class DeploymentListener:
         """Handle the current state of a transaction. Called every few seconds, and when it has ended."""
 
 
-class DeploymentTarget(Protocol):
+class RolloutTarget(Protocol):
     """The selected nodes of an environment."""
 
-    def plan(self) -> DeploymentPlan:
+    def plan(self) -> RolloutPlan:
         """Return what is left to deploy."""
 
     def find_changes(self, node_ids: Collection[str]) -> Mapping[str, NodeChanges]:
@@ -50,24 +50,24 @@ class DeploymentTarget(Protocol):
 
 
 @dataclass
-class DeploymentRunner:
-    """One deployment. The caller holds the environment's deployment lock, which ``check_lock`` verifies."""
+class RolloutRunner:
+    """One rollout. The caller holds the environment's rollout lock, which ``check_lock`` verifies."""
 
-    target: DeploymentTarget
+    target: RolloutTarget
     transactions: FuelTransactions
     tracker: DeploymentTracker
     services: ServiceSupervisor
     sync: Callable[[Collection[str]], Report]
     masker: Masker
-    confirm: Callable[[DeploymentPlan], bool]
-    listener: DeploymentListener
+    confirm: Callable[[RolloutPlan], bool]
+    listener: RolloutListener
     check_lock: Callable[[], None]
-    _report: DeploymentReport = field(init=False)
+    _report: RolloutReport = field(init=False)
     _has_started: bool = field(default=False, init=False)
 
-    def run(self) -> DeploymentReport:
+    def run(self) -> RolloutReport:
         """Deploy until the first failure. An error is raised if nothing has been done yet, and reported otherwise."""
-        self._report = DeploymentReport(DeploymentPlan(self.transactions.environment_id))
+        self._report = RolloutReport(RolloutPlan(self.transactions.environment_id))
         try:
             self._deploy()
         except ConfigDBSyncError as error:
@@ -102,7 +102,7 @@ class DeploymentRunner:
             if number > 1 or not first_ids.issuperset(batch.keys):
                 unsynced_ids = self._sync(batch.node_ids)
             if failed_ids := [node_id for node_id in unsynced_ids if node_id in batch.keys]:
-                raise DeploymentFailedError(
+                raise RolloutFailedError(
                     f"{format_node_ids(failed_ids)} could not be synced, so the batch was not started",
                     hint="see `configdb-sync plan` for the cause, or leave the nodes out with `node`",
                 )
@@ -110,7 +110,7 @@ class DeploymentRunner:
             if self._report.errors:
                 return
 
-    def _ask(self, plan: DeploymentPlan) -> bool:
+    def _ask(self, plan: RolloutPlan) -> bool:
         is_confirmed = self.confirm(plan)
         self._report = replace(self._report, plan=plan, is_declined=not is_confirmed)
         return is_confirmed
@@ -143,7 +143,7 @@ class DeploymentRunner:
             changes = nodes.get(node_id)
             if changes is None or changes.condition.obstacle:
                 reason = changes.condition.obstacle if changes else "the node has left the environment"
-                raise DeploymentFailedError(str(reason), node=node_id, hint=RETRY_HINT)
+                raise RolloutFailedError(str(reason), node=node_id, hint=RETRY_HINT)
             is_confirmed = {key.effect for key in changes.keys} <= {key.effect for key in batch.keys[node_id]}
             if not is_confirmed or (batch.is_quick and changes.condition.has_failed):
                 raise PlanChangedError(
@@ -169,13 +169,13 @@ class DeploymentRunner:
             self._add_errors(*result.find_failures())
             if request.is_noop and not result.is_noop:
                 self._add_errors(
-                    DeploymentFailedError(
+                    RolloutFailedError(
                         f"Nailgun ignored `noop`, and really ran the tasks of transaction {result.id}",
                         hint="check the services on these nodes, and use `dry_run` with this release",
                     )
                 )
         elif not is_resumed:
-            self._add_errors(DeploymentFailedError(f"transaction {request.id} was deleted", hint=RETRY_HINT))
+            self._add_errors(RolloutFailedError(f"transaction {request.id} was deleted", hint=RETRY_HINT))
         if request.is_noop and (result is None or result.is_noop):
             self.transactions.save(None)
         else:
@@ -190,7 +190,7 @@ class DeploymentRunner:
         unread: Mapping[str, Collection[str]] = {}
         try:
             unread = self.services.reload_options(batch) if has_succeeded else {}
-        except DeploymentFailedError as error:
+        except RolloutFailedError as error:
             has_succeeded = False
             self._add_errors(error)
         expected = {node_id: names for node_id, names in request.services.items() if node_id in existing_ids}
@@ -228,7 +228,7 @@ class DeploymentRunner:
         ]
         self._add_errors(
             *(
-                DeploymentFailedError(
+                RolloutFailedError(
                     f"the files did not have this override throughout the tasks: {line}",
                     hint="a stage has failed, or a task has rewritten a file; see `configdb-sync history list`. An"
                     " override with the data source override/node is safe from a plugin's task",
@@ -245,7 +245,7 @@ class DeploymentRunner:
         unsynced_ids = self._sync(batch.node_ids) if batch.keys else []
         if unsynced_ids:
             self._add_errors(
-                DeploymentFailedError(
+                RolloutFailedError(
                     f"{format_node_ids(unsynced_ids)} could not be synced after the tasks, so it is unknown which"
                     " values they read",
                     hint=f"see `configdb-sync plan` for the cause, then {RETRY_HINT}",

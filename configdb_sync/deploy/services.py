@@ -16,7 +16,7 @@ from configdb_sync.common.clock import Clock
 from configdb_sync.common.names import format_names
 from configdb_sync.deploy.option_files import OPTION_FILES, is_file_option
 from configdb_sync.deploy.planning import Batch
-from configdb_sync.deploy.report import RETRY_HINT, DeploymentFailedError, ServiceStoppedError
+from configdb_sync.deploy.report import RETRY_HINT, RolloutFailedError, ServiceStoppedError
 from configdb_sync.errors import ConfigDBSyncError, NodeError
 from configdb_sync.nodes.services import NodeServices, RunningServices
 from configdb_sync.sync.render.wording import format_node_ids
@@ -34,7 +34,7 @@ _TRANSIENT_SERVICES = ("user@*", "*getty*", "tty[0-9]*", "systemd-*named", "syst
 
 @dataclass
 class ServiceSupervisor:
-    """Checks the services of one deployment. Its methods raise ``BusError``.
+    """Checks the services of one rollout. Its methods raise ``BusError``.
 
     Attributes:
         nodes: None if the nodes are directories.
@@ -49,7 +49,7 @@ class ServiceSupervisor:
     unchecked: list[tuple[str, str]] = field(default_factory=list)
 
     def list_running(self, batch: Batch) -> dict[str, frozenset[str]]:
-        """Return the services of the nodes that can be checked. Raises ``DeploymentFailedError`` if one fails."""
+        """Return the services of the nodes that can be checked. Raises ``RolloutFailedError`` if one fails."""
         running = _unwrap(self.nodes.list_running(batch.node_ids), "list the services") if self.nodes else {}
         reason = "neither Upstart nor systemd was found" if self.nodes else "that needs MCollective"
         self.unchecked += [
@@ -60,7 +60,7 @@ class ServiceSupervisor:
         return {node_id: frozenset(services) for node_id, services in running.items() if services is not None}
 
     def remove_options(self, batch: Batch) -> None:
-        """Take the options that are no longer overridden out of their files. Raises ``DeploymentFailedError``.
+        """Take the options that are no longer overridden out of their files. Raises ``RolloutFailedError``.
 
         Puppet leaves a line alone once no resource manages it. Whether Fuel manages an option cannot be told from the
         outside, so this must precede the tasks, which then write Fuel's value if there is one.
@@ -76,7 +76,7 @@ class ServiceSupervisor:
             _unwrap(self.nodes.remove_resources(removals), "remove the service options")
 
     def reload_options(self, batch: Batch) -> dict[str, set[str]]:
-        """Restart the services that have not read their changed options. Raises ``DeploymentFailedError``.
+        """Restart the services that have not read their changed options. Raises ``RolloutFailedError``.
 
         Fuel writes an option that no manifest manages after it has started the service, and restarts nothing.
         Returns, by node ID, the resource types whose options a program may still lack.
@@ -182,7 +182,7 @@ def _unwrap(results: Mapping[str, T | NodeError], action: str) -> dict[str, T]:
     return values
 
 
-def _build_error(node_id: str, action: str, cause: NodeError) -> DeploymentFailedError:
-    return DeploymentFailedError(
+def _build_error(node_id: str, action: str, cause: NodeError) -> RolloutFailedError:
+    return RolloutFailedError(
         f"cannot {action} on node {node_id}: {cause.message}", hint=f"check the node, then {RETRY_HINT}"
     )

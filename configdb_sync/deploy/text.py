@@ -1,4 +1,4 @@
-"""The text form of a deployment's plan, progress and report (U34)."""
+"""The text form of a rollout's plan, progress and report (U34)."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from collections.abc import Iterable, Iterator
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names, natural_sort_key, sanitize_line
 from configdb_sync.deploy.option_files import is_file_option
-from configdb_sync.deploy.planning import Batch, ChangedKey, DeploymentPlan
-from configdb_sync.deploy.report import DeploymentReport, TaskResult, TransactionResult
+from configdb_sync.deploy.planning import Batch, ChangedKey, RolloutPlan
+from configdb_sync.deploy.report import RolloutReport, TaskResult, TransactionResult
 from configdb_sync.hiera.keys import format_key
 from configdb_sync.nailgun.model import MASTER_UID
 from configdb_sync.nailgun.transactions import TaskStatus
@@ -20,18 +20,18 @@ _WIDTH = 80
 _MAX_LISTED_BATCHES = 8
 
 
-def render_deployment_plan(plan: DeploymentPlan) -> Iterator[str]:
+def render_rollout_plan(plan: RolloutPlan) -> Iterator[str]:
     """Yield the lines of a plan, wrapped to 80 columns. Nodes with the same changes are listed together."""
     for line in _iter_plan_lines(plan):
         indent = " " * (len(line) - len(line.lstrip()) + 4)
         yield from textwrap.wrap(sanitize_line(line), _WIDTH, subsequent_indent=indent, break_on_hyphens=False)
 
 
-def _iter_plan_lines(plan: DeploymentPlan) -> Iterator[str]:
+def _iter_plan_lines(plan: RolloutPlan) -> Iterator[str]:
     if plan.batches:
         batch_count = f"{len(plan.batches)} batch{'' if len(plan.batches) == 1 else 'es'}"
         yield (
-            f"{'Noop' if plan.is_noop else 'Deployment'} plan for environment {plan.environment}:"
+            f"{'Noop' if plan.is_noop else 'Rollout'} plan for environment {plan.environment}:"
             f" {format_count(len(plan.keys), 'node')} in {batch_count}"
         )
         yield from _describe_changes(plan)
@@ -49,14 +49,14 @@ def _iter_plan_lines(plan: DeploymentPlan) -> Iterator[str]:
         yield "Without Nailgun, it is unknown what is already deployed."
     if plan.batches and not plan.is_noop:
         if any(batch.is_quick for batch in plan.batches):
-            yield "After a quick deployment, other services may keep the old value."
+            yield "After a quick rollout, other services may keep the old value."
             yield f"If one does, run `fuel2 env redeploy {plan.environment}`."
         if any(key.option_types for keys in plan.keys.values() for key in keys):
             yield "A service that has not read its changed options afterward is restarted."
         yield "The tasks may restart services. The first failure stops the rollout."
 
 
-def _describe_changes(plan: DeploymentPlan) -> Iterator[str]:
+def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
     node_ids_by_lines = defaultdict(list)
     for node_id, keys in plan.keys.items():
         node_ids_by_lines[tuple(line for key in keys for line in _describe_key(key, plan))].append(node_id)
@@ -65,7 +65,7 @@ def _describe_changes(plan: DeploymentPlan) -> Iterator[str]:
         yield from (f"    {line}" for line in lines)
 
 
-def _describe_key(key: ChangedKey, plan: DeploymentPlan) -> Iterator[str]:
+def _describe_key(key: ChangedKey, plan: RolloutPlan) -> Iterator[str]:
     text = f"{format_key(key.key)}, no longer overridden" if key.is_removed else format_key(key.key)
     if key.readers is None:
         yield text
@@ -95,7 +95,7 @@ def format_batch(batch: Batch) -> str:
     return f"{action} {format_node_ids(batch.node_ids)}{' (controllers)' if batch.is_control_plane else ''}"
 
 
-def _render_omissions(plan: DeploymentPlan) -> Iterator[str]:
+def _render_omissions(plan: RolloutPlan) -> Iterator[str]:
     yield from (f"Left out: {line}" for line in group_by_line(plan.left_out.items()))
     if plan.postponed_ids:
         yield f"Not selected: {format_node_ids(plan.postponed_ids)}"
@@ -106,10 +106,10 @@ def format_progress(transaction: TransactionResult) -> str:
     return f"Transaction {transaction.id}: {transaction.status}, {transaction.progress} %"
 
 
-def render_deployment_report(report: DeploymentReport) -> Iterator[str]:
+def render_rollout_report(report: RolloutReport) -> Iterator[str]:
     """Yield the lines of a report, ending with the outcome."""
     if not (report.transactions or report.syncs or report.is_declined or report.errors):
-        yield from render_deployment_plan(report.plan)
+        yield from render_rollout_plan(report.plan)
         return
     for transaction in report.transactions:
         yield from _render_transaction(transaction)
@@ -122,7 +122,7 @@ def render_deployment_report(report: DeploymentReport) -> Iterator[str]:
     yield _summarize(report)
 
 
-def _render_node_outcomes(report: DeploymentReport) -> Iterator[str]:
+def _render_node_outcomes(report: RolloutReport) -> Iterator[str]:
     if report.deployed_ids:
         yield f"Has the change: {format_node_ids(report.deployed_ids)}"
     names = ((node_id, format_names(map(format_key, keys))) for node_id, keys in report.undeployed.items() if keys)
@@ -166,7 +166,7 @@ def _render_noop_results(tasks: Iterable[TaskResult]) -> Iterator[str]:
     yield from group_by_line(lines) or ["  Puppet reported no changes"]
 
 
-def _summarize(report: DeploymentReport) -> str:
+def _summarize(report: RolloutReport) -> str:
     if report.is_declined:
         return "Canceled." if report.syncs or report.transactions else "Canceled. Nothing was changed."
     if report.problems:

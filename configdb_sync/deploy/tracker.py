@@ -12,7 +12,7 @@ import msgspec
 from msgspec.structs import replace
 
 from configdb_sync.deploy import tracking
-from configdb_sync.deploy.journal import DeploymentJournal
+from configdb_sync.deploy.journal import RolloutJournal
 from configdb_sync.deploy.planning import Batch
 from configdb_sync.deploy.tracking import NodeHistory, NodeKeys
 from configdb_sync.nailgun.model import MASTER_UID
@@ -158,7 +158,7 @@ class DeploymentTracker:
     ) -> dict[str, NodeHistory]:
         next_id, deployments = get_next_id(transactions), [tx for tx in transactions if tx.is_real_deployment]
         # What an open batch has deployed is decided by `deploy`, once it has looked at the services.
-        open_batch = DeploymentJournal(self.database, self.environment_id).load().open_batch
+        open_batch = RolloutJournal(self.database, self.environment_id).load().open_batch
         own = open_batch and next((tx for tx in deployments if tx.id > open_batch.previous_id), None)
         unsettled_id = min((tx.id for tx in deployments if tx.is_running or tx is own), default=next_id)
         histories = dict.fromkeys(nodes, NodeHistory(next_id, unsettled_id))

@@ -12,12 +12,12 @@ from configdb_sync.common import failpoints
 from configdb_sync.common.clock import Clock
 from configdb_sync.common.masking import Masker
 from configdb_sync.common.names import format_names
-from configdb_sync.deploy.journal import DeploymentJournal, OpenBatch
+from configdb_sync.deploy.journal import OpenBatch, RolloutJournal
 from configdb_sync.deploy.planning import Batch, NodeCondition
 from configdb_sync.deploy.quick import PLUGIN_TASKS
 from configdb_sync.deploy.report import (
     RETRY_HINT,
-    DeploymentFailedError,
+    RolloutFailedError,
     TransactionResult,
     build_task_results,
     mask_message,
@@ -53,7 +53,7 @@ class FuelTransactions:
 
     nailgun: NailgunClient
     environment_id: int
-    journal: DeploymentJournal
+    journal: RolloutJournal
     clock: Clock
 
     def check_idle(self) -> None:
@@ -87,9 +87,9 @@ class FuelTransactions:
         return task_ids
 
     def list_warnings(self) -> list[str]:
-        """Return what would delay or prevent a deployment now."""
+        """Return what would delay or prevent a rollout now."""
         if self.journal.load().open_batch is not None:
-            return ["an earlier deployment was interrupted; its transaction will be followed first"]
+            return ["an earlier rollout was interrupted; its transaction will be followed first"]
         try:
             self.list_plugin_tasks()
             self.check_idle()
@@ -134,7 +134,7 @@ class FuelTransactions:
     ) -> TransactionResult | None:
         """Wait for a transaction to end, and return its result, or None if Nailgun has no such transaction.
 
-        Raises ``DeploymentFailedError`` if it does not start in time. It then stays open, because it still might.
+        Raises ``RolloutFailedError`` if it does not start in time. It then stays open, because it still might.
         """
         deadline, has_started = self.clock.monotonic() + PENDING_SECONDS, False
         while (transaction := self._find_transaction(request)) and transaction.is_running:
@@ -144,7 +144,7 @@ class FuelTransactions:
                 owner = self.nailgun.find_history_owner(transaction)
                 has_started = owner is not None and owner.status != "pending"
             if not has_started and self.clock.monotonic() > deadline:
-                raise DeploymentFailedError(
+                raise RolloutFailedError(
                     f"transaction {transaction.id} has not started after {PENDING_SECONDS / 60:.0f} minutes",
                     hint="see /var/log/nailgun/app.log, and check that Astute is running; to give up, run"
                     f" `fuel task --delete --force --task {transaction.id}`; then {RETRY_HINT}",

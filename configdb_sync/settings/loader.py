@@ -36,7 +36,7 @@ DEFAULT_WRITABLE = (
 """The default for ``writable``: the paths that Fuel writes on nodes."""
 
 FAILURE_POLICY_CHOICES = ("deploying", "ready", "configdb", "post")
-"""The kinds of failure that ``failure_policy`` can make fatal to a deployment (``sync.deployment``)."""
+"""The kinds of failure that ``failure_policy`` can make fatal to a deployment (``sync.stages``)."""
 
 LOGIN_OPTIONS = frozenset(
     {

@@ -207,7 +207,7 @@ def lock_environment(
 
 
 @contextmanager
-def lock_deployment(
+def lock_rollout(
     database: Database, directory: Path, environment_id: int, *, holder: str, host: str, clock: Clock
 ) -> Iterator[Lease]:
     """Hold the locks that allow one ``deploy`` per environment, or raise ``BusyError`` at once (U34).
@@ -217,9 +217,9 @@ def lock_deployment(
     with ExitStack() as stack:
         try:
             finished_holders = stack.enter_context(
-                acquire_file_lock(directory, environment_id, 0.0, clock, holder, prefix="deployment")
+                acquire_file_lock(directory, environment_id, 0.0, clock, holder, prefix="rollout")
             )
-            name = f"the deployment of {format_lease_name(environment_id)}"
+            name = f"the rollout of {format_lease_name(environment_id)}"
             lease = Lease(database, name, holder, host, clock, finished_holders.__contains__, trust_expiry=True)
             lease.acquire(0.0)
         except BusyError:

@@ -48,7 +48,7 @@ _HAS_SYNCED_A_NODE = sa.exists().where(
 
 @dataclass(frozen=True)
 class RunInfo:
-    """The facts about a run that are known when it starts. ``stage`` is Fuel's deployment stage, if any."""
+    """The facts about a run that are known when it starts. ``stage`` is the stage that started it, if any."""
 
     id: str
     environment: int

@@ -195,8 +195,8 @@ TRACKED_NODES = sa.Table(
 )
 """Which overridden keys are deployed on a node (U34). ``stamp`` is a random number that changes with the row."""
 
-DEPLOYMENTS = sa.Table(
-    "deployments",
+ROLLOUTS = sa.Table(
+    "rollouts",
     metadata,
     sa.Column("environment", sa.Integer, primary_key=True),
     sa.Column("body", EncryptedBytes, nullable=False),
@@ -215,7 +215,7 @@ ENCRYPTED_TABLES = (
     EncryptedTable(FINDING_CHANGES),
     EncryptedTable(WATCH_ROUNDS),
     EncryptedTable(TRACKED_NODES),
-    EncryptedTable(DEPLOYMENTS),
+    EncryptedTable(ROLLOUTS),
 )
 """The tables with columns that can be encrypted (U30)."""
 

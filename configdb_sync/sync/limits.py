@@ -17,7 +17,7 @@ _SAFETY_FACTOR = 1.5
 
 
 def get_stage_limit(fuel_release: str | None) -> float:
-    """Return a deployment task's default time limit in seconds on a master of this release, such as ``9.2`` (F5).
+    """Return a stage's default time limit in seconds on a master of this release, such as ``9.2`` (F5).
 
     From Fuel 9.2 on, Astute allows the 1800 seconds of ``deployment_tasks.yaml``, which include starting Puppet. Before
     that, and so for an unknown release, it ignores them and kills the command after 300 seconds.

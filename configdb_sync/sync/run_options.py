@@ -42,7 +42,7 @@ class RunOptions:
         parallel: The number of nodes to process at once.
         unsafe_share: The share of its keys, from 0 to 1, that a document may lose without approval.
         plan_digest: If set, apply only the plan with this digest.
-        stage: The deployment task that started the run, or None for a manual run.
+        stage: The stage that started the run, or None for a manual run.
     """
 
     environment: int

@@ -1,4 +1,4 @@
-"""Show an override from its rule to its deployment plan, on a temporary copy of some node directories."""
+"""Show an override from its rule to its rollout plan, on a temporary copy of some node directories."""
 
 from __future__ import annotations
 
@@ -226,7 +226,7 @@ def run_demo(session: Session, source: Path) -> None:
     assignments = ("debug=true", f"{PORT_KEY}=1514")
     session.run_command("configdb-sync", "override", "set", *assignments, "--role", role, "--for", "8h")
 
-    session.print_heading("3. Plan the deployment")
+    session.print_heading("3. Plan the rollout")
     session.print_paragraph(
         "Fuel would not notice the change. On a master, `deploy` redeploys the affected nodes completely, in batches,"
         " and checks after each batch that their services still run:"

@@ -12,7 +12,7 @@ import pytest
 import yaml
 from werkzeug.wrappers import Request
 
-from configdb_sync.api import DeploymentReport, Environment, Report, sources
+from configdb_sync.api import Environment, Report, RolloutReport, sources
 from configdb_sync.sync.run_options import Stage
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
@@ -108,8 +108,8 @@ class FuelCloud:
         write_files(self.modules, {f"{task_id}/tasks.yaml": yaml.safe_dump([task]), f"site/{task_id}.pp": manifest})
         self.engine.load_tasks(self.modules / task_id)
 
-    def deploy(self, **options: Any) -> DeploymentReport:
-        """Run a deployment, which must succeed."""
+    def deploy(self, **options: Any) -> RolloutReport:
+        """Run a rollout, which must succeed."""
         report = self.env.deploy(**options)
         assert report.exit_code == 0, (report.problems, report.undeployed, report.notes)
         return report
@@ -134,8 +134,8 @@ class FuelCloud:
         return [query.partition("&")[0].removeprefix("nodes=") for query, _ in self.engine.starts]
 
     def list_remaining(self) -> list[str]:
-        """Return the nodes that another deployment would deploy."""
-        return list(self.env.plan_deployment().keys)
+        """Return the nodes that another rollout would deploy."""
+        return list(self.env.plan_rollout().keys)
 
     def run_stage(self, stage: Stage, _node_id: str) -> None:
         """Run a stage. Like a tolerated failure, a problem does not fail the task."""

@@ -16,7 +16,7 @@ def test_plan_is_shown_and_needs_confirmation(fuel: FuelCloud, monkeypatch: pyte
     fuel.env.overrides.set_many({"debug": True, "external_ntp": "b"}, role="compute")
     plan_text = fuel.cloud.cli("deploy", "--node", 2, "--dry-run").out
     assert plan_text == (
-        "Deployment plan for environment 5: 1 node in 1 batch\n"
+        "Rollout plan for environment 5: 1 node in 1 batch\n"
         "  node 2:\n"
         "    debug: may be read by globals, logging, top-role-compute\n"
         "    external_ntp: no reader found\n"
@@ -45,7 +45,7 @@ def test_failure_is_reported_as_json(fuel: FuelCloud) -> None:
     assert fuel.cloud.cli("deploy", "--dry-run", "-f", "json").json["batches"] == [{"nodes": ["2"], "tasks": None}]
     result = fuel.cloud.cli("deploy", "--yes", "-f", "json")
     assert result.code == result.json["exit_code"] == ExitCode.PARTIAL
-    assert [problem["kind"] for problem in result.json["problems"]] == ["DeploymentFailed"]
+    assert [problem["kind"] for problem in result.json["problems"]] == ["RolloutFailed"]
     assert (result.json["deployed"], result.json["undeployed"]) == ([], {"2": [["workers"]]})
     statuses = {task["task"]: task["status"] for task in result.json["transactions"][0]["tasks"]}
     assert statuses["top-role-compute"] == "error"

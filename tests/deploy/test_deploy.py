@@ -11,12 +11,12 @@ from werkzeug.wrappers import Response
 from configdb_sync.api import (
     Batch,
     BusyError,
-    DeploymentFailedError,
-    DeploymentListener,
-    DeploymentPlan,
     ExitCode,
     PlanChangedError,
     Report,
+    RolloutFailedError,
+    RolloutListener,
+    RolloutPlan,
     SettingsError,
     TaskStatus,
     UndeployedChangesError,
@@ -33,8 +33,8 @@ COMPUTE_TASKS = [
 ]
 
 
-class AfterSync(DeploymentListener):
-    """Calls a function after the deployment's n-th sync."""
+class AfterSync(RolloutListener):
+    """Calls a function after the rollout's n-th sync."""
 
     def __init__(self, number: int, action: Callable[[], object]) -> None:
         self.remaining, self.action = number, action
@@ -62,7 +62,7 @@ def test_setting_and_removing_a_key_redeploys_only_its_node_and_nova_has_the_val
     assert len(fuel.engine.starts) == 1
 
     fuel.env.overrides.unset("debug", node=2)
-    assert [key.is_removed for key in fuel.env.plan_deployment().keys["2"]] == [True]
+    assert [key.is_removed for key in fuel.env.plan_rollout().keys["2"]] == [True]
     fuel.deploy()
     assert fuel.pop_executed() == {"2": COMPUTE_TASKS}
     assert (fuel.read_nova(2)["DEFAULT/debug"], fuel.list_remaining()) == (False, [])
@@ -87,7 +87,7 @@ def test_stages_of_a_batch_sync_only_its_nodes(fuel: FuelCloud) -> None:
 
 def test_key_without_a_reader_is_deployed_and_needs_no_manifests(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("external_ntp", "b", node=2)
-    assert [key.readers for key in fuel.env.plan_deployment().keys["2"]] == [()]
+    assert [key.readers for key in fuel.env.plan_rollout().keys["2"]] == [()]
     del fuel.cloud.settings["manifests"]
     assert [key.readers for key in fuel.deploy().plan.keys["2"]] == [None]
     assert fuel.pop_executed() == {"2": COMPUTE_TASKS}
@@ -112,12 +112,12 @@ def test_selected_node_is_deployed_and_the_others_files_stay_untouched(fuel: Fue
 
 def test_splitting_a_shared_secret_is_warned_about(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, role="controller")
-    (scope_warning,) = fuel.env.plan_deployment().warnings
+    (scope_warning,) = fuel.env.plan_rollout().warnings
     assert f"{PASSWORD_KEY}: it keeps another value on nodes 2, 3" in scope_warning
     fuel.env.overrides.set(PASSWORD_KEY, NEW_PASSWORD, role="compute")
-    assert fuel.env.plan_deployment(node=1).warnings == (scope_warning,)
+    assert fuel.env.plan_rollout(node=1).warnings == (scope_warning,)
     fuel.nailgun.get_node("3")["online"] = False
-    plan = fuel.env.plan_deployment()
+    plan = fuel.env.plan_rollout()
     assert ("on node 3," in plan.warnings[0], plan.left_out) == (True, {"3": "the node is offline"})
 
 
@@ -131,24 +131,24 @@ def test_removal_that_ends_a_split_is_not_warned_about(fuel: FuelCloud) -> None:
 
 def test_new_secret_is_shared_only_by_the_nodes_that_get_it(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("quantum_settings.new_password", NEW_PASSWORD, role="compute", new_key=True)
-    assert ["until the last batch" in warning for warning in fuel.env.plan_deployment().warnings] == [True]
-    assert ["another value on node 3" in warning for warning in fuel.env.plan_deployment(node=2).warnings] == [True]
+    assert ["until the last batch" in warning for warning in fuel.env.plan_rollout().warnings] == [True]
+    assert ["another value on node 3" in warning for warning in fuel.env.plan_rollout(node=2).warnings] == [True]
 
 
 def test_plan_changes_nothing_and_needs_no_nailgun(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     files = snapshot(fuel.cloud.root)
     fuel.cloud.command_line.pop_writes()
-    assert fuel.env.plan_deployment().is_deployed_known
+    assert fuel.env.plan_rollout().is_deployed_known
     del fuel.cloud.settings["nailgun"]
-    plan = fuel.env.plan_deployment()
+    plan = fuel.env.plan_rollout()
     assert (list(plan.keys), plan.is_deployed_known) == (["2"], False)
     assert (snapshot(fuel.cloud.root), fuel.cloud.command_line.pop_writes(), fuel.engine.starts) == (files, [], [])
 
 
 @pytest.mark.parametrize("missing", ["nailgun", "source"])
 @pytest.mark.long
-def test_deployment_needs_nailgun_and_the_nodes(fuel: FuelCloud, missing: str) -> None:
+def test_rollout_needs_nailgun_and_the_nodes(fuel: FuelCloud, missing: str) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     fuel.cloud.settings.pop(missing, None)
     env = fuel.env
@@ -157,12 +157,12 @@ def test_deployment_needs_nailgun_and_the_nodes(fuel: FuelCloud, missing: str) -
     assert fuel.cloud.read(2)["debug"] is False
 
 
-def test_deployment_is_refused_if_the_plugin_is_not_enabled(fuel: FuelCloud) -> None:
+def test_rollout_is_refused_if_the_plugin_is_not_enabled(fuel: FuelCloud) -> None:
     fuel.engine.tasks = [task for task in fuel.engine.tasks if task["id"] not in STAGE_TASKS.values()]
     fuel.env.overrides.set("debug", True, node=2)
     with pytest.raises(SettingsError, match="not enabled"):
         fuel.env.deploy()
-    assert "not enabled" in fuel.env.plan_deployment().warnings[0]
+    assert "not enabled" in fuel.env.plan_rollout().warnings[0]
     assert (fuel.cloud.read(2)["debug"], fuel.engine.starts) == (False, [])
 
 
@@ -175,7 +175,7 @@ def test_node_renamed_in_fuel_is_not_swallowed(fuel: FuelCloud) -> None:
     assert [type(error) for error in report.errors] == [UndeployedChangesError]
     with pytest.raises(UndeployedChangesError, match="network_metadata"):
         fuel.env.deploy()
-    assert "not deployed" in fuel.env.plan_deployment().warnings[0]
+    assert "not deployed" in fuel.env.plan_rollout().warnings[0]
     assert fuel.engine.starts == []
 
 
@@ -193,7 +193,7 @@ def test_nothing_is_changed_while_fuel_has_work_of_its_own(fuel: FuelCloud) -> N
     fuel.engine.save_setting("top-role-compute")
     with pytest.raises(UndeployedChangesError, match="`fuel2 env deploy 5`"):
         fuel.env.deploy()
-    assert "not deployed" in fuel.env.plan_deployment().warnings[0]
+    assert "not deployed" in fuel.env.plan_rollout().warnings[0]
     fuel.nailgun.cluster["changes"] = []
     fuel.engine.add_transaction("verify_networks", "running")
     with pytest.raises(BusyError):
@@ -212,9 +212,9 @@ def test_no_more_runs_than_was_confirmed(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, role="compute")
     assert fuel.env.deploy(confirm=lambda _: False).exit_code is ExitCode.PARTIAL
     assert fuel.cloud.read(2)["debug"] is False
-    plans: list[DeploymentPlan] = []
+    plans: list[RolloutPlan] = []
 
-    def confirm_first_plan(plan: DeploymentPlan) -> bool:
+    def confirm_first_plan(plan: RolloutPlan) -> bool:
         plans.append(plan)
         fuel.env.overrides.set("workers", 9, node=3)
         return len(plans) == 1
@@ -234,7 +234,7 @@ def test_key_that_is_set_while_its_batch_runs_is_not_called_deployed(fuel: FuelC
 
 
 @pytest.mark.long
-def test_second_deployment_is_refused_while_one_is_running(fuel: FuelCloud) -> None:
+def test_second_rollout_is_refused_while_one_is_running(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
 
     def deploy_again() -> None:
@@ -249,7 +249,7 @@ def test_no_task_runs_after_a_failed_sync(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     fuel.cloud.path(2, "globals").write_text("debug: [")
     report = fuel.env.deploy()
-    assert ([type(error) for error in report.errors], fuel.engine.starts) == ([DeploymentFailedError], [])
+    assert ([type(error) for error in report.errors], fuel.engine.starts) == ([RolloutFailedError], [])
 
 
 @pytest.mark.parametrize(
@@ -266,7 +266,7 @@ def test_unavailable_node_is_left_out_and_reported(fuel: FuelCloud, node_state: 
 
 
 def test_node_that_goes_offline_before_its_batch_stops_the_rollout(fuel: FuelCloud) -> None:
-    class Listener(DeploymentListener):
+    class Listener(RolloutListener):
         def on_batch_start(self, batch: Batch, number: int, count: int) -> None:
             fuel.nailgun.get_node(batch.node_ids[0])["online"] = number < count
 
@@ -404,8 +404,8 @@ def test_node_that_cannot_be_synced_after_its_tasks_is_not_called_deployed(fuel:
     assert fuel.list_remaining() == ["1"]
 
 
-def test_deployment_counts_although_nailgun_was_down_during_the_sync(fuel: FuelCloud) -> None:
-    def confirm(_: DeploymentPlan) -> bool:
+def test_rollout_counts_although_nailgun_was_down_during_the_sync(fuel: FuelCloud) -> None:
+    def confirm(_: RolloutPlan) -> bool:
         fuel.nailgun.handlers["/transactions"] = lambda _: Response("down", 503)
         return True
 
@@ -427,7 +427,7 @@ def test_override_that_a_restore_takes_back_is_deployed(fuel: FuelCloud, tmp_pat
 def test_node_that_was_never_synced_is_reported_until_it_gets_its_roles_override(fuel: FuelCloud) -> None:
     new_node = fuel.nailgun.get_node("3") | {"id": 4, "fqdn": "node-4.example.com", "online": False}
     fuel.nailgun.nodes.append(new_node)
-    assert fuel.env.plan_deployment().left_out == {}
+    assert fuel.env.plan_rollout().left_out == {}
     fuel.env.overrides.set("workers", 9, role="compute")
     for is_online in (False, True):  # Even then, it does not respond.
         new_node["online"] = is_online
@@ -451,9 +451,9 @@ def test_override_that_went_with_a_purged_tenant_is_taken_back(fuel: FuelCloud) 
 def test_rule_without_effect_is_named_in_the_plan(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     fuel.cloud.put_overrides(2, "astute", {"workers": 5})
-    (warning,) = fuel.env.plan_deployment().warnings
+    (warning,) = fuel.env.plan_rollout().warnings
     assert ("is blocked by" in warning, warning.endswith("(node 2)")) == (True, True)
-    assert fuel.env.plan_deployment(node=3).warnings == ()
+    assert fuel.env.plan_rollout(node=3).warnings == ()
 
 
 def test_change_of_a_rule_that_another_one_covers_affects_no_node(fuel: FuelCloud) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from configdb_sync.api import DeploymentListener, ExitCode, ServiceStoppedError, SettingsError, TransactionResult
+from configdb_sync.api import ExitCode, RolloutListener, ServiceStoppedError, SettingsError, TransactionResult
 from configdb_sync.common import failpoints
 from configdb_sync.errors import RunOutcomeUnknownError
 from tests.deploy.conftest import NEW_OPTION, NEW_PASSWORD, NOVA, FuelCloud, format_option_key
@@ -13,14 +13,14 @@ from tests.support import processes
 _DEFAULT_CASES = {("9.2", "transaction-started:1"), ("9.2", "transaction-requested:1")}
 
 
-class Interrupter(DeploymentListener):
+class Interrupter(RolloutListener):
     def on_progress(self, transaction: TransactionResult) -> None:
         del transaction
         raise KeyboardInterrupt
 
 
 def interrupt(fuel: FuelCloud, **options: bool) -> None:
-    """Interrupt a deployment while its first transaction is held at a task on the nodes."""
+    """Interrupt a rollout while its first transaction is held at a task on the nodes."""
     fuel.engine.hold_at = "logging"
     with pytest.raises(KeyboardInterrupt):
         fuel.env.deploy(listener=Interrupter(), **options)  # type: ignore[arg-type]
@@ -37,7 +37,7 @@ def interrupt(fuel: FuelCloud, **options: bool) -> None:
         for failpoint in (f"{name}:1", f"{name}:2")
     ],
 )
-def test_killed_deployment_is_finished(fuel: FuelCloud, failpoint: str) -> None:
+def test_killed_rollout_is_finished(fuel: FuelCloud, failpoint: str) -> None:
     fuel.env.overrides.set_many({"debug": True, "neutron_config.database.passwd": NEW_PASSWORD}, role="compute")
     assert processes.wait_for_child(processes.fork(fuel.env.deploy, failpoint))
     fuel.deploy()
@@ -51,7 +51,7 @@ def test_killed_deployment_is_finished(fuel: FuelCloud, failpoint: str) -> None:
 def test_running_transaction_is_followed_and_finished_without_asking_again(fuel: FuelCloud) -> None:
     fuel.env.overrides.set(format_option_key(NEW_OPTION), 600, node=2)
     interrupt(fuel)
-    plan = fuel.env.plan_deployment()
+    plan = fuel.env.plan_rollout()
     assert (["interrupted" in warning for warning in plan.warnings], plan.left_out) == ([True], {})
     with pytest.raises(SettingsError, match="without `noop`"):
         fuel.env.deploy(noop=True)
@@ -101,7 +101,7 @@ def test_someone_elses_transaction_is_not_mistaken_for_a_lost_one(fuel: FuelClou
 
 
 @pytest.mark.long
-def test_node_that_was_removed_after_an_interruption_does_not_block_deployments(fuel: FuelCloud) -> None:
+def test_node_that_was_removed_after_an_interruption_does_not_block_rollouts(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, role="compute")
     interrupt(fuel)
     fuel.engine.advance()
@@ -128,7 +128,7 @@ def test_resumed_noop_does_not_stand_for_a_newer_value(fuel: FuelCloud) -> None:
     assert [transaction.is_resumed for transaction in fuel.deploy(noop=True).transactions] == [True, False]
 
 
-def test_change_saved_in_fuel_does_not_fail_a_deployment_that_was_complete(fuel: FuelCloud) -> None:
+def test_change_saved_in_fuel_does_not_fail_a_rollout_that_was_complete(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=2)
     interrupt(fuel)
     fuel.engine.advance()

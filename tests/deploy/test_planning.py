@@ -7,7 +7,7 @@ import pytest
 from configdb_sync.common.masking import Masker
 from configdb_sync.deploy.noop import extract_changes
 from configdb_sync.deploy.planning import BatchSize, ChangedKey, NodeChanges, PlanOptions, build_plan
-from configdb_sync.deploy.text import render_deployment_plan
+from configdb_sync.deploy.text import render_rollout_plan
 from configdb_sync.errors import SettingsError
 from configdb_sync.inventory.nodes import Node
 from configdb_sync.readers.model import HieraCall, LookupType, ReaderMap, ScannedTask
@@ -54,7 +54,7 @@ def test_task_that_one_node_needs_brings_its_companions_on_the_others_of_the_bat
 
 def test_plan_for_a_large_cloud_is_short_and_fits_80_columns() -> None:
     nodes = build_nodes(*["controller"] * 3, *["compute"] * 997)
-    lines = list(render_deployment_plan(build_plan(1, nodes, None, PlanOptions(BatchSize.parse(10)), None)))
+    lines = list(render_rollout_plan(build_plan(1, nodes, None, PlanOptions(BatchSize.parse(10)), None)))
     assert (len(lines) < 25, max(map(len, lines)) <= 80) == (True, True)
 
 

@@ -1,4 +1,4 @@
-"""U34: a quick deployment runs fewer tasks, but never one that stops a service without the one that starts it."""
+"""U34: a quick rollout runs fewer tasks, but never one that stops a service without the one that starts it."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ NOVA_TASKS = {"top-role-compute", "enable_nova_compute_service"}
 
 
 def plan_tasks(fuel: FuelCloud, **options: object) -> set[str]:
-    (batch,) = fuel.env.plan_deployment(quick=True, **options).batches  # type: ignore[arg-type]
+    (batch,) = fuel.env.plan_rollout(quick=True, **options).batches  # type: ignore[arg-type]
     assert batch.tasks is not None
     return set(batch.tasks["2"]) - ALWAYS
 
@@ -68,7 +68,7 @@ def test_task_option_adds_any_task_with_its_companions(fuel: FuelCloud) -> None:
     with pytest.raises(UnknownTaskError, match="ntp-server"):
         plan_tasks(fuel, task="ntp-server")
     with pytest.raises(SettingsError, match="`quick`"):
-        fuel.env.plan_deployment(task="logging")
+        fuel.env.plan_rollout(task="logging")
 
 
 def test_task_that_fuel_skips_is_reported(fuel: FuelCloud) -> None:
@@ -101,7 +101,7 @@ def test_everything_runs_where_it_cannot_tell(fuel: FuelCloud, manifest: str, re
 def test_everything_runs_if_nailgun_has_a_task_that_the_manifests_lack(fuel: FuelCloud) -> None:
     fuel.engine.add_task("from-a-plugin", ["compute"])
     fuel.env.overrides.set("workers", 9, node=2)
-    assert "from-a-plugin is not in" in fuel.env.plan_deployment(quick=True).complete_reasons["2"]
+    assert "from-a-plugin is not in" in fuel.env.plan_rollout(quick=True).complete_reasons["2"]
 
 
 def test_node_whose_deployment_failed_runs_everything(fuel: FuelCloud) -> None:
@@ -114,4 +114,4 @@ def test_node_whose_deployment_failed_runs_everything(fuel: FuelCloud) -> None:
 def test_quick_needs_manifests(fuel: FuelCloud) -> None:
     del fuel.cloud.settings["manifests"]
     with pytest.raises(SettingsError, match="`manifests`"):
-        fuel.env.plan_deployment(quick=True)
+        fuel.env.plan_rollout(quick=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from configdb_sync.api import DeploymentFailedError, ExitCode, ServiceStoppedError, sources
+from configdb_sync.api import ExitCode, RolloutFailedError, ServiceStoppedError, sources
 from tests.deploy.conftest import MANAGED_OPTION, NEW_OPTION, NOVA, FuelCloud, format_option_key
 
 both_ways = pytest.mark.parametrize("quick", [False, True], ids=["complete", "quick"])
@@ -46,7 +46,7 @@ def test_service_that_an_earlier_attempt_stopped_is_still_expected_until_the_sto
 def test_service_that_a_failed_transaction_left_stopped_is_named(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", True, node=2)
     fuel.engine.failing.add(("2", "enable_nova_compute_service"))
-    assert [type(error) for error in fuel.env.deploy().errors] == [DeploymentFailedError, ServiceStoppedError]
+    assert [type(error) for error in fuel.env.deploy().errors] == [RolloutFailedError, ServiceStoppedError]
 
 
 @pytest.mark.parametrize("node_count", [4])

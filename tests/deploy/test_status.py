@@ -14,7 +14,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.store.gauges import render_gauges
 from configdb_sync.store.tracked_nodes import TrackedNodeStore
-from configdb_sync.sync.deployment import DeploymentResult, format_stage_log
+from configdb_sync.sync.stages import StageResult, format_stage_log
 from tests.deploy.conftest import FuelCloud
 from tests.support.transactions import STAGE_TASKS
 
@@ -49,7 +49,7 @@ def set_and_sync(fuel: FuelCloud, key: str = "workers", value: Any = 9) -> str:
 
 def read_post_line(fuel: FuelCloud) -> str:
     """Return the last line of the last ``post`` stage."""
-    return list(format_stage_log(fuel.stage_reports[-1], DeploymentResult(ExitCode.OK)))[-1]
+    return list(format_stage_log(fuel.stage_reports[-1], StageResult(ExitCode.OK)))[-1]
 
 
 def test_override_and_its_expiry_pass_through_all_states(fuel: FuelCloud) -> None:

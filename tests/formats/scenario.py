@@ -17,7 +17,7 @@ import pytest
 
 from configdb_sync.api import session
 from configdb_sync.common.exit_codes import ExitCode
-from configdb_sync.deploy.journal import DeploymentJournal, JournalEntry, OpenBatch
+from configdb_sync.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
 from configdb_sync.deploy.planning import Batch, ChangedKey
 from configdb_sync.http.transport import HttpResponse
 from configdb_sync.overrides.service_options import ServiceOption
@@ -71,7 +71,7 @@ def build_generation(target: Path, scratch: Path) -> None:
         run("override export --name tuning --output", target / "overrides.yaml")
         run("admin dump", target / "dump")
         _add_tenants(run)
-        _add_interrupted_deployment(run)
+        _add_interrupted_rollout(run)
         _freeze_state(run.cli.state, target / "state", nodes)
         shutil.copytree(nodes, target / "nodes")
 
@@ -128,14 +128,14 @@ def _add_tenants(run: Master) -> None:
     run.cli.interceptor = None
 
 
-def _add_interrupted_deployment(run: Master) -> None:
+def _add_interrupted_rollout(run: Master) -> None:
     """Write the journal directly, because ``deploy`` needs a Nailgun."""
     path, options = ("configuration", "nova_config"), frozenset({ServiceOption("nova_config", "DEFAULT/workers")})
     key = ChangedKey(path, path, "", ("top-role-compute",), is_removed=True, dropped_options=options)
     batch, services = Batch({"2": (key,)}, {"2": frozenset({"top-role-compute"})}), frozenset({"nova-compute"})
     entry = JournalEntry(OpenBatch(batch, {"2": services}, is_noop=False, previous_id=7, id=8), {"1": services})
     with closing(open_store(f"sqlite:///{run.cli.state}/configdb-sync.sqlite")) as database:
-        DeploymentJournal(database, 1).save(entry)
+        RolloutJournal(database, 1).save(entry)
 
 
 def _freeze_state(state: Path, target: Path, nodes: Path) -> None:

@@ -92,7 +92,7 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
                 changes=_StoredChanges,
                 reports=ReportOutput,
                 tracked=_TrackedNode,
-                deployments=JournalEntry,
+                rollouts=JournalEntry,
             ),
         ],
         "CONFIGDB_DATABASE": _describe_database(state / "configdb.sqlite"),

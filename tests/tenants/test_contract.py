@@ -53,7 +53,7 @@ class Deployment:
     proxy: str | None = None
 
 
-DEPLOYMENTS = [
+ROLLOUTS = [
     pytest.param(Deployment("sqlite"), id="sqlite"),
     pytest.param(Deployment("postgresql"), id="postgresql", marks=pytest.mark.needs("postgresql")),
     pytest.param(
@@ -67,7 +67,7 @@ DEPLOYMENTS = [
 ]
 
 
-@pytest.fixture(scope="module", params=DEPLOYMENTS)
+@pytest.fixture(scope="module", params=ROLLOUTS)
 def deployment(request: pytest.FixtureRequest) -> Deployment:
     deployment: Deployment = request.param
     if deployment.proxy is not None and (reason := proxies.get_skip_reason(deployment.proxy)):

@@ -40,7 +40,7 @@ def keystone() -> None:
 @click.option(
     "--service-name", "service", default="configdb", show_default=True, metavar="NAME", help="The name of the service."
 )
-@click.option("--user", metavar="NAME", help="Create this user for the deployment tasks or the services.")
+@click.option("--user", metavar="NAME", help="Create this user for the plugin's stages or the services.")
 @file_option("--password-file", text="File with the user's password, or - for standard input.", allow_dash=True)
 @click.option("--new-password", is_flag=True, help="Change the password if the user already exists.")
 @click.option("--project", default="services", show_default=True, metavar="NAME", help="The user's project.")

@@ -146,7 +146,7 @@ def _create_deployment_tables() -> None:
         sa.PrimaryKeyConstraint("environment", "node"),
     )
     op.create_table(
-        "deployments",
+        "rollouts",
         *_build_required_columns(environment=sa.Integer, body=sa.LargeBinary),
         sa.PrimaryKeyConstraint("environment"),
     )

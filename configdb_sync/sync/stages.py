@@ -1,4 +1,4 @@
-"""A run as a task of a Fuel deployment: which failures stop the deployment (U2, U14) and what is logged (F3, F5).
+"""A run as a stage of a Fuel deployment: which failures stop the deployment (U2, U14) and what is logged (F3, F5).
 
 The log is world-readable, so it contains no values. Its last line says what to do next.
 """
@@ -33,8 +33,8 @@ DEFAULT_POLICY: FailurePolicy = frozenset({FailureKind.DEPLOYING, FailureKind.CO
 
 
 @dataclass(frozen=True)
-class DeploymentResult:
-    """A task's exit code, and whether it had failures that the policy tolerates."""
+class StageResult:
+    """A stage's exit code, and whether it had failures that the policy tolerates."""
 
     exit_code: ExitCode
     has_warning: bool = False
@@ -42,13 +42,13 @@ class DeploymentResult:
 
 def apply_policy_to_report(
     report: Report, stage: Stage, policy: FailurePolicy, node_statuses: Mapping[str, str] | None
-) -> DeploymentResult:
-    """Return the deployment task's exit code for a finished run, according to the failure policy.
+) -> StageResult:
+    """Return the stage's exit code for a finished run, according to the failure policy.
 
     ``node_statuses`` is Nailgun's status of each node, by ID. Without it, every node counts as being deployed.
     """
     if report.exit_code is ExitCode.OK:
-        return DeploymentResult(ExitCode.OK)
+        return StageResult(ExitCode.OK)
     failed_ids = {node.plan.node for node in report.nodes if not all(map(_is_configdb_outage, node.problems))}
     if report.fatal_error is not None and not _is_configdb_outage(report.fatal_error):
         # A timeout, a lost lock or a changed plan counts as a failure of each node that was not processed.
@@ -62,19 +62,17 @@ def apply_policy_to_report(
 
 def apply_policy_to_error(
     error: ConfigDBSyncError, exit_code: ExitCode, stage: Stage, policy: FailurePolicy
-) -> DeploymentResult:
-    """Return the deployment task's exit code for an error that stopped the run before any node was processed."""
+) -> StageResult:
+    """Return the stage's exit code for an error that stopped the run before any node was processed."""
     is_fatal = FailureKind.CONFIGDB in policy if isinstance(error, ConfigDBError) else bool(policy)
     return _build_failure_result(exit_code, stage, policy, is_fatal=is_fatal)
 
 
-def _build_failure_result(
-    exit_code: ExitCode, stage: Stage, policy: FailurePolicy, *, is_fatal: bool
-) -> DeploymentResult:
+def _build_failure_result(exit_code: ExitCode, stage: Stage, policy: FailurePolicy, *, is_fatal: bool) -> StageResult:
     """Return a failure if it is fatal in this stage, else a success with a warning."""
     if is_fatal and (stage is not Stage.POST or FailureKind.POST in policy):
-        return DeploymentResult(exit_code)
-    return DeploymentResult(ExitCode.OK, has_warning=True)
+        return StageResult(exit_code)
+    return StageResult(ExitCode.OK, has_warning=True)
 
 
 def _is_configdb_outage(problem: ConfigDBSyncError) -> bool:
@@ -95,7 +93,7 @@ MAX_LINE_CHARS = 300
 _MAX_DETAIL_CHARS = 100
 
 
-def format_stage_log(report: Report, result: DeploymentResult) -> Iterator[str]:
+def format_stage_log(report: Report, result: StageResult) -> Iterator[str]:
     """Yield the log lines for a report."""
     skipped_plans = [node.plan for node in report.nodes if node.plan.is_skipped]
     yield (
@@ -150,12 +148,12 @@ def format_note_log_line(node_ids: Collection[str], note: str) -> str:
     )
 
 
-def format_stage_error(error: ConfigDBSyncError, result: DeploymentResult) -> Iterator[str]:
+def format_stage_error(error: ConfigDBSyncError, result: StageResult) -> Iterator[str]:
     """Yield the log line for an error that stopped the run before any node was processed."""
     yield f"{_format_status(result)}: {sanitize_line(str(error), MAX_LINE_CHARS)}"
 
 
-def _format_status(result: DeploymentResult) -> str:
+def _format_status(result: StageResult) -> str:
     if result.has_warning:
         return "warning"
     return "ok" if result.exit_code is ExitCode.OK else "failed"

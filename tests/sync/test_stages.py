@@ -9,23 +9,23 @@ import pytest
 from configdb_sync import errors
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.store.approvals import UnsafeChange
-from configdb_sync.sync.deployment import (
+from configdb_sync.sync.plan import EnvironmentChange, NodePlan
+from configdb_sync.sync.report import NodeReport, Report
+from configdb_sync.sync.run_options import Stage
+from configdb_sync.sync.stages import (
     DEFAULT_POLICY,
-    DeploymentResult,
     FailureKind,
+    StageResult,
     apply_policy_to_error,
     apply_policy_to_report,
     format_stage_error,
     format_stage_log,
 )
-from configdb_sync.sync.plan import EnvironmentChange, NodePlan
-from configdb_sync.sync.report import NodeReport, Report
-from configdb_sync.sync.run_options import Stage
 
 DOCUMENT_ERROR = errors.DocumentError("broken")
 OUTAGE_ERROR = errors.UnavailableError("unavailable")
 ACCESS_ERROR = errors.AccessError("refused")
-WARNING_RESULT = DeploymentResult(ExitCode.OK, has_warning=True)
+WARNING_RESULT = StageResult(ExitCode.OK, has_warning=True)
 STATUSES = {"1": "ready", "2": "deploying", "3": "error"}
 
 
@@ -42,11 +42,11 @@ def build_report(
 
 
 def test_failure_is_fatal_on_a_deploying_node_and_a_warning_on_a_ready_node() -> None:
-    def decide_for_failed_node(status: str, policy: frozenset[FailureKind]) -> DeploymentResult:
+    def decide_for_failed_node(status: str, policy: frozenset[FailureKind]) -> StageResult:
         report = build_report(("1", DOCUMENT_ERROR), ("4", None))
         return apply_policy_to_report(report, Stage.MAIN, policy, {"1": status})
 
-    failed_result = DeploymentResult(ExitCode.PARTIAL)
+    failed_result = StageResult(ExitCode.PARTIAL)
     assert decide_for_failed_node("ready", DEFAULT_POLICY) == WARNING_RESULT
     assert decide_for_failed_node("deploying", DEFAULT_POLICY) == failed_result
     assert decide_for_failed_node("error", DEFAULT_POLICY) == WARNING_RESULT  # Not part of this deployment (F6).
@@ -56,10 +56,10 @@ def test_failure_is_fatal_on_a_deploying_node_and_a_warning_on_a_ready_node() ->
 
 def test_node_without_a_status_counts_as_deploying() -> None:
     report = build_report(("1", DOCUMENT_ERROR), ("4", None))
-    assert apply_policy_to_report(report, Stage.PRE, DEFAULT_POLICY, None) == DeploymentResult(ExitCode.PARTIAL)
+    assert apply_policy_to_report(report, Stage.PRE, DEFAULT_POLICY, None) == StageResult(ExitCode.PARTIAL)
     assert apply_policy_to_report(
         build_report(("9", DOCUMENT_ERROR)), Stage.PRE, DEFAULT_POLICY, STATUSES
-    ) == DeploymentResult(ExitCode.PARTIAL)
+    ) == StageResult(ExitCode.PARTIAL)
 
 
 @pytest.mark.parametrize(("error", "code"), [(OUTAGE_ERROR, ExitCode.CONFIGDB), (ACCESS_ERROR, ExitCode.ACCESS)])
@@ -67,24 +67,24 @@ def test_configdb_outage_is_fatal_only_if_the_policy_includes_configdb(
     error: errors.ConfigDBSyncError, code: ExitCode
 ) -> None:
     report = build_report(("1", error), fatal_error=error, unattempted=("2",))
-    assert apply_policy_to_report(report, Stage.PRE, DEFAULT_POLICY, STATUSES) == DeploymentResult(code)
+    assert apply_policy_to_report(report, Stage.PRE, DEFAULT_POLICY, STATUSES) == StageResult(code)
     assert (
         apply_policy_to_report(report, Stage.PRE, frozenset({FailureKind.DEPLOYING, FailureKind.READY}), STATUSES)
         == WARNING_RESULT
     )
-    assert apply_policy_to_error(error, code, Stage.PRE, DEFAULT_POLICY) == DeploymentResult(code)
+    assert apply_policy_to_error(error, code, Stage.PRE, DEFAULT_POLICY) == StageResult(code)
     assert apply_policy_to_error(error, code, Stage.PRE, frozenset({FailureKind.DEPLOYING})) == WARNING_RESULT
 
 
 def test_unattempted_nodes_count_as_failed() -> None:
     deploying_report = build_report(("1", None), fatal_error=errors.OutOfTimeError("late"), unattempted=("2",))
-    assert apply_policy_to_report(deploying_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(
+    assert apply_policy_to_report(deploying_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == StageResult(
         ExitCode.OUT_OF_TIME
     )
     ready_report = build_report(("2", None), fatal_error=errors.OutOfTimeError("late"), unattempted=("1",))
     assert apply_policy_to_report(ready_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == WARNING_RESULT
     empty_report = build_report(fatal_error=errors.OutOfTimeError("late"))
-    assert apply_policy_to_report(empty_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == DeploymentResult(
+    assert apply_policy_to_report(empty_report, Stage.MAIN, DEFAULT_POLICY, STATUSES) == StageResult(
         ExitCode.OUT_OF_TIME
     )
 
@@ -98,14 +98,14 @@ def test_post_stage_fails_only_if_the_policy_includes_post() -> None:
         )
     settings_error = errors.SettingsError("wrong", "hint")
     assert apply_policy_to_error(settings_error, ExitCode.USAGE, Stage.POST, DEFAULT_POLICY) == WARNING_RESULT
-    assert apply_policy_to_error(settings_error, ExitCode.USAGE, Stage.MAIN, DEFAULT_POLICY) == DeploymentResult(
+    assert apply_policy_to_error(settings_error, ExitCode.USAGE, Stage.MAIN, DEFAULT_POLICY) == StageResult(
         ExitCode.USAGE
     )
     assert apply_policy_to_error(settings_error, ExitCode.USAGE, Stage.MAIN, frozenset()) == WARNING_RESULT
 
 
 def test_run_without_failures_is_ok() -> None:
-    assert apply_policy_to_report(build_report(("1", None)), Stage.POST, DEFAULT_POLICY, None) == DeploymentResult(
+    assert apply_policy_to_report(build_report(("1", None)), Stage.POST, DEFAULT_POLICY, None) == StageResult(
         ExitCode.OK
     )
 
@@ -113,14 +113,14 @@ def test_run_without_failures_is_ok() -> None:
 def test_log_is_short_printable_and_ends_with_advice() -> None:
     hostile_error = errors.DocumentError("a\n\x1b[31mok: all in sync\u2028" + "x" * 1000)
     report = build_report(*((str(number), hostile_error) for number in range(2, 40)))
-    lines = list(format_stage_log(report, DeploymentResult(ExitCode.PARTIAL)))
+    lines = list(format_stage_log(report, StageResult(ExitCode.PARTIAL)))
     assert len(lines) < 20
     assert all(line.isprintable() and len(line) < 700 for line in lines)
     assert lines[-1].startswith("failed: nodes 2, 3")
     assert "configdb-sync history show req-1" in lines[-1]
     assert list(format_stage_log(report, WARNING_RESULT))[-1].startswith("warning: ")
     assert (
-        list(format_stage_log(build_report(("1", None)), DeploymentResult(ExitCode.OK)))[-1]
+        list(format_stage_log(build_report(("1", None)), StageResult(ExitCode.OK)))[-1]
         == "ok: all in sync, nothing to do"
     )
     assert next(format_stage_error(hostile_error, WARNING_RESULT)).startswith("warning: a\\u000a")

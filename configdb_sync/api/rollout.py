@@ -1,4 +1,4 @@
-"""Assemble a deployment from a session's settings and clients, and plan or run it (U34)."""
+"""Assemble a rollout from a session's settings and clients, and plan or run it (U34)."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from configdb_sync.api.sources import get_provider
 from configdb_sync.api.tracking import resolve_findings
 from configdb_sync.common.clock import generate_run_id
 from configdb_sync.deploy.changes import ChangeFinder
-from configdb_sync.deploy.journal import DeploymentJournal
-from configdb_sync.deploy.planning import BatchSize, DeploymentPlan, NodeChanges, NodeCondition, PlanOptions, build_plan
+from configdb_sync.deploy.journal import RolloutJournal
+from configdb_sync.deploy.planning import BatchSize, NodeChanges, NodeCondition, PlanOptions, RolloutPlan, build_plan
 from configdb_sync.deploy.quick import PLUGIN_TASKS
-from configdb_sync.deploy.report import DeploymentReport
-from configdb_sync.deploy.runner import DeploymentListener, DeploymentRunner
+from configdb_sync.deploy.report import RolloutReport
+from configdb_sync.deploy.runner import RolloutListener, RolloutRunner
 from configdb_sync.deploy.services import ServiceSupervisor
 from configdb_sync.deploy.tracker import DeploymentTracker
 from configdb_sync.deploy.transactions import FuelTransactions
@@ -33,7 +33,7 @@ from configdb_sync.nailgun.client import NailgunClient
 from configdb_sync.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.readers.model import ReaderMap
 from configdb_sync.readers.tasks import build_task_list
-from configdb_sync.store.lease import lock_deployment
+from configdb_sync.store.lease import lock_rollout
 from configdb_sync.sync.report import Report
 
 SyncNodes = Callable[[Collection[str]], Report]
@@ -43,7 +43,7 @@ _LOG = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
-class DeploymentRequest:
+class RolloutRequest:
     """The validated arguments of ``Environment.deploy``."""
 
     environment_id: int
@@ -52,15 +52,15 @@ class DeploymentRequest:
 
 
 def parse_options(*, quick: bool, task: Names | None, batch: int | str, noop: bool) -> PlanOptions:
-    """Validate the arguments of ``Environment.plan_deployment``. Raises ``SettingsError``."""
+    """Validate the arguments of ``Environment.plan_rollout``. Raises ``SettingsError``."""
     extra_tasks = parse_names(task, "task")
     if extra_tasks and not quick:
         raise SettingsError("`task` has no effect, because all tasks run", hint="add `quick`, or leave `task` out")
     return PlanOptions(BatchSize.parse(batch), quick, extra_tasks, noop)
 
 
-def plan_deployment(session: Session, request: DeploymentRequest) -> DeploymentPlan:
-    """See ``Environment.plan_deployment``."""
+def plan_rollout(session: Session, request: RolloutRequest) -> RolloutPlan:
+    """See ``Environment.plan_rollout``."""
     with _open_target(session, request) as target:
         plan = target.plan()
         if target.transactions is None:
@@ -70,14 +70,14 @@ def plan_deployment(session: Session, request: DeploymentRequest) -> DeploymentP
 
 def deploy(
     session: Session,
-    request: DeploymentRequest,
+    request: RolloutRequest,
     source: str | Path,
     sync_nodes: SyncNodes,
     *,
     allowed_stops: Collection[str],
-    confirm: Callable[[DeploymentPlan], bool],
-    listener: DeploymentListener,
-) -> DeploymentReport:
+    confirm: Callable[[RolloutPlan], bool],
+    listener: RolloutListener,
+) -> RolloutReport:
     """See ``Environment.deploy``."""
     if session.settings.nailgun is None:
         error = build_no_nailgun_error(session.settings)
@@ -87,7 +87,7 @@ def deploy(
         raise SettingsError(f"a sync from {source} cannot change files on nodes", hint="set `source` to mcollective")
     with (
         _open_target(session, request) as target,
-        lock_deployment(
+        lock_rollout(
             target.finder.tracker.database,
             session.state.path,
             request.environment_id,
@@ -100,12 +100,12 @@ def deploy(
         open_batch = target.transactions.journal.load().open_batch
         if request.options.is_noop and open_batch and not open_batch.is_noop:
             raise SettingsError(
-                "an interrupted deployment must be finished first, and that may restart services",
+                "an interrupted rollout must be finished first, and that may restart services",
                 hint="run `configdb-sync deploy` without `noop`",
             )
         with open_manager(session, request.environment_id) as manager:
             masker = manager.load_masker(manager.read_rules())
-        return DeploymentRunner(
+        return RolloutRunner(
             target=target,
             transactions=target.transactions,
             tracker=target.finder.tracker,
@@ -125,7 +125,7 @@ def find_running_batch(session: Session, environment_id: int) -> list[str] | Non
     """
     try:
         with closing(session.open_database()) as database:
-            open_batch = DeploymentJournal(database, environment_id).load().open_batch
+            open_batch = RolloutJournal(database, environment_id).load().open_batch
         if open_batch and open_batch.id is not None and (nailgun := session.connect_nailgun(fail_fast=True)):
             with nailgun:
                 transaction = nailgun.get_transaction(open_batch.id)
@@ -138,15 +138,15 @@ def find_running_batch(session: Session, environment_id: int) -> list[str] | Non
 
 @dataclass(frozen=True)
 class _Target:
-    """The ``DeploymentTarget`` of a request. ``transactions`` is None without Nailgun."""
+    """The ``RolloutTarget`` of a request. ``transactions`` is None without Nailgun."""
 
     session: Session
-    request: DeploymentRequest
+    request: RolloutRequest
     node_ids: Collection[str] | None
     finder: ChangeFinder
     transactions: FuelTransactions | None
 
-    def plan(self) -> DeploymentPlan:
+    def plan(self) -> RolloutPlan:
         nodes, request = list(self.find_changes(None).values()), self.request
         return build_plan(request.environment_id, nodes, self.node_ids, request.options, self.finder.reader_map)
 
@@ -169,7 +169,7 @@ class _Target:
 
 
 @contextmanager
-def _open_target(session: Session, request: DeploymentRequest) -> Iterator[_Target]:
+def _open_target(session: Session, request: RolloutRequest) -> Iterator[_Target]:
     """Connect to what a plan needs. Raises ``SettingsError`` if the request cannot be carried out."""
     environment_id, nailgun = request.environment_id, session.connect_nailgun()
     with nailgun or nullcontext(), closing(session.open_database()) as database:
@@ -189,7 +189,7 @@ def _open_target(session: Session, request: DeploymentRequest) -> Iterator[_Targ
                 inventory = session.load_inventory(client, environment_id)
             nodes = [*inventory.nodes, *finder.list_unknown_nodes(inventory)]
             node_ids = [node.id for node in select_nodes(nodes, *request.selection)]
-        journal = DeploymentJournal(database, environment_id)
+        journal = RolloutJournal(database, environment_id)
         transactions = FuelTransactions(nailgun, environment_id, journal, session.clock) if nailgun else None
         yield _Target(session, request, node_ids, finder, transactions)
 
