@@ -155,7 +155,7 @@ def measure(full: bool) -> Iterator[Measurement]:
 def _count_data_sources(server: Server) -> int:
     components = requests.get(f"{server.url}/components", headers=server.headers, timeout=60).json()
     names = [definition["name"] for component in components for definition in component["resource_definitions"]]
-    return len(set(names) - {"records"})
+    return len(set(names) - {"bookkeeping"})
 
 
 def _measure_lookups(node: Node, proxy: LoggingProxy, data_source_count: int, rounds: int) -> Iterator[Measurement]:

@@ -10,7 +10,7 @@ from configdb_sync.api.arguments import Key, Level, Names, parse_level, parse_na
 from configdb_sync.api.override_manager import open_manager
 from configdb_sync.api.session import Session
 from configdb_sync.common.jsonvalues import ABSENT, Document, Json
-from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
 from configdb_sync.configdb import changes, edits
 from configdb_sync.configdb.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.errors import SettingsError
@@ -21,7 +21,7 @@ from configdb_sync.overrides import raw_edits
 from configdb_sync.overrides.manager import OverrideManager
 from configdb_sync.overrides.raw_documents import RawDocuments, RawResult
 from configdb_sync.overrides.rules import NO_RULES, DamagedRulesError
-from configdb_sync.overrides.secrets import mask_records
+from configdb_sync.overrides.secrets import mask_bookkeeping
 from configdb_sync.overrides.validation import Secret, check_value, unwrap_value
 
 _DOCUMENT_KINDS = (VALUES, OVERRIDES)
@@ -240,13 +240,13 @@ def _require_key_or_all_keys(kind: str, *, has_key: bool, all_keys: bool) -> Non
 
 def _mask_value(manager: OverrideManager, address: DocumentAddress, document: Document, path: KeyPath) -> Json:
     """Return the value at ``path`` with secrets masked. Raises ``DamagedRulesError``: any value might be sensitive."""
-    if address.data_source != RECORDS_DATA_SOURCE:
+    if address.data_source != BOOKKEEPING_DATA_SOURCE:
         masker = manager.load_masker(manager.storage.read_rules_for_levels([address.levels]), address.levels)
         return masker.with_secrets_in([document]).mask(path, edits.get_value(document, path))
     rule_set = NO_RULES
     with suppress(DamagedRulesError):  # Damaged rules must stay readable, so that they can be repaired.
         rule_set = manager.storage.read_rules()
-    return edits.get_value(mask_records(document, manager.load_masker(rule_set, address.levels)), path)
+    return edits.get_value(mask_bookkeeping(document, manager.load_masker(rule_set, address.levels)), path)
 
 
 def _resolve_target_levels(

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from configdb_sync.api.config import Config
 from configdb_sync.api.session import Session
-from configdb_sync.common.names import RECORDS_DATA_SOURCE
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE
 from configdb_sync.configdb import dump
 from configdb_sync.configdb.dump import DumpEntry, LoadResult
 from configdb_sync.errors import SettingsError
@@ -69,19 +69,19 @@ def _strip_rendered_blocks(
     has_overrides_by_document = {
         (entry.levels[-1:], entry.data_source): bool(entry.overrides) for entry in dump_entries
     }
-    discards_rules = has_overrides_by_document.get(((), RECORDS_DATA_SOURCE)) is False
+    discards_rules = has_overrides_by_document.get(((), BOOKKEEPING_DATA_SOURCE)) is False
     client, environment_id = storage.client, storage.environment_id
     for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):
-        if not discards_rules and (levels[-1:], RECORDS_DATA_SOURCE) not in has_overrides_by_document:
+        if not discards_rules and (levels[-1:], BOOKKEEPING_DATA_SOURCE) not in has_overrides_by_document:
             continue
         ledger = storage.read_ledger(levels)
         data_sources = sorted({block.data_source for block in ledger.blocks} & storage.definitions.keys())
         # The ledger comes last, so that it still names the blocks if the load is interrupted.
-        for data_source in (*data_sources, RECORDS_DATA_SOURCE) if data_sources else ():
+        for data_source in (*data_sources, BOOKKEEPING_DATA_SOURCE) if data_sources else ():
             if (levels[-1:], data_source) in has_overrides_by_document:
                 continue
             definition_id = storage.definitions[data_source]
-            if data_source == RECORDS_DATA_SOURCE:
+            if data_source == BOOKKEEPING_DATA_SOURCE:
                 overrides = replace(ledger, rendered=frozenset(), pending=frozenset()).to_document()
             else:
                 blocks = client.get_overrides(environment_id, levels, definition_id)

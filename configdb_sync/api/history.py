@@ -27,7 +27,7 @@ from configdb_sync.history.undo import NoSuchEntryError, find_change, undo_chang
 from configdb_sync.history.versions import DocumentVersions, VersionDiff
 from configdb_sync.http.session import NO_RETRIES
 from configdb_sync.overrides.expiry import parse_duration
-from configdb_sync.overrides.raw_documents import RawDocuments, RawResult, check_not_records
+from configdb_sync.overrides.raw_documents import RawDocuments, RawResult, check_not_bookkeeping
 from configdb_sync.store.runs import RunStore
 
 LAST = "last"
@@ -122,7 +122,7 @@ class History:
 
     def document(self, data_source: str, *, level: Level = None, values: bool = False) -> DocumentHistory:
         """Return the versions of a data source's overrides, or of its values. They include other tools' writes."""
-        check_not_records(data_source)
+        check_not_bookkeeping(data_source)
         environment_id = self.get_default_environment_id()
         session = self.session.for_environment(environment_id)
         return DocumentHistory(environment_id, session, data_source, level, VALUES if values else OVERRIDES)

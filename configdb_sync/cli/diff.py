@@ -195,7 +195,7 @@ def _show_comparison(comparison: Comparison, output: TableOutput, *, details: bo
 
 
 def _build_key_difference(differences: Sequence[Difference], environment_ids: Sequence[int]) -> KeyDifference:
-    """Merge the differences of one key, one for each environment, into one output record."""
+    """Merge the differences of one key, one for each environment, into one row."""
     groups = [
         ValueOnNodes(environment_id, group.nodes, msgspec.UNSET if group.value is ABSENT else group.value)
         for environment_id, difference in zip(environment_ids, differences, strict=True)

@@ -29,7 +29,7 @@ from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_level_path, format_names, sanitize_line
 from configdb_sync.hiera.keys import KeyPath, format_key
-from configdb_sync.overrides.results import OverrideRecord
+from configdb_sync.overrides.results import OverrideOutput
 from configdb_sync.sync.forget import ForgetResult, RemovedNode
 from configdb_sync.sync.render.outputs import ProblemOutput
 from configdb_sync.sync.render.wording import format_count
@@ -61,7 +61,7 @@ class NodeDetailsOutput(msgspec.Struct):
     environment: int
     node: InventoryNodeRow
     hierarchy: tuple[str, ...]
-    overrides: list[OverrideRecord]
+    overrides: list[OverrideOutput]
 
 
 class RemovedDocumentRow(msgspec.Struct):
@@ -135,7 +135,7 @@ def show_node(env: Environment, *, name: str, show_secrets: bool, output_format:
     details = env.nodes.show(name, show_secrets=show_secrets)
     show_masking_note([status.value for status in details.overrides])
     if output_format != "text":
-        overrides = [status.to_record() for status in details.overrides]
+        overrides = [status.to_output() for status in details.overrides]
         show_json(NodeDetailsOutput(env.id, _build_node_row(details.node), details.hierarchy, overrides), output_format)
         return
     show_escaped_lines(

@@ -47,7 +47,7 @@ from configdb_sync.common.value_format import format_value
 from configdb_sync.errors import SettingsError
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.inventory.keys import parse_assignment
-from configdb_sync.overrides.results import ChangeResult, OverrideRecord
+from configdb_sync.overrides.results import ChangeResult, OverrideOutput
 from configdb_sync.overrides.states import DeploymentState
 from configdb_sync.overrides.validation import Secret
 
@@ -59,46 +59,46 @@ class OverrideList(msgspec.Struct):
     """The rules of an environment, followed by its raw overrides and its removed overrides."""
 
     environment: int
-    overrides: list[OverrideRecord]
+    overrides: list[OverrideOutput]
 
 
-def _format_value_cell(record: OverrideRecord) -> str:
-    if record.kind == "removed":
+def _format_value_cell(row: OverrideOutput) -> str:
+    if row.kind == "removed":
         return "(no longer overridden)"
-    return "(removed)" if record.remove else format_value(record.value)
+    return "(removed)" if row.remove else format_value(row.value)
 
 
-def _format_state_cell(record: OverrideRecord) -> str:
+def _format_state_cell(row: OverrideOutput) -> str:
     """Return an override's state, or the number of nodes in each state if they differ."""
-    counts = Counter(group.state.value for group in record.states for _ in group.nodes)
+    counts = Counter(group.state.value for group in row.states for _ in group.nodes)
     if len(counts) > 1:
         return ", ".join(f"{count} {state}" for state, count in counts.most_common())
-    return next(iter(counts), record.state)
+    return next(iter(counts), row.state)
 
 
-def _format_state_notes(records: Sequence[OverrideRecord]) -> Iterator[str]:
+def _format_state_notes(rows: Sequence[OverrideOutput]) -> Iterator[str]:
     """Yield what the table has no room for: why keys are not deployed, and which may be shadowed."""
     keys_by_note: dict[str, set[str]] = defaultdict(set)
-    for record in records:
-        for group in record.states:
+    for row in rows:
+        for group in row.states:
             if group.deployment is DeploymentState.QUICK:
-                keys_by_note["deployed with --quick"].add(format_key(record.key))
+                keys_by_note["deployed with --quick"].add(format_key(row.key))
             elif group.deployment:
-                keys_by_note[group.deployment].add(format_key(record.key))
+                keys_by_note[group.deployment].add(format_key(row.key))
             if group.may_be_shadowed:
-                keys_by_note["may be shadowed"].add(format_key(record.key))
+                keys_by_note["may be shadowed"].add(format_key(row.key))
     for note, keys in keys_by_note.items():
         yield f"{note.capitalize()}: {format_names(sorted(keys))}."
 
 
 _OVERRIDES = Table(
     "overrides",
-    OverrideRecord,
+    OverrideOutput,
     ("key", "value", "applies_to", "state", "expires_at", "reason"),
     truncate=("value", "state", "reason"),
     formatters={
         "value": _format_value_cell,
-        "applies_to": lambda record: f"{record.level} (raw)" if record.kind == "raw" else record.applies_to,
+        "applies_to": lambda row: f"{row.level} (raw)" if row.kind == "raw" else row.applies_to,
         "state": _format_state_cell,
     },
     headings={"applies_to": "for", "expires_at": "expires"},
@@ -221,10 +221,10 @@ def list_overrides(env: Environment, *, details: bool, show_secrets: bool, outpu
         show_escaped_lines(line for status in statuses for line in format_override_status(status))
     else:
         message = "No override matches." if any(filters.values()) else f"Environment {env.id} has no overrides."
-        records = [status.to_record() for status in statuses]
-        output.show(OverrideList(env.id, records), empty_message=message)
+        rows = [status.to_output() for status in statuses]
+        output.show(OverrideList(env.id, rows), empty_message=message)
         if output.is_text:
-            show_notes(_format_state_notes(records))
+            show_notes(_format_state_notes(rows))
     show_masking_note([status.value for status in statuses])
 
 

@@ -27,7 +27,7 @@ from configdb_sync.common.exit_codes import ExitCode
 from configdb_sync.common.names import format_names, sanitize_line
 from configdb_sync.hiera.keys import KeyPath, format_key
 from configdb_sync.overrides.file import OverridesFile, parse_file
-from configdb_sync.overrides.results import ApplyResult, OverrideRecord
+from configdb_sync.overrides.results import ApplyResult, OverrideOutput
 from configdb_sync.overrides.rules import Rule
 from configdb_sync.sync.render.wording import format_count
 
@@ -42,7 +42,7 @@ class ApplyOutput(msgspec.Struct):
     removed: list[Rule]
     taken_over: list[Rule]
     undeclared: list[Rule]
-    overrides: list[OverrideRecord]
+    overrides: list[OverrideOutput]
     expired_keys: tuple[KeyPath, ...]
     replaced_damaged: bool
     warnings: list[str]
@@ -135,7 +135,7 @@ def _build_apply_output(name: str, environment_id: int, result: ApplyResult, *, 
         removed=mask(result.change.removed if result.change else ()),
         taken_over=mask(result.taken_over),
         undeclared=mask(result.undeclared),
-        overrides=[status.to_record() for status in result.statuses],
+        overrides=[status.to_output() for status in result.statuses],
         expired_keys=result.expired_keys,
         replaced_damaged=result.replaced_damaged,
         warnings=[f"{warning.message} ({format_names(node_ids)})" for warning, node_ids in result.warnings.items()],

@@ -287,7 +287,7 @@ def _read_cells(row: Any, columns: Sequence[str], *, keep_datetimes: bool = Fals
 
 
 def _list_columns(type_info: msgspec.inspect.Type) -> list[str]:
-    """Return the dotted field names of a record type, or an empty list for any other type."""
+    """Return the dotted field names of a row type, or an empty list for any other type."""
     if isinstance(type_info, msgspec.inspect.UnionType):
         return [column for member in type_info.types for column in _list_columns(member)]
     if not isinstance(type_info, (msgspec.inspect.StructType, msgspec.inspect.DataclassType)):

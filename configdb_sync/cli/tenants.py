@@ -386,7 +386,7 @@ def show_usage(*, files: tuple[Path, ...], since: str | None, until: str | None,
     """Sum the usage log by tenant, for chargeback.
 
     FILES are written by `serve tenants --usage-log`; include the rotated ones. If they contain lines that are not usage
-    records, those are skipped and the exit code is 3. The row "(no tenant)" sums the requests whose URL names no
+    entries, those are skipped and the exit code is 3. The row "(no tenant)" sums the requests whose URL names no
     valid tenant ID, such as health checks.
     """
     report = summarize_usage(files, since, until)

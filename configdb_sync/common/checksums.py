@@ -1,4 +1,4 @@
-"""Stored records that prove that they are complete (R8).
+"""Stored JSON objects that prove that they are complete (R8).
 
 Validation cannot tell an entry that was deleted from one that never existed. A checksum can.
 """
@@ -16,10 +16,10 @@ def add_checksum(fields: Document) -> dict[str, Json]:
     return {**fields, _CHECKSUM_KEY: hash_value(fields)[:_CHECKSUM_DIGITS]}
 
 
-def verify_checksum(record: Json) -> dict[str, Json]:
-    """Reverse ``add_checksum``. Raises ``ValueError`` if the record has no checksum or was changed."""
-    if isinstance(record, dict):
-        fields = {name: value for name, value in record.items() if name != _CHECKSUM_KEY}
-        if record.get(_CHECKSUM_KEY) == add_checksum(fields)[_CHECKSUM_KEY]:
+def verify_checksum(stored: Json) -> dict[str, Json]:
+    """Reverse ``add_checksum``. Raises ``ValueError`` if the object has no checksum or was changed."""
+    if isinstance(stored, dict):
+        fields = {name: value for name, value in stored.items() if name != _CHECKSUM_KEY}
+        if stored.get(_CHECKSUM_KEY) == add_checksum(fields)[_CHECKSUM_KEY]:
             return fields
-    raise ValueError("the record has no valid checksum")
+    raise ValueError("the object has no valid checksum")

@@ -49,9 +49,9 @@ class StoredFormat:
         return {self.key: self.version, **content} if content else {}
 
 
-ENVIRONMENT_RECORDS = StoredFormat("the environment's records document in ConfigDB", 1)
+ENVIRONMENT_BOOKKEEPING = StoredFormat("the environment's bookkeeping document in ConfigDB", 1)
 # The other keys are data sources, whose names cannot start with a slash.
-NODE_RECORDS = StoredFormat("the node's records document in ConfigDB", 1, key="/version")
+NODE_BOOKKEEPING = StoredFormat("the node's bookkeeping document in ConfigDB", 1, key="/version")
 RULES = StoredFormat("the rules document in ConfigDB", 1)
 LEDGER = StoredFormat("the node's ledger in ConfigDB", 1)
 

@@ -15,14 +15,14 @@ MAX_NAME_LENGTH = 128
 MAX_TENANT_ID_LENGTH = 255
 """Counted in code points."""
 
-RECORDS_DATA_SOURCE = "records"
-"""The data source for configdb-sync's records of an environment (U18). It has no file and belongs to no tenant."""
+BOOKKEEPING_DATA_SOURCE = "bookkeeping"
+"""The data source for rules, ledgers, the node index and the records' digests (U18). It has no file and no tenant."""
 
 PURGE_COMMENT = "rules of a purged tenant erased"
-"""A write to ``RECORDS_DATA_SOURCE`` with this comment makes the embedded server delete earlier versions (T5)."""
+"""A write to ``BOOKKEEPING_DATA_SOURCE`` with this comment makes the embedded server delete earlier versions (T5)."""
 
 HIERARCHY_KEY = "/hierarchy"
-"""The key under which a node's records store its hierarchy (U24). It cannot collide with a data source's name."""
+"""The key under which a node's bookkeeping stores its hierarchy (U24). It cannot collide with a data source's name."""
 
 LevelPath = tuple[tuple[str, str], ...]
 """``(level, value)`` pairs, outermost first, such as ``(("nodes", "46"),)``. The root is ``()``."""
@@ -58,8 +58,8 @@ def format_component_name(tenant_id: str, environment_id: int) -> str:
     return f"{name[: MAX_NAME_LENGTH - _DIGEST_LENGTH - 1]}~{digest}"
 
 
-def format_records_component_name(environment_id: int) -> str:
-    """Return the component name for the records. Its leading slash keeps it distinct from tenants' components."""
+def format_bookkeeping_component_name(environment_id: int) -> str:
+    """Return the name of the bookkeeping's component. The leading slash sets it apart from tenants' components."""
     return f"/configdb-sync/{environment_id}"
 
 

@@ -7,7 +7,7 @@ from typing import TypeAlias
 
 from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import Json, is_json_equal
-from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath, suggest_names
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath, suggest_names
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import (
     VALUES,
@@ -84,7 +84,7 @@ def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels:
 def read_document(client: ConfigDBClient, address: DocumentAddress, kind: str) -> dict[str, Json]:
     """Return the stored document at an address. ``kind`` is ``VALUES`` or ``OVERRIDES``.
 
-    Raises ``NewerFormatError`` for records that a newer version wrote.
+    Raises ``NewerFormatError`` for bookkeeping that a newer version wrote.
     """
     document, _ = client.get_with_etag(address.env, address.levels, address.definition, kind)
     if stored_format := get_stored_format(address.data_source, address.levels, kind):
@@ -103,11 +103,11 @@ def read_version(client: ConfigDBClient, address: DocumentAddress, kind: str, nu
 
 
 def get_stored_format(data_source: str, levels: LevelPath, kind: str) -> formats.StoredFormat | None:
-    """Return the format of a document of the records data source, or None for any other document."""
-    if data_source != RECORDS_DATA_SOURCE:
+    """Return the format of a document of the bookkeeping data source, or None for any other document."""
+    if data_source != BOOKKEEPING_DATA_SOURCE:
         return None
     if kind == VALUES:
-        return formats.NODE_RECORDS if levels else formats.ENVIRONMENT_RECORDS
+        return formats.NODE_BOOKKEEPING if levels else formats.ENVIRONMENT_BOOKKEEPING
     return formats.LEDGER if levels else formats.RULES
 
 
@@ -136,7 +136,7 @@ def update_document(
     user gave none. Pass ``reread`` if ``transform`` sends requests itself: on a server without ETags, the document is
     then read once more, which detects a write that happened during those requests.
 
-    Raises ``NewerFormatError`` for records that a newer version wrote.
+    Raises ``NewerFormatError`` for bookkeeping that a newer version wrote.
     """
     put_document = client.put_values if kind == VALUES else client.put_overrides
     stored_format = get_stored_format(address.data_source, address.levels, kind)

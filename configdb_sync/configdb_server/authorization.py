@@ -14,7 +14,7 @@ from sqlalchemy import Connection, select
 
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.document_paths import locate_document
-from configdb_sync.configdb_server.document_store import is_records_document
+from configdb_sync.configdb_server.document_store import is_bookkeeping_document
 from configdb_sync.configdb_server.messages import ConfigDBRequest
 from configdb_sync.configdb_server.routes import ConfigDBRoute
 from configdb_sync.policy.rules import ConfigDBRule
@@ -42,14 +42,14 @@ def authorize(
         if not visible_ids:
             raise build_forbidden_error(rule, caller)
         return replace(request, visible_environments=visible_ids)
-    if "path" in arguments and not policy.is_allowed(ConfigDBRule.RECORDS, caller, environment=environment_id):
+    if "path" in arguments and not policy.is_allowed(ConfigDBRule.BOOKKEEPING, caller, environment=environment_id):
         # A URL may name the data source by its ID, so only the database can tell.
-        def is_records(connection: Connection) -> bool:
+        def is_bookkeeping(connection: Connection) -> bool:
             location = locate_document(connection, arguments["environment_id"], arguments["path"])
-            return is_records_document(connection, location)
+            return is_bookkeeping_document(connection, location)
 
-        if request.query(is_records):
-            raise build_forbidden_error(ConfigDBRule.RECORDS, caller)
+        if request.query(is_bookkeeping):
+            raise build_forbidden_error(ConfigDBRule.BOOKKEEPING, caller)
     return request
 
 

@@ -14,7 +14,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, DamagedValueError, combine_digests
-from configdb_sync.common.names import PURGE_COMMENT, RECORDS_DATA_SOURCE, format_level_path
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT, format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.block_store import read_blocks, release_blocks, write_blocks
@@ -220,7 +220,7 @@ def write_document(
     for statement in _build_write_statements(request.database.dialect, kind):
         parameters["version_id"] = version_id = connection.execute(statement, parameters).scalar_one()
     write_blocks(connection, version_id, content)
-    if authorship.comment == PURGE_COMMENT and is_records_document(connection, location):
+    if authorship.comment == PURGE_COMMENT and is_bookkeeping_document(connection, location):
         _prune_versions(connection, row.id, kind, new_version - 1)
     elif new_version > request.limits.max_versions and new_version % _PRUNE_INTERVAL == 0:
         _prune_versions(connection, row.id, kind, new_version - request.limits.max_versions)
@@ -269,13 +269,13 @@ def _insert_document_row(connection: Connection, location: DocumentLocation) -> 
     )
 
 
-def is_records_document(connection: Connection, location: DocumentLocation) -> bool:
+def is_bookkeeping_document(connection: Connection, location: DocumentLocation) -> bool:
     """Return whether a document belongs to the data source in which configdb-sync keeps its own bookkeeping."""
     definitions = schema.resource_definitions
     name: str | None = connection.scalar(
         sa.select(definitions.c.name).where(definitions.c.id == location.definition_id)
     )
-    return name == RECORDS_DATA_SOURCE
+    return name == BOOKKEEPING_DATA_SOURCE
 
 
 def _prune_versions(connection: Connection, document_id: int, kind: Kind, last_version: int) -> None:

@@ -13,7 +13,7 @@ from typing import Any
 from sqlalchemy import Connection, select
 
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST
-from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_level_path, format_records_component_name
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, format_bookkeeping_component_name, format_level_path
 from configdb_sync.configdb import level_merge
 from configdb_sync.configdb_server import schema
 from configdb_sync.configdb_server.api_types import DefinitionSummary, KeyEffect, OverridesResponse
@@ -104,10 +104,12 @@ def _fetch_document_rows(connection: Connection, environment_id: int) -> Sequenc
         in_environment, _DOCUMENTS.c.overrides_version > 0
     )
     # configdb-sync keeps its own bookkeeping in the overrides of this data source, so they are not listed.
-    records_component = select(schema.components.c.id).where(
-        schema.components.c.name == format_records_component_name(environment_id)
+    bookkeeping_component = select(schema.components.c.id).where(
+        schema.components.c.name == format_bookkeeping_component_name(environment_id)
     )
-    is_records = (_DEFINITIONS.c.name == RECORDS_DATA_SOURCE) & _DEFINITIONS.c.component_id.in_(records_component)
+    is_bookkeeping = (_DEFINITIONS.c.name == BOOKKEEPING_DATA_SOURCE) & _DEFINITIONS.c.component_id.in_(
+        bookkeeping_component
+    )
     query = (
         select(
             *_DOCUMENTS.c, _DEFINITIONS.c.name, *(_VERSIONS.c[name] for name in ("author", "run", "comment", "time"))
@@ -121,7 +123,7 @@ def _fetch_document_rows(connection: Connection, environment_id: int) -> Sequenc
             )
             .outerjoin(_VERSIONS, _VERSIONS.c.id == _DOCUMENTS.c.overrides_version_id)
         )
-        .where(in_environment, _DOCUMENTS.c.definition_id.in_(overridden_definitions), ~is_records)
+        .where(in_environment, _DOCUMENTS.c.definition_id.in_(overridden_definitions), ~is_bookkeeping)
         .order_by(_DOCUMENTS.c.definition_id)
     )
     return connection.execute(query).all()

@@ -240,5 +240,5 @@ def _decode_nodes(bodies: Mapping[str, bytes]) -> dict[str, _TrackedNode]:
         try:
             nodes[node_id] = msgspec.json.decode(body, type=_TrackedNode)
         except (msgspec.DecodeError, UnicodeDecodeError):
-            _LOG.info("the deployment record of node %s is damaged", node_id)
+            _LOG.info("the tracked keys of node %s are damaged", node_id)
     return nodes

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from configdb_sync.common.jsonvalues import Json
-from configdb_sync.common.names import MAX_NAME_LENGTH, RECORDS_DATA_SOURCE
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, MAX_NAME_LENGTH
 from configdb_sync.errors import NodeFileError
 from configdb_sync.hiera import path_template
 from configdb_sync.hiera.path_template import PathTemplate
@@ -59,7 +59,7 @@ def find_name_problem(name: str) -> str | None:
             name == _MOVE_ACTION or name.endswith("/" + _MOVE_ACTION),
             f"ends in {_MOVE_ACTION}, which is reserved by the tenant API",
         ),
-        (name == RECORDS_DATA_SOURCE, "is reserved for sync records"),
+        (name == BOOKKEEPING_DATA_SOURCE, "is reserved for override rules and sync records"),
     )
 
 

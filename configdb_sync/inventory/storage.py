@@ -1,6 +1,6 @@
 """Store the inventory in ConfigDB, so that names resolve on any master without reading each node's values.
 
-The index is one key of the environment's records. It is only a cache: nodes that it lacks are identified by their
+The index is one key of the environment's bookkeeping. It is only a cache: nodes that it lacks are identified by their
 base documents.
 """
 
@@ -14,7 +14,7 @@ import msgspec
 
 from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import Document, Json, dumps, loads
-from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath, natural_sort_key
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath, natural_sort_key
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.addresses import Addresses, KnownFqdns, read_recorded_levels
 from configdb_sync.configdb.client import ConfigDBClient
@@ -47,9 +47,9 @@ def load_inventory(
     """
     environment = changes.require_environment(client, environment_id)
     definitions = client.get_definitions(environment)
-    records = _read_records(client, environment_id, definitions)
-    addresses = Addresses(environment_id, read_recorded_levels(records) or levels)
-    index = _parse_index(records)
+    bookkeeping = _read_bookkeeping(client, environment_id, definitions)
+    addresses = Addresses(environment_id, read_recorded_levels(bookkeeping) or levels)
+    index = _parse_index(bookkeeping)
     level_names = [name for name, _ in addresses.levels]
     nodes_by_id = {node.id: node for node in index.nodes if [name for name, _ in node.levels] == level_names}
     indexed_levels = {level for node in nodes_by_id.values() for level in node.levels}
@@ -74,23 +74,25 @@ def load_inventory(
 def load_addresses(client: ConfigDBClient, environment_id: int, levels: Levels) -> Addresses:
     """Return the mapping of an environment's nodes to their levels. Unlike ``load_inventory``, this reads no nodes."""
     definitions = client.get_definitions(changes.require_environment(client, environment_id))
-    return Addresses(environment_id, read_recorded_levels(_read_records(client, environment_id, definitions)) or levels)
+    return Addresses(
+        environment_id, read_recorded_levels(_read_bookkeeping(client, environment_id, definitions)) or levels
+    )
 
 
 def add_to_index(
-    records: Document, nodes: Collection[Node], data_sources: Sequence[Json], existing_ids: Collection[str] | None
+    bookkeeping: Document, nodes: Collection[Node], data_sources: Sequence[Json], existing_ids: Collection[str] | None
 ) -> dict[str, Json]:
-    """Return an environment's records with these nodes added to the index, or updated in it.
+    """Return an environment's bookkeeping with these nodes added to the index, or updated in it.
 
     Indexed nodes that are not in ``existing_ids`` are marked as missing. If it is None, the marks do not change.
     """
-    index = _merge_nodes_into_index(_parse_index(records), nodes, existing_ids)
-    return _replace_index(records, replace(index, data_sources=tuple(data_sources)))
+    index = _merge_nodes_into_index(_parse_index(bookkeeping), nodes, existing_ids)
+    return _replace_index(bookkeeping, replace(index, data_sources=tuple(data_sources)))
 
 
-def find_missing_ids(records: Document, nodes: Collection[Node], existing_ids: Collection[str]) -> tuple[str, ...]:
+def find_missing_ids(bookkeeping: Document, nodes: Collection[Node], existing_ids: Collection[str]) -> tuple[str, ...]:
     """Return the IDs of the nodes that ``add_to_index`` would mark as missing."""
-    return _merge_nodes_into_index(_parse_index(records), nodes, existing_ids).missing_ids
+    return _merge_nodes_into_index(_parse_index(bookkeeping), nodes, existing_ids).missing_ids
 
 
 def _merge_nodes_into_index(index: _Index, nodes: Collection[Node], existing_ids: Collection[str] | None) -> _Index:
@@ -106,34 +108,36 @@ def _merge_nodes_into_index(index: _Index, nodes: Collection[Node], existing_ids
 
 
 def remove_from_index(client: ConfigDBClient, address: DocumentAddress, node_ids: Collection[str]) -> None:
-    """Remove nodes from the index in the environment's records at ``address``. Raises ``ConfigDBError``."""
+    """Remove nodes from the index in the environment's bookkeeping at ``address``. Raises ``ConfigDBError``."""
 
-    def remove_nodes(records: dict[str, Json]) -> dict[str, Json]:
-        index = _parse_index(records)
+    def remove_nodes(bookkeeping: dict[str, Json]) -> dict[str, Json]:
+        index = _parse_index(bookkeeping)
         remaining_nodes = tuple(node for node in index.nodes if node.id not in node_ids)
         if remaining_nodes == index.nodes:
-            return records
+            return bookkeeping
         missing_ids = tuple(node_id for node_id in index.missing_ids if node_id not in node_ids)
-        return _replace_index(records, _Index(remaining_nodes, index.data_sources, missing_ids))
+        return _replace_index(bookkeeping, _Index(remaining_nodes, index.data_sources, missing_ids))
 
     changes.update_document(client, address, remove_nodes)
 
 
-def _read_records(client: ConfigDBClient, environment_id: int, definitions: Mapping[str, Definition]) -> Document:
-    if RECORDS_DATA_SOURCE not in definitions:
+def _read_bookkeeping(client: ConfigDBClient, environment_id: int, definitions: Mapping[str, Definition]) -> Document:
+    if BOOKKEEPING_DATA_SOURCE not in definitions:
         return {}
-    return formats.ENVIRONMENT_RECORDS.read(client.get_values(environment_id, (), definitions[RECORDS_DATA_SOURCE].id))
+    return formats.ENVIRONMENT_BOOKKEEPING.read(
+        client.get_values(environment_id, (), definitions[BOOKKEEPING_DATA_SOURCE].id)
+    )
 
 
-def _parse_index(records: Document) -> _Index:
+def _parse_index(bookkeeping: Document) -> _Index:
     try:
-        return msgspec.convert(records.get(_INDEX_KEY, {}), _Index)
+        return msgspec.convert(bookkeeping.get(_INDEX_KEY, {}), _Index)
     except msgspec.ValidationError:
         return _Index()
 
 
-def _replace_index(records: Document, index: _Index) -> dict[str, Json]:
-    return {**records, _INDEX_KEY: loads(dumps(msgspec.to_builtins(index)))}
+def _replace_index(bookkeeping: Document, index: _Index) -> dict[str, Json]:
+    return {**bookkeeping, _INDEX_KEY: loads(dumps(msgspec.to_builtins(index)))}
 
 
 def _sort_nodes(nodes: Iterable[Node]) -> tuple[Node, ...]:

@@ -1,4 +1,4 @@
-"""The per-node record of rendered and synced overrides. It is stored in ConfigDB and has digests, never values."""
+"""The per-node list of rendered and synced overrides. It is stored in ConfigDB and has digests, never values."""
 
 from __future__ import annotations
 

@@ -10,7 +10,7 @@ from collections.abc import Set as AbstractSet
 from dataclasses import replace
 from datetime import datetime
 
-from configdb_sync.common.names import PURGE_COMMENT, RECORDS_DATA_SOURCE
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
 from configdb_sync.errors import ConcurrentChangeError
 from configdb_sync.hiera.layers import LayerBuilder
 from configdb_sync.inventory.storage import load_inventory
@@ -28,7 +28,7 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
     Call it before the data sources are deleted: their values determine where a rule applies. Raises ``ConfigDBError``,
     after which it can be repeated.
     """
-    if RECORDS_DATA_SOURCE not in storage.definitions:
+    if BOOKKEEPING_DATA_SOURCE not in storage.definitions:
         return 0
     document, etag = storage.read_rules_document()
     if not document:
@@ -54,7 +54,7 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
 
 
 def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sources: AbstractSet[str]) -> RuleSet:
-    """Return the rule set without the rules and history records that concern only ``sources``."""
+    """Return the rule set without the rules and history entries that concern only ``sources``."""
     rules = {*rule_set.rules, *(rule for change in rule_set.history for rule in (*change.removed, *change.added))}
     purged_rules = {
         rule for rule, targets in _find_sources_by_rule(storage, rules).items() if targets and targets <= sources

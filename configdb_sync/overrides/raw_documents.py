@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from configdb_sync.common.jsonvalues import ABSENT, Json, is_json_equal
-from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.model import (
     OVERRIDES,
@@ -48,7 +48,7 @@ class RawEdit:
 class RawResult(ChangeResult):
     """The outcome of changing raw documents. ``statuses`` has the raw overrides and the rules that they block.
 
-    ``change`` is also None in an environment that has no ``records`` data source to hold the history.
+    ``change`` is also None in an environment that has no ``bookkeeping`` data source to hold the history.
 
     Attributes:
         documents: Each document before and after, without its rendered blocks. The values are not masked.
@@ -87,7 +87,7 @@ class RawDocuments:
             node_level = inventory.addresses.node_level
             vacant_levels = {path[-1] for path in inventory.vacant_levels}
             has_all_levels = len(levels) == len(self._environment.levels)
-            is_created_by_other_tool = RECORDS_DATA_SOURCE not in self._definitions
+            is_created_by_other_tool = BOOKKEEPING_DATA_SOURCE not in self._definitions
             node_name = dict(levels)[node_level]
             if has_all_levels and (
                 (node_level, node_name) in vacant_levels or inventory.addresses.matches_node_template(node_name)
@@ -131,8 +131,8 @@ class RawDocuments:
         validation.check_reason(request.reason)
         for edit in edits:
             if edit.kind == OVERRIDES:
-                check_not_records(edit.address.data_source)
-            if edit.address.data_source != RECORDS_DATA_SOURCE:
+                check_not_bookkeeping(edit.address.data_source)
+            if edit.address.data_source != BOOKKEEPING_DATA_SOURCE:
                 manager.check_writable(edit.address.data_source)
         result = self._preview(edits, request)
         if dry_run:
@@ -194,13 +194,13 @@ class RawDocuments:
         self, document_edits: Iterable[DocumentEdit], request: ChangeRequest, *, dry_run: bool = False
     ) -> ChangeResult:
         """Apply ``request`` with the edited blocks in its history entry, if the environment can hold a history."""
-        if RECORDS_DATA_SOURCE not in self._definitions:
+        if BOOKKEEPING_DATA_SOURCE not in self._definitions:
             return ChangeResult(None, (), (), {}, self.manager.base_masker)
         blocks = [
             block
             for document_edit in document_edits
             for block in list_block_changes(document_edit)
-            if block.data_source != RECORDS_DATA_SOURCE
+            if block.data_source != BOOKKEEPING_DATA_SOURCE
         ]
         return self.manager.change(replace(request, blocks=(*request.blocks, *blocks)), dry_run=dry_run)
 
@@ -219,7 +219,7 @@ class RawDocuments:
                 ledger = ledgers.get(address.levels) or self._read_ledger(address, edit.kind)
                 ledgers[address.levels] = ledger.without_blocks(address.data_source, document_edit.after)
         new_documents[OVERRIDES] |= {
-            self.locate(levels, RECORDS_DATA_SOURCE): ledger.to_document() for levels, ledger in ledgers.items()
+            self.locate(levels, BOOKKEEPING_DATA_SOURCE): ledger.to_document() for levels, ledger in ledgers.items()
         }
         client = PreviewClient(self.manager.storage.client, new_documents[OVERRIDES], new_documents[VALUES])
         return document_edits, replace(self.manager, storage=replace(self.manager.storage, client=client))
@@ -291,17 +291,17 @@ def build_history_only_request(action: str, reason: str | None) -> ChangeRequest
     return ChangeRequest(action, lambda current: current.rules, reason)
 
 
-def check_not_records(data_source: str | None) -> None:
+def check_not_bookkeeping(data_source: str | None) -> None:
     """Raise ``SettingsError`` for the data source that holds the rules, ledgers and sync records."""
-    if data_source == RECORDS_DATA_SOURCE:
+    if data_source == BOOKKEEPING_DATA_SOURCE:
         raise SettingsError(
-            f"the data source {RECORDS_DATA_SOURCE!r} is reserved for override rules and sync records",
+            f"the data source {BOOKKEEPING_DATA_SOURCE!r} is reserved for override rules and sync records",
             hint="see the rules with `configdb-sync override list`, their changes with `configdb-sync history list`",
         )
 
 
 def list_block_changes(edit: DocumentEdit) -> list[BlockChange]:
-    """Return the history records of the top-level keys that an edit changes."""
+    """Return the history's entries for the top-level keys that an edit changes."""
     source, levels = edit.address.data_source, edit.address.levels
     return [
         BlockChange(source, levels, edit.kind, key, compute_digest(before), compute_digest(after))

@@ -24,7 +24,7 @@ from configdb_sync.overrides.raw_documents import (
     RawEdit,
     RawResult,
     build_history_only_request,
-    check_not_records,
+    check_not_bookkeeping,
 )
 from configdb_sync.overrides.rendering import find_base_block, get_blocks
 from configdb_sync.overrides.validation import TypeMismatchError, UnknownKeyError, convert_value
@@ -56,7 +56,7 @@ def replace_documents(
     A block that equals the rendered one keeps following its rule, so that reading a document and writing it back does
     not turn rules into raw overrides.
     """
-    check_not_records(data_source)
+    check_not_bookkeeping(data_source)
     if not isinstance(content, dict):
         raise SettingsError(
             "the content of a data source must be a mapping", hint="pass `key`, or give a JSON or YAML mapping"
@@ -95,7 +95,7 @@ def set_keys(
 
     Raises ``UnknownKeyError`` unless ``new_key``, and ``TypeMismatchError`` unless ``change_type``.
     """
-    check_not_records(data_source)
+    check_not_bookkeeping(data_source)
     keys = [assignment.key for assignment in assignments]
     _check_keys_do_not_overlap(keys)
     node_data = list(documents.manager.read_nodes(documents.find_nodes(level_paths), {key[0] for key in keys}))
@@ -163,7 +163,7 @@ def remove_overrides(
 
     Raises ``NotOverriddenError`` for a key that none has, and ``SettingsError`` if the data source is ambiguous.
     """
-    check_not_records(data_source)
+    check_not_bookkeeping(data_source)
     _check_keys_do_not_overlap(keys)
     sources = sorted(documents.manager.storage.data_sources) if data_source is None else [data_source]
     addresses = [documents.locate(levels, source) for source in sources for levels in level_paths]

@@ -23,7 +23,7 @@ from configdb_sync.overrides.states import DeploymentState, NodeState, State
 from configdb_sync.overrides.warnings import OverrideWarning
 
 
-class NodeStateRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class NodeStateOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The nodes on which an override has the same state. For deployment, see NodeState."""
 
     state: State
@@ -33,7 +33,7 @@ class NodeStateRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     may_be_shadowed: bool = False
 
 
-class OverrideRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class OverrideOutput(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A rule or raw override with its masked value. Only a rule has a scope, and only a raw override has a level.
 
     The kind "removed" is a key whose override is gone, but whose old value some nodes still use.
@@ -47,7 +47,7 @@ class OverrideRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     data_source: str | None
     state: str
     progress: str
-    states: list[NodeStateRecord]
+    states: list[NodeStateOutput]
     expired: bool
     ineffective: bool
     scope: Scope | None = None
@@ -110,19 +110,19 @@ class OverrideStatus:
             node_ids_by_state.setdefault(state, []).append(node_id)
         return node_ids_by_state
 
-    def to_record(self) -> OverrideRecord:
+    def to_output(self) -> OverrideOutput:
         """Return the status as it appears in JSON output."""
         groups = self.group_nodes()
         summary = "; ".join(f"{state} ({format_names(node_ids)})" for state, node_ids in groups.items())
-        build_record = partial(
-            OverrideRecord,
+        build_output = partial(
+            OverrideOutput,
             key=self.key,
             value=None if self.value is ABSENT else self.value,
             remove=self.value is ABSENT,
             state=summary or ("expired" if self.is_expired else "no node"),
             progress=self.progress,
             states=[
-                NodeStateRecord(state.state, state.cause, node_ids, state.deployment, state.may_be_shadowed)
+                NodeStateOutput(state.state, state.cause, node_ids, state.deployment, state.may_be_shadowed)
                 for state, node_ids in groups.items()
             ],
             expired=self.is_expired,
@@ -130,15 +130,15 @@ class OverrideStatus:
         )
         if isinstance(self.override, RemovedOverride):
             applies_to = f"{'node' if len(self.nodes) == 1 else 'nodes'} {format_names(self.nodes)}"
-            return build_record(kind="removed", remove=False, applies_to=applies_to, data_source=None)
+            return build_output(kind="removed", remove=False, applies_to=applies_to, data_source=None)
         if isinstance(self.override, RawOverride):
             address = self.override.address
             level = format_level_path(address.levels)
-            return build_record(kind="raw", applies_to=level, data_source=address.data_source, level=level)
+            return build_output(kind="raw", applies_to=level, data_source=address.data_source, level=level)
         rule = self.override
         # The rule's own value is not masked.
-        names = {member.name for member in fields(rule)}.intersection(OverrideRecord.__struct_fields__) - {"value"}
-        return build_record(kind="rule", applies_to=str(rule.scope), **{name: getattr(rule, name) for name in names})
+        names = {member.name for member in fields(rule)}.intersection(OverrideOutput.__struct_fields__) - {"value"}
+        return build_output(kind="rule", applies_to=str(rule.scope), **{name: getattr(rule, name) for name in names})
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,7 @@
 """What is secret in one environment (U20, Y20). No I/O.
 
 Besides what looks like a secret, that is the fields that Fuel declares as passwords, the values of sensitive rules, and
-copies of all these. A sync stores the fields in the environment's records, so that they are known without Nailgun.
+copies of all these. A sync stores the fields in the environment's bookkeeping, so that they are known without Nailgun.
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ from configdb_sync.overrides.service_options import iter_option_leaves
 _FIELDS_KEY = "masked_fields"
 
 
-def build_masker(base: Masker, records: Document, rule_set: RuleSet, documents: Iterable[Document] = ()) -> Masker:
-    """Return the masker for an environment, given its records, its rules and some of its documents."""
+def build_masker(base: Masker, bookkeeping: Document, rule_set: RuleSet, documents: Iterable[Document] = ()) -> Masker:
+    """Return the masker for an environment, given its bookkeeping, its rules and some of its documents."""
     rules = [*rule_set.rules, *(rule for change in rule_set.history for rule in change.removed)]
     leaves = [leaf for rule in rules if rule.sensitive for _, leaf in typed.iter_leaves(rule.value)]
     # An option's value and its flag may be separate rules.
@@ -34,7 +34,7 @@ def build_masker(base: Masker, records: Document, rule_set: RuleSet, documents: 
     ]
     masker = base.with_secrets(
         keys=[*rule_set.sensitive_keys, *flagged_keys],
-        fields=read_secret_fields(records),
+        fields=read_secret_fields(bookkeeping),
         # Masking every `admin` or `nova` would hide ordinary values, and so give the secret away.
         values=(leaf for leaf in leaves if isinstance(leaf, str) and len(leaf) >= MIN_COPY_LENGTH),
     )
@@ -49,21 +49,21 @@ def is_secret_key(key: Path, documents: Iterable[Document]) -> bool:
     )
 
 
-def read_secret_fields(records: Document) -> frozenset[Path]:
-    """Return the secret fields in an environment's records. If they are unreadable, the next sync replaces them."""
+def read_secret_fields(bookkeeping: Document) -> frozenset[Path]:
+    """Return the secret fields in an environment's bookkeeping. The next sync replaces unreadable ones."""
     try:
-        return msgspec.convert(records.get(_FIELDS_KEY, ()), frozenset[Path]) - {()}
+        return msgspec.convert(bookkeeping.get(_FIELDS_KEY, ()), frozenset[Path]) - {()}
     except msgspec.ValidationError:
         return frozenset()
 
 
-def add_secret_fields(records: Document, fields: Collection[Path]) -> dict[str, Json]:
-    """Return the records with these fields added. None is ever removed: old versions outlive a plugin."""
-    return {**records, _FIELDS_KEY: [list(path) for path in sorted(read_secret_fields(records).union(fields))]}
+def add_secret_fields(bookkeeping: Document, fields: Collection[Path]) -> dict[str, Json]:
+    """Return the bookkeeping with these fields added. None is ever removed: old versions outlive a plugin."""
+    return {**bookkeeping, _FIELDS_KEY: [list(path) for path in sorted(read_secret_fields(bookkeeping).union(fields))]}
 
 
-def mask_records(data: Json, masker: Masker) -> Json:
-    """Return a document of the ``records`` data source without secrets. The document may be damaged.
+def mask_bookkeeping(data: Json, masker: Masker) -> Json:
+    """Return a document of the ``bookkeeping`` data source without secrets. The document may be damaged.
 
     Values there are not stored under their usual keys, so each is masked entirely if its top-level key has a secret.
     """

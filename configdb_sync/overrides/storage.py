@@ -1,6 +1,6 @@
 """Read and write rules, ledgers and rendered blocks in ConfigDB.
 
-Rules and ledgers are the *overrides* documents of the reserved data source ``records``: the rules at the
+Rules and ledgers are the *overrides* documents of the reserved data source ``bookkeeping``: the rules at the
 environment's level, a ledger at each node's. That needs no new definition, which tuning-box 0.1.0 could not add to an
 existing environment.
 """
@@ -17,7 +17,7 @@ import msgspec
 from configdb_sync.common import failpoints, formats
 from configdb_sync.common.jsonvalues import Document, is_json_equal
 from configdb_sync.common.masking import Masker
-from configdb_sync.common.names import HIERARCHY_KEY, RECORDS_DATA_SOURCE, LevelPath, parse_level_path
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY, LevelPath, parse_level_path
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.document_cache import DocumentCache
@@ -54,7 +54,7 @@ def check_rules_exist(rule_set: RuleSet, ledger: Ledger) -> None:
 class OverrideStorage:
     """The overrides of one environment. Every method may raise ``ConfigDBError``.
 
-    ``definitions`` maps the environment's data sources, including ``records``, to their IDs.
+    ``definitions`` maps the environment's data sources, including ``bookkeeping``, to their IDs.
     """
 
     client: ConfigDBClient
@@ -70,11 +70,11 @@ class OverrideStorage:
     @property
     def data_sources(self) -> list[str]:
         """The names of the data sources that correspond to files."""
-        return [name for name in self.definitions if name != RECORDS_DATA_SOURCE]
+        return [name for name in self.definitions if name != BOOKKEEPING_DATA_SOURCE]
 
     def read_rules(self) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if the document is unreadable."""
-        if RECORDS_DATA_SOURCE not in self.definitions:
+        if BOOKKEEPING_DATA_SOURCE not in self.definitions:
             return NO_RULES
         document, _ = self.read_rules_document()
         return RuleSet.from_document(document)
@@ -96,9 +96,9 @@ class OverrideStorage:
         """Return the environment's masker, which also masks copies of the secrets that are stored at these levels."""
         if base.show_secrets:
             return base
-        records_id = self.definitions.get(RECORDS_DATA_SOURCE)
-        records = {} if records_id is None else self.client.get_values(self.environment_id, (), records_id)
-        return build_masker(base, records, rule_set, self._iter_documents(level_paths))
+        bookkeeping_id = self.definitions.get(BOOKKEEPING_DATA_SOURCE)
+        bookkeeping = {} if bookkeeping_id is None else self.client.get_values(self.environment_id, (), bookkeeping_id)
+        return build_masker(base, bookkeeping, rule_set, self._iter_documents(level_paths))
 
     def _iter_documents(self, level_paths: Iterable[LevelPath]) -> Iterator[Document]:
         """Yield the values and overrides at these levels and above them."""
@@ -111,13 +111,13 @@ class OverrideStorage:
 
     def read_rules_document(self) -> tuple[Document, str | None]:
         """Return the rules document and its ETag. Raises ``SettingsError`` if the environment cannot hold one."""
-        if RECORDS_DATA_SOURCE not in self.definitions:
+        if BOOKKEEPING_DATA_SOURCE not in self.definitions:
             raise SettingsError(
                 f"environment {self.environment_id} cannot hold override rules yet",
                 hint="run `configdb-sync sync` first; on tuning-box 0.1.0, an environment that another tool"
                 " created supports only raw overrides",
             )
-        return self.client.get_with_etag(self.environment_id, (), self.definitions[RECORDS_DATA_SOURCE], OVERRIDES)
+        return self.client.get_with_etag(self.environment_id, (), self.definitions[BOOKKEEPING_DATA_SOURCE], OVERRIDES)
 
     def write_rules(self, rule_set: RuleSet, previous: Document, etag: str | None, comment: str | None = None) -> bool:
         """Store the rules unless the document is no longer ``previous``. Return whether they were stored.
@@ -133,22 +133,22 @@ class OverrideStorage:
         msgspec.convert(document, RuleSet)
         # After a lost response, the retry fails its condition although the write succeeded. So read it back.
         with suppress(PreconditionError):
-            definition = self.definitions[RECORDS_DATA_SOURCE]
+            definition = self.definitions[BOOKKEEPING_DATA_SOURCE]
             self.client.put_overrides(self.environment_id, (), definition, document, if_match=etag, comment=comment)
         return change in self.read_rules().history
 
     def check_formats(self, level_paths: Iterable[LevelPath]) -> None:
-        """Raise ``NewerFormatError`` if a newer version wrote the records, rules or ledger at one of these levels."""
-        for levels in level_paths if RECORDS_DATA_SOURCE in self.definitions else ():
+        """Raise ``NewerFormatError`` if a newer version wrote a bookkeeping document at one of these levels."""
+        for levels in level_paths if BOOKKEEPING_DATA_SOURCE in self.definitions else ():
             for kind in (VALUES, OVERRIDES):
-                changes.read_document(self.client, self._build_address(levels, RECORDS_DATA_SOURCE), kind)
+                changes.read_document(self.client, self._build_address(levels, BOOKKEEPING_DATA_SOURCE), kind)
 
     def read_ledger(self, levels: LevelPath) -> Ledger:
         """Return the ledger of the node at ``levels``."""
-        if RECORDS_DATA_SOURCE not in self.definitions or not levels:
+        if BOOKKEEPING_DATA_SOURCE not in self.definitions or not levels:
             return Ledger()
         return Ledger.from_document(
-            self.client.get_overrides(self.environment_id, levels, self.definitions[RECORDS_DATA_SOURCE])
+            self.client.get_overrides(self.environment_id, levels, self.definitions[BOOKKEEPING_DATA_SOURCE])
         )
 
     def update_ledger(self, levels: LevelPath, update: Callable[[Ledger], Ledger], *, reread: bool = False) -> None:
@@ -158,7 +158,7 @@ class OverrideStorage:
         """
         self._update_overrides_document(
             levels,
-            RECORDS_DATA_SOURCE,
+            BOOKKEEPING_DATA_SOURCE,
             lambda document: update(Ledger.from_document(document)).to_document(),
             reread=reread,
         )
@@ -206,7 +206,7 @@ class OverrideStorage:
 
         Rules that are older than a node's ledger are either stale, or were restored or replaced on purpose.
         """
-        effective = self.client.get_effective(self.environment_id, (), self.definitions[RECORDS_DATA_SOURCE])
+        effective = self.client.get_effective(self.environment_id, (), self.definitions[BOOKKEEPING_DATA_SOURCE])
         if effective.get("revision", 0) != revision:
             raise ConcurrentChangeError(
                 f"ConfigDB returned revision {revision} of the override rules, which is not the current one",
@@ -245,17 +245,17 @@ class OverrideStorage:
                     documents.read(levels, definition_id, "overrides", etags),
                 )
                 for name, definition_id in self.definitions.items()
-                if name != RECORDS_DATA_SOURCE or levels
+                if name != BOOKKEEPING_DATA_SOURCE or levels
             }
 
         read_outer_level = cache(read_level)
         for node in nodes:
             node_documents = read_level(node.levels)
-            records, ledger_document = node_documents.pop(RECORDS_DATA_SOURCE, ({}, {}))
-            formats.NODE_RECORDS.check(records)
+            bookkeeping, ledger_document = node_documents.pop(BOOKKEEPING_DATA_SOURCE, ({}, {}))
+            formats.NODE_BOOKKEEPING.check(bookkeeping)
             values = {name: level_values for name, (level_values, _) in node_documents.items()}
             try:
-                source_order = layer_builder.order_sources(values, hierarchy.from_json(records.get(HIERARCHY_KEY)))
+                source_order = layer_builder.order_sources(values, hierarchy.from_json(bookkeeping.get(HIERARCHY_KEY)))
             except NodeError:
                 continue
             documents_by_depth = [

@@ -27,7 +27,7 @@ class ConfigDBRule(StrEnum):
     GET = "configdb:get"
     GET_EFFECTIVE = "configdb:get_effective"
     GET_HISTORY = "configdb:get_history"
-    RECORDS = "configdb:records"
+    BOOKKEEPING = "configdb:bookkeeping"
     CHANGE_DOCUMENT = "configdb:change_document"
     CHANGE_STRUCTURE = "configdb:change_structure"
     METRICS = "configdb:metrics"
@@ -76,9 +76,9 @@ _ROUTE_RULES = (
     (ConfigDBRule.GET_EFFECTIVE, _READER_OR_NODE, "Read an environment's digests and effective data, as Puppet does."),
     (ConfigDBRule.GET_HISTORY, _READER, "Read the earlier versions of an environment's documents."),
     (
-        ConfigDBRule.RECORDS,
+        ConfigDBRule.BOOKKEEPING,
         _READER,
-        "Use the data source 'records', which holds the sync records and every tenant's override rules."
+        "Use the data source 'bookkeeping', which holds the sync records and every tenant's override rules."
         " This is required in addition to the rule of the route.",
     ),
     (

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
 
 from configdb_sync.common import formats
-from configdb_sync.common.names import HIERARCHY_KEY, RECORDS_DATA_SOURCE, LevelPath
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY, LevelPath
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.document_cache import DocumentCache
 from configdb_sync.configdb.model import StoredEnvironment
@@ -29,8 +29,8 @@ def read_node_settings(
     ``node_levels`` has the level path by node ID. Only a few nodes are in memory at a time. Raises ``ConfigDBError``.
     """
     definitions = client.get_definitions(environment)
-    records_definition = definitions.get(RECORDS_DATA_SOURCE)
-    definitions = {name: definition for name, definition in definitions.items() if name != RECORDS_DATA_SOURCE}
+    bookkeeping_definition = definitions.get(BOOKKEEPING_DATA_SOURCE)
+    definitions = {name: definition for name, definition in definitions.items() if name != BOOKKEEPING_DATA_SOURCE}
 
     cache = DocumentCache(client, environment.id)
 
@@ -40,15 +40,15 @@ def read_node_settings(
             name: cache.read(node_levels[node_id], definition.id, "effective", etags)
             for name, definition in definitions.items()
         }
-        node_records = (
+        node_bookkeeping = (
             {}
-            if records_definition is None
-            else cache.read(node_levels[node_id], records_definition.id, "values", etags)
+            if bookkeeping_definition is None
+            else cache.read(node_levels[node_id], bookkeeping_definition.id, "values", etags)
         )
-        formats.NODE_RECORDS.check(node_records)
+        formats.NODE_BOOKKEEPING.check(node_bookkeeping)
         try:
             return layer_builder.build(
-                node_id, node_levels[node_id], documents, from_json(node_records.get(HIERARCHY_KEY))
+                node_id, node_levels[node_id], documents, from_json(node_bookkeeping.get(HIERARCHY_KEY))
             )
         except NodeError as error:
             return error

@@ -26,9 +26,9 @@ _DRIFT_KINDS = frozenset({FindingKind.DRIFT, FindingKind.WITHHELD})
 
 def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner]) -> OverrideItem:
     """Return the representation of a rule or raw override."""
-    record = status.to_record()
-    owner = owners.get(record.data_source or "")
-    return OverrideItem(**msgspec.structs.asdict(record), tenant=owner.tenant if owner else None)
+    output = status.to_output()
+    owner = owners.get(output.data_source or "")
+    return OverrideItem(**msgspec.structs.asdict(output), tenant=owner.tenant if owner else None)
 
 
 def format_override_marker(override: OverrideItem) -> str:

@@ -15,7 +15,7 @@ from msgspec import UNSET
 from configdb_sync.common.jsonvalues import ABSENT, Json
 from configdb_sync.common.masking import Masker
 from configdb_sync.configdb.addresses import Addresses
-from configdb_sync.overrides.results import OverrideRecord
+from configdb_sync.overrides.results import OverrideOutput
 from configdb_sync.queries.explanation import Explanation
 from configdb_sync.status.queries import EnvironmentHoldings, SourceOwner, VersionChanges
 from configdb_sync.store.findings import WatchRound
@@ -191,7 +191,7 @@ class MatrixView(Body, kw_only=True):
     nodes_next: str | None
 
 
-class OverrideItem(OverrideRecord, frozen=True):
+class OverrideItem(OverrideOutput, frozen=True):
     """A rule or raw override with its masked value, and the tenant that owns its data source."""
 
     tenant: str | None = None

@@ -210,9 +210,9 @@ def lock_environment(
 def lock_rollout(
     database: Database, directory: Path, environment_id: int, *, holder: str, host: str, clock: Clock
 ) -> Iterator[Lease]:
-    """Hold the locks that allow one ``deploy`` per environment, or raise ``BusyError`` at once (U34).
+    """Hold the locks that allow one rollout per environment, or raise ``BusyError`` at once (U34).
 
-    They are not the environment's own, because Fuel's tasks must be able to sync meanwhile.
+    They are not the environment's own, because the stages must be able to sync meanwhile.
     """
     with ExitStack() as stack:
         try:

@@ -106,7 +106,7 @@ class SyncMatrix:
 
 
 @dataclass(frozen=True)
-class MatrixRecords:
+class MatrixInput:
     """The input of ``build_matrix``.
 
     The mappings are keyed by node ID. ``runs`` is newest first, and has each run's outcome for each node.
@@ -145,20 +145,20 @@ def read_matrix(
     fqdns, documents, problems = database.read(
         lambda connection: _read_fqdns_sources_and_problems(connection, environment_id)
     )
-    records = MatrixRecords(fqdns, documents, problems, _list_last_runs_of_nodes(run_store, environment_id, set(fqdns)))
-    return build_matrix(environment_id, records, data_sources)
+    inputs = MatrixInput(fqdns, documents, problems, _list_last_runs_of_nodes(run_store, environment_id, set(fqdns)))
+    return build_matrix(environment_id, inputs, data_sources)
 
 
-def build_matrix(environment_id: int, records: MatrixRecords, data_sources: Collection[str] = ()) -> SyncMatrix:
-    """Build the matrix from an environment's records.
+def build_matrix(environment_id: int, inputs: MatrixInput, data_sources: Collection[str] = ()) -> SyncMatrix:
+    """Build the matrix from what the state holds about an environment.
 
     A document is BUILD if an active run has not processed its node yet. It is ERROR if the document or its node failed
     when last processed, or if the latest run died before reaching the node. Otherwise it is ACTIVE.
     """
     data_source_names = set(data_sources)
-    data_source_names |= {name for documents in set(records.documents.values()) for name in documents}
+    data_source_names |= {name for documents in set(inputs.documents.values()) for name in documents}
     data_source_names |= {
-        problem.data_source for problems in records.problems.values() for problem in problems if problem.data_source
+        problem.data_source for problems in inputs.problems.values() for problem in problems if problem.data_source
     }
     columns = tuple(sorted(data_source_names))
 
@@ -174,8 +174,8 @@ def build_matrix(environment_id: int, records: MatrixRecords, data_sources: Coll
             for name in columns
         )
 
-    rows = [_build_row(node_id, records, compute_states) for node_id in sorted(records.fqdns, key=natural_sort_key)]
-    latest_run = next((run for run, _ in records.runs), None)
+    rows = [_build_row(node_id, inputs, compute_states) for node_id in sorted(inputs.fqdns, key=natural_sort_key)]
+    latest_run = next((run for run, _ in inputs.runs), None)
     return SyncMatrix(environment_id, columns, tuple(rows), latest_run)
 
 
@@ -185,14 +185,14 @@ _NO_FAILURES: frozenset[str | None] = frozenset()
 
 def _build_row(
     node_id: str,
-    records: MatrixRecords,
+    inputs: MatrixInput,
     compute_states: Callable[[tuple[str, ...], frozenset[str | None], SyncState | None], _States],
 ) -> NodeRow:
     """Return a node's row. ``compute_states`` takes its data sources, the failed ones, and a state for all, or None."""
-    documents, problems = records.documents.get(node_id, ()), tuple(records.problems.get(node_id, ()))
+    documents, problems = inputs.documents.get(node_id, ()), tuple(inputs.problems.get(node_id, ()))
     node_state = None
-    if records.runs:
-        latest_run, processed_nodes = records.runs[0]
+    if inputs.runs:
+        latest_run, processed_nodes = inputs.runs[0]
         if node_id not in processed_nodes and latest_run.outcome == RUNNING:
             node_state = SyncState.BUILD
         elif node_id not in processed_nodes and latest_run.outcome == DIED:
@@ -202,11 +202,11 @@ def _build_row(
     if node_state is None and None in failed_sources:
         node_state = SyncState.ERROR
     states = compute_states(documents, failed_sources, node_state)
-    for run, outcomes in records.runs:
+    for run, outcomes in inputs.runs:
         if node_id in outcomes:
             has_failed = outcomes[node_id] == FAILED
-            return NodeRow(node_id, records.fqdns[node_id], states, run.id, run.started, has_failed, problems)
-    return NodeRow(node_id, records.fqdns[node_id], states, problems=problems)
+            return NodeRow(node_id, inputs.fqdns[node_id], states, run.id, run.started, has_failed, problems)
+    return NodeRow(node_id, inputs.fqdns[node_id], states, problems=problems)
 
 
 def _read_fqdns_sources_and_problems(

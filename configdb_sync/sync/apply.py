@@ -172,7 +172,7 @@ class _NodeApplier:
         remote_node, remote_environment = self.work.remote, self.context.remote
         if (
             remote_node is not None
-            and remote_environment.records_id is not None
+            and remote_environment.bookkeeping_id is not None
             and update(remote_node.ledger) != remote_node.ledger
         ):
             remote_environment.overrides.update_ledger(self._levels, update)

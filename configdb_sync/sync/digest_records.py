@@ -1,7 +1,7 @@
 """Store a node's records in the local database and publish their digests in ConfigDB (U18).
 
 The digests let a new master distinguish overrides in a node's files from the node's own values. Each node has one
-document in the data source ``records`` of the component ``/configdb-sync/<environment>``. For each data source it
+document in the data source ``bookkeeping`` of the component ``/configdb-sync/<environment>``. For each data source it
 holds:
 
 - ``overridden``: for each overridden key, the digests of the node's value, of the written values and of their leaves.

@@ -14,8 +14,8 @@ from functools import cached_property
 from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import Document, Json, hash_document
 from configdb_sync.common.names import (
+    BOOKKEEPING_DATA_SOURCE,
     HIERARCHY_KEY,
-    RECORDS_DATA_SOURCE,
     LevelPath,
     format_level_path,
     format_names,
@@ -280,8 +280,8 @@ class RemovedNodeCleaner:
             return values, cache.read(node.levels, definition_id, "overrides", etags)
 
         local_records = self._records.get(node.id, {})
-        stored_records, ledger_document = read_documents(RECORDS_DATA_SOURCE)
-        stored_records = formats.NODE_RECORDS.read(stored_records)
+        stored_records, ledger_document = read_documents(BOOKKEEPING_DATA_SOURCE)
+        stored_records = formats.NODE_BOOKKEEPING.read(stored_records)
         ledger = Ledger.from_document(ledger_document)
         data_sources = {*self._storage.data_sources, *stored_records}.union(*local_records.values()) - {HIERARCHY_KEY}
         for data_source in sorted(data_sources):
@@ -356,15 +356,15 @@ class RemovedNodeCleaner:
         index entry and the local records go last, so that an interrupted attempt can find the node again.
         """
         node = removed_node.node
-        if RECORDS_DATA_SOURCE in self._storage.definitions:
+        if BOOKKEEPING_DATA_SOURCE in self._storage.definitions:
             if node.levels:
                 self._storage.update_ledger(node.levels, lambda ledger: Ledger(copied=ledger.copied))
                 retained_sources = [
                     document.data_source for document in removed_node.documents if document.retained_keys
                 ]
-                address = self._build_address(node.levels, RECORDS_DATA_SOURCE)
+                address = self._build_address(node.levels, BOOKKEEPING_DATA_SOURCE)
                 changes.update_document(self._client, address, lambda records: _select_keys(records, retained_sources))
-            remove_from_index(self._client, self._build_address((), RECORDS_DATA_SOURCE), [node.id])
+            remove_from_index(self._client, self._build_address((), BOOKKEEPING_DATA_SOURCE), [node.id])
         recorded_sources = [document.data_source for document in removed_node.documents if document.has_record]
         TrackedNodeStore(self._database, self._environment_id).delete(node.id)
         delete_node_records(self._database, self._environment_id, node.id, removed_node.sources, recorded_sources)

@@ -32,12 +32,12 @@ from configdb_sync.store.records import Record
 class RunRules:
     """The override rules for one run. Expiry is evaluated at ``now`` for all nodes. Thread-safe."""
 
-    def __init__(self, storage: OverrideStorage, masker: Masker, records: Document, now: datetime) -> None:
+    def __init__(self, storage: OverrideStorage, masker: Masker, bookkeeping: Document, now: datetime) -> None:
         self._storage = storage
         self._lock = threading.Lock()
         self.now = now
         self.rule_set = storage.read_rules()
-        self.masker = build_masker(masker, records, self.rule_set)
+        self.masker = build_masker(masker, bookkeeping, self.rule_set)
 
     def get_current_rules(self, ledger: Ledger) -> RuleSet:
         """Return the rules to render for a node. Raises ``DamagedRulesError`` if the stored rules have been lost.

@@ -12,7 +12,7 @@ class Owners(Protocol):
     def get_home_tenant(self, environment: int, recorded_tenant: str | None, default_tenant: str) -> str:
         """Return the tenant that receives an environment's new data sources.
 
-        ``recorded_tenant`` is the one in ConfigDB's records, and ``default_tenant`` the one in the settings.
+        ``recorded_tenant`` is the one in the environment's bookkeeping, and ``default_tenant`` the one in the settings.
         """
 
     def check(self, environment: int, data_source: str, home_tenant: str) -> None:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 
 from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import ABSENT, EMPTY_DIGEST, Document, Json, is_json_equal
-from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath, format_records_component_name
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath, format_bookkeeping_component_name
 from configdb_sync.configdb.addresses import Addresses, read_recorded_levels
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Definition, StoredEnvironment
@@ -274,22 +274,22 @@ class OtherEnvironments:
 
     @functools.cached_property
     def _environments(self) -> tuple[_OtherEnvironment, ...]:
-        """The other environments that have a records data source."""
+        """The other environments that have a bookkeeping data source."""
         all_environments = self._client.list_environments()
         candidates = [environment for environment in all_environments if environment.id != self._environment_id]
         components = {component.id: component for component in self._client.list_components()} if candidates else {}
         environments = []
         for environment in candidates:
             definitions: dict[str, Definition] = {}
-            records_definition = None
+            bookkeeping_definition = None
             for component in filter(None, map(components.get, environment.components)):
                 component_definitions = {definition.name: definition for definition in component.definitions}
-                if component.name == format_records_component_name(environment.id):
-                    records_definition = component_definitions.get(RECORDS_DATA_SOURCE)
+                if component.name == format_bookkeeping_component_name(environment.id):
+                    bookkeeping_definition = component_definitions.get(BOOKKEEPING_DATA_SOURCE)
                 else:
                     definitions |= component_definitions
-            if records_definition is not None:
-                environments.append(_OtherEnvironment(self._client, environment, records_definition, definitions))
+            if bookkeeping_definition is not None:
+                environments.append(_OtherEnvironment(self._client, environment, bookkeeping_definition, definitions))
         return tuple(environments)
 
     def locate_node(self, levels: LevelPath, facts: Mapping[str, Json]) -> list[tuple[_OtherEnvironment, LevelPath]]:
@@ -307,19 +307,19 @@ class _OtherEnvironment:
         self,
         client: ConfigDBClient,
         environment: StoredEnvironment,
-        records_definition: Definition,
+        bookkeeping_definition: Definition,
         definitions: Mapping[str, Definition],
     ) -> None:
         self._client = client
         self._environment = environment
-        self._records_definition = records_definition
+        self._bookkeeping_definition = bookkeeping_definition
         self._definitions = definitions
         self._level_values: dict[str, tuple[str, ...]] = {}
 
     @functools.cached_property
     def _level_templates(self) -> tuple[Addresses, ...] | None:
         """One ``Addresses`` for each recorded level template, or None if no templates were recorded."""
-        levels = read_recorded_levels(self.get_records(()))
+        levels = read_recorded_levels(self.get_bookkeeping(()))
         return None if levels is None else tuple(Addresses(self._environment.id, (level,)) for level in levels)
 
     def _resolve_levels(self, levels: LevelPath, facts: Mapping[str, Json]) -> dict[str, str]:
@@ -363,10 +363,12 @@ class _OtherEnvironment:
             self._level_values[level] = self._client.list_level_values(self._environment.id, level)
         return self._level_values[level]
 
-    def get_records(self, levels: LevelPath) -> dict[str, Json]:
-        """Return the records document at a level. Raises ``NewerFormatError``."""
-        stored_format = formats.NODE_RECORDS if levels else formats.ENVIRONMENT_RECORDS
-        return stored_format.read(self._client.get_values(self._environment.id, levels, self._records_definition.id))
+    def get_bookkeeping(self, levels: LevelPath) -> dict[str, Json]:
+        """Return the bookkeeping document at a level. Raises ``NewerFormatError``."""
+        stored_format = formats.NODE_BOOKKEEPING if levels else formats.ENVIRONMENT_BOOKKEEPING
+        return stored_format.read(
+            self._client.get_values(self._environment.id, levels, self._bookkeeping_definition.id)
+        )
 
     def get_values(self, levels: LevelPath, data_source: str) -> dict[str, Json]:
         """Return the values of a data source at a level."""
@@ -386,7 +388,7 @@ class ForeignRecords:
     def _records(self) -> list[tuple[_OtherEnvironment, LevelPath, dict[str, Json]]]:
         """For each other environment that may know the node: the environment, the node's levels, and its records."""
         return [
-            (environment, levels, environment.get_records(levels))
+            (environment, levels, environment.get_bookkeeping(levels))
             for environment, levels in self._environments.locate_node(self._levels, self._facts)
         ]
 

@@ -10,10 +10,10 @@ from configdb_sync.common import formats
 from configdb_sync.common.jsonvalues import EMPTY_DIGEST, Document, Json, is_json_equal
 from configdb_sync.common.masking import Path
 from configdb_sync.common.names import (
-    RECORDS_DATA_SOURCE,
+    BOOKKEEPING_DATA_SOURCE,
     LevelPath,
+    format_bookkeeping_component_name,
     format_component_name,
-    format_records_component_name,
 )
 from configdb_sync.configdb import addresses, changes
 from configdb_sync.configdb.client import ConfigDBClient
@@ -55,10 +55,10 @@ class RemoteEnvironment:
         self._owners: Owners = owners or NoOwners()
         self._registered_definitions: dict[str, int] | None = None
         self._component_names: dict[int, str] = {}
-        self._records_id: int | None = None
-        self._root_records: Document = {}
+        self._bookkeeping_id: int | None = None
+        self._root_bookkeeping: Document = {}
         self._unstored_secret_fields = secret_fields
-        self._records_unsupported = False
+        self._bookkeeping_unsupported = False
         self._lock = threading.Lock()
         self._environment: StoredEnvironment | None = None
         self._definitions: dict[str, Definition] = {}
@@ -91,21 +91,21 @@ class RemoteEnvironment:
         self._load_definitions(self._environment)
         self._reject_lcm_environment()
         recorded_tenant = None
-        if self._records_id is not None:
-            self._root_records = self._client.get_values(self._environment_id, (), self._records_id)
-            formats.ENVIRONMENT_RECORDS.check(self._root_records)
-            if isinstance(self._root_records.get("tenant"), str):
-                recorded_tenant = self._root_records["tenant"]
-            self._load_recorded_levels(addresses.read_recorded_levels(self._root_records))
+        if self._bookkeeping_id is not None:
+            self._root_bookkeeping = self._client.get_values(self._environment_id, (), self._bookkeeping_id)
+            formats.ENVIRONMENT_BOOKKEEPING.check(self._root_bookkeeping)
+            if isinstance(self._root_bookkeeping.get("tenant"), str):
+                recorded_tenant = self._root_bookkeeping["tenant"]
+            self._load_recorded_levels(addresses.read_recorded_levels(self._root_bookkeeping))
         self._tenant = self._owners.get_home_tenant(self._environment_id, recorded_tenant, self._default_tenant)
 
     def _reject_lcm_environment(self) -> None:
         """Raise ``EnvironmentMismatchError`` if the environment has the directory documents of fuel-plugin-lcm (U31).
 
         A sync would ignore their overrides, or take the file names in ``override/node`` for keys. An environment with
-        records has passed this check, so data sources with these names were added for files since.
+        bookkeeping has passed this check, so data sources with these names were added for files since.
         """
-        if self._records_id is None and self._definitions.keys() >= _LCM_DIRECTORY_SOURCES:
+        if self._bookkeeping_id is None and self._definitions.keys() >= _LCM_DIRECTORY_SOURCES:
             raise EnvironmentMismatchError(
                 f"fuel-plugin-lcm filled environment {self._environment_id} in ConfigDB: its data sources 'override'"
                 " and 'plugins' hold whole directories, which cannot be synced; nothing was changed",
@@ -123,7 +123,8 @@ class RemoteEnvironment:
                 f"environment {self._environment_id} stores its nodes at {addresses.format_levels(recorded_levels)},"
                 f" but the settings have {addresses.format_levels(self._addresses.levels)}; nothing was changed",
                 hint=f"set `levels` to '{addresses.format_levels(recorded_levels)}'; to start over with new levels,"
-                f" run `configdb-sync config del --env {self._environment_id} -r {RECORDS_DATA_SOURCE} --key levels`",
+                f" run `configdb-sync config del --env {self._environment_id} -r {BOOKKEEPING_DATA_SOURCE}"
+                " --key levels`",
             )
 
     def _store_level_templates(self) -> None:
@@ -132,30 +133,39 @@ class RemoteEnvironment:
         is_recorded = (
             levels == DEFAULT_LEVELS if self._recorded_levels is None else len(self._recorded_levels) == len(levels)
         )
-        if self._records_id is None or is_recorded:
+        if self._bookkeeping_id is None or is_recorded:
             return
-        root = DocumentAddress(self._environment_id, (), RECORDS_DATA_SOURCE, self._records_id, innermost=False)
-        changes.update_document(self._client, root, lambda records: addresses.with_recorded_levels(records, levels))
+        root = DocumentAddress(self._environment_id, (), BOOKKEEPING_DATA_SOURCE, self._bookkeeping_id, innermost=False)
+        changes.update_document(
+            self._client, root, lambda bookkeeping: addresses.with_recorded_levels(bookkeeping, levels)
+        )
         self._recorded_levels = levels
 
     def store_secret_fields(self) -> None:
         """Store the secret fields that Nailgun reported, before any of their values. Raises ``ConfigDBError``."""
-        fields = self._unstored_secret_fields - read_secret_fields(self._root_records)
-        if fields and self._records_id is not None:
-            root = DocumentAddress(self._environment_id, (), RECORDS_DATA_SOURCE, self._records_id, innermost=False)
+        fields = self._unstored_secret_fields - read_secret_fields(self._root_bookkeeping)
+        if fields and self._bookkeeping_id is not None:
+            root = DocumentAddress(
+                self._environment_id, (), BOOKKEEPING_DATA_SOURCE, self._bookkeeping_id, innermost=False
+            )
             changes.update_document(self._client, root, partial(add_secret_fields, fields=fields))
             self._unstored_secret_fields = frozenset()
 
     def _load_definitions(self, environment: StoredEnvironment, components: Sequence[Component] | None = None) -> None:
-        """Cache the environment's data sources, the ID of its records data source, and the names of components."""
+        """Cache the environment's data sources, the ID of its bookkeeping data source, and the names of components."""
         all_components = self._client.list_components() if components is None else components
         definitions = self._client.get_definitions(environment, all_components)
         self._component_names = {component.id: component.name for component in all_components}
-        records_definition = definitions.get(RECORDS_DATA_SOURCE)
-        records_component = format_records_component_name(self._environment_id)
-        if records_definition is not None and self._get_component_name(records_definition) == records_component:
-            self._records_id = records_definition.id
-            definitions = {name: definition for name, definition in definitions.items() if name != RECORDS_DATA_SOURCE}
+        bookkeeping_definition = definitions.get(BOOKKEEPING_DATA_SOURCE)
+        bookkeeping_component = format_bookkeeping_component_name(self._environment_id)
+        if (
+            bookkeeping_definition is not None
+            and self._get_component_name(bookkeeping_definition) == bookkeeping_component
+        ):
+            self._bookkeeping_id = bookkeeping_definition.id
+            definitions = {
+                name: definition for name, definition in definitions.items() if name != BOOKKEEPING_DATA_SOURCE
+            }
         self._definitions = definitions
 
     def _get_component_name(self, definition: Definition) -> str | None:
@@ -180,21 +190,21 @@ class RemoteEnvironment:
             self._registered_definitions = definition_ids
 
     @property
-    def records_id(self) -> int | None:
-        """The ID of the records data source, or None if the environment does not have one yet."""
-        return self._records_id
+    def bookkeeping_id(self) -> int | None:
+        """The ID of the bookkeeping data source, or None if the environment does not have one yet."""
+        return self._bookkeeping_id
 
     @property
-    def root_records(self) -> Document:
-        """The environment's records as ``load`` read them."""
-        return self._root_records
+    def root_bookkeeping(self) -> Document:
+        """The environment's bookkeeping as ``load`` read it."""
+        return self._root_bookkeeping
 
     @property
     def overrides(self) -> OverrideStorage:
         """The storage of rules and rendered overrides, for the data sources that currently exist."""
         definitions = {name: definition.id for name, definition in self._definitions.items()}
-        if self._records_id is not None:
-            definitions[RECORDS_DATA_SOURCE] = self._records_id
+        if self._bookkeeping_id is not None:
+            definitions[BOOKKEEPING_DATA_SOURCE] = self._bookkeeping_id
         return OverrideStorage(self._client, self._environment_id, definitions)
 
     def index_nodes(
@@ -202,8 +212,14 @@ class RemoteEnvironment:
     ) -> None:
         """Add or update nodes in the environment's index, unless it is up to date. See ``add_to_index``."""
         update = partial(add_to_index, nodes=nodes, data_sources=data_sources, existing_ids=existing_ids)
-        if self._records_id is not None and nodes and not is_json_equal(update(self._root_records), self._root_records):
-            address = DocumentAddress(self._environment_id, (), RECORDS_DATA_SOURCE, self._records_id, innermost=False)
+        if (
+            self._bookkeeping_id is not None
+            and nodes
+            and not is_json_equal(update(self._root_bookkeeping), self._root_bookkeeping)
+        ):
+            address = DocumentAddress(
+                self._environment_id, (), BOOKKEEPING_DATA_SOURCE, self._bookkeeping_id, innermost=False
+            )
             changes.update_document(self._client, address, update)
 
     @property
@@ -287,8 +303,8 @@ class RemoteEnvironment:
                 self._create_environment(missing_sources)
             elif len(self._environment.levels) < len(self._level_names):
                 self._environment = self._client.extend_levels(self._environment, self._level_names)
-            if self._records_id is None and not self._records_unsupported:
-                self._add_records_component(self._get_environment())
+            if self._bookkeeping_id is None and not self._bookkeeping_unsupported:
+                self._add_bookkeeping_component(self._get_environment())
             if missing_sources and any(name not in self._definitions for name in missing_sources):
                 self._add_data_sources(self._get_environment(), missing_sources)
             self._store_level_templates()
@@ -320,19 +336,19 @@ class RemoteEnvironment:
         return format_component_name(self._tenant, self._environment_id)
 
     def _create_environment(self, data_sources: Collection[str]) -> None:
-        """Create the environment with a component for these data sources and another for the records."""
+        """Create the environment with a component for these data sources and another for the bookkeeping."""
         component = self._client.create_component(self._format_home_component_name(), list(data_sources))
-        records_component = self._client.create_component(
-            format_records_component_name(self._environment_id), [RECORDS_DATA_SOURCE]
+        bookkeeping_component = self._client.create_component(
+            format_bookkeeping_component_name(self._environment_id), [BOOKKEEPING_DATA_SOURCE]
         )
-        component_ids = [component.id, records_component.id]
+        component_ids = [component.id, bookkeeping_component.id]
         self._environment = self._client.create_environment(self._environment_id, component_ids, self._level_names)
         self._is_newly_created = self._environment.is_new
-        self._load_definitions(self._environment, [component, records_component])
-        if self._records_id is not None:
+        self._load_definitions(self._environment, [component, bookkeeping_component])
+        if self._bookkeeping_id is not None:
             document = addresses.with_recorded_levels({"tenant": self._tenant}, self._addresses.levels)
             self._client.put_values(
-                self._environment_id, (), self._records_id, formats.ENVIRONMENT_RECORDS.stamp(document)
+                self._environment_id, (), self._bookkeeping_id, formats.ENVIRONMENT_BOOKKEEPING.stamp(document)
             )
             self._recorded_levels = self._addresses.levels
 
@@ -354,23 +370,26 @@ class RemoteEnvironment:
                     self._creation_errors[name] = error.detach()
         self._load_definitions(self._get_environment())
 
-    def _add_records_component(self, environment: StoredEnvironment) -> None:
+    def _add_bookkeeping_component(self, environment: StoredEnvironment) -> None:
         # If the server cannot attach a component to an existing environment, only the local records are used.
         try:
             component = self._client.create_component(
-                format_records_component_name(self._environment_id), [RECORDS_DATA_SOURCE]
+                format_bookkeeping_component_name(self._environment_id), [BOOKKEEPING_DATA_SOURCE]
             )
             self._environment = self._client.attach_component(environment, component.id)
             self._load_definitions(self._environment)
         except UnsupportedError:
-            self._records_unsupported = True
+            self._bookkeeping_unsupported = True
 
-    def omit_shared_record_etags(self, levels: LevelPath, etags: Mapping[int, Etags]) -> Mapping[int, Etags]:
-        """Return a level's ETags without the environment-wide records, which change whenever any node is added."""
-        if self._records_id is None or self._records_id not in etags:
+    def omit_shared_bookkeeping_etags(self, levels: LevelPath, etags: Mapping[int, Etags]) -> Mapping[int, Etags]:
+        """Return a level's ETags without the environment-wide bookkeeping, which changes whenever any node is added."""
+        if self._bookkeeping_id is None or self._bookkeeping_id not in etags:
             return etags
-        records_etags = etags[self._records_id] if levels else Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)
-        return {**etags, self._records_id: Etags(records_etags.values, records_etags.overrides, EMPTY_DIGEST)}
+        bookkeeping_etags = etags[self._bookkeeping_id] if levels else Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)
+        return {
+            **etags,
+            self._bookkeeping_id: Etags(bookkeeping_etags.values, bookkeeping_etags.overrides, EMPTY_DIGEST),
+        }
 
     def get_outer_etags(self, levels: LevelPath) -> list[Mapping[int, Etags]] | None:
         """Return the filtered ETags of each level above the node's, root first, or None if the server has none."""
@@ -382,7 +401,7 @@ class RemoteEnvironment:
                 etags = self._etags[levels[:depth]]
             if etags is None:
                 return None
-            outer_etags.append(self.omit_shared_record_etags(levels[:depth], etags))
+            outer_etags.append(self.omit_shared_bookkeeping_etags(levels[:depth], etags))
         return outer_etags
 
     def get_outer_levels(self, definition_id: int, levels: LevelPath) -> tuple[LevelDocuments, ...]:

@@ -37,8 +37,8 @@ class RemoteNode:
         self._may_have_documents = remote.may_have_documents(levels)
         self._etags = client.get_etags(environment_id, levels) if self._may_have_documents else None
         self._cache: dict[tuple[str, str], dict[str, Json]] = {}
-        self._records: dict[str, Json] | None = None
-        self._stored_records: dict[str, Json] | None = None
+        self._bookkeeping: dict[str, Json] | None = None
+        self._stored_bookkeeping: dict[str, Json] | None = None
         self._inferred_etags: dict[str, Etags] = {}
         self._is_confirmed = False
 
@@ -65,7 +65,7 @@ class RemoteNode:
         if node_etags is None or outer_etags is None:
             return None
         return compute_state_digest(
-            files_digest, [*outer_etags, self._remote.omit_shared_record_etags(self.levels, node_etags)]
+            files_digest, [*outer_etags, self._remote.omit_shared_bookkeeping_etags(self.levels, node_etags)]
         )
 
     def infer_digests_from_effective(self, data_source: str, synced_digest: str | None) -> None:
@@ -117,7 +117,7 @@ class RemoteNode:
 
     def get_records(self) -> dict[str, Json]:
         """Return the node's published digest records, by data source."""
-        return {name: record for name, record in self._get_records_document().items() if name != HIERARCHY_KEY}
+        return {name: record for name, record in self._get_bookkeeping_document().items() if name != HIERARCHY_KEY}
 
     @property
     def has_etags(self) -> bool:
@@ -127,7 +127,7 @@ class RemoteNode:
     @cached_property
     def ledger(self) -> Ledger:
         """The record of the node's rendered overrides."""
-        definition_id = self._remote.records_id
+        definition_id = self._remote.bookkeeping_id
         etags = self._etags.get(definition_id) if self._etags and definition_id is not None else None
         if not self._may_have_documents or (etags and etags.overrides == EMPTY_DIGEST):
             return Ledger()
@@ -136,34 +136,37 @@ class RemoteNode:
     @property
     def hierarchy(self) -> Json:
         """The node's hierarchy as an earlier run stored it, or None."""
-        return self._get_records_document().get(HIERARCHY_KEY)
+        return self._get_bookkeeping_document().get(HIERARCHY_KEY)
 
-    def _get_records_document(self) -> dict[str, Json]:
-        definition_id = self._remote.records_id
-        if self._records is None:
+    def _get_bookkeeping_document(self) -> dict[str, Json]:
+        definition_id = self._remote.bookkeeping_id
+        if self._bookkeeping is None:
             etags = None if self._etags is None or definition_id is None else self._etags.get(definition_id)
             if definition_id is None or not self._may_have_documents or (etags and etags.values == EMPTY_DIGEST):
-                self._records = {}
+                self._bookkeeping = {}
             else:
-                self._records = formats.NODE_RECORDS.read(self._fetch_records(definition_id))
-        return self._records
+                self._bookkeeping = formats.NODE_BOOKKEEPING.read(self._fetch_bookkeeping(definition_id))
+        return self._bookkeeping
 
-    def _fetch_records(self, records_id: int) -> dict[str, Json]:
-        """Return the records document as it was stored before this run. It is fetched only once."""
-        if self._stored_records is None:
-            self._stored_records = self._client.get_values(self._environment_id, self.levels, records_id)
-        return self._stored_records
+    def _fetch_bookkeeping(self, bookkeeping_id: int) -> dict[str, Json]:
+        """Return the bookkeeping document as it was stored before this run. It is fetched only once."""
+        if self._stored_bookkeeping is None:
+            self._stored_bookkeeping = self._client.get_values(self._environment_id, self.levels, bookkeeping_id)
+        return self._stored_bookkeeping
 
     def has_same_or_no_records(self, records: dict[str, Json], hierarchy: Json = None) -> bool:
         """Return whether ConfigDB has exactly these digest records, or none at all.
 
         ``hierarchy`` is the node's hierarchy, if known. It may be stored in the same document.
         """
-        definition_id = self._remote.records_id
+        definition_id = self._remote.bookkeeping_id
         if definition_id is None or not self._may_have_documents:
             return True
         etags = None if self._etags is None else self._etags.get(definition_id)
-        if etags is not None and etags.values in {EMPTY_DIGEST, *_hash_possible_records_documents(records, hierarchy)}:
+        if etags is not None and etags.values in {
+            EMPTY_DIGEST,
+            *_hash_possible_bookkeeping_documents(records, hierarchy),
+        }:
             return True
         return not self.get_records() or is_json_equal(self.get_records(), records)
 
@@ -172,38 +175,38 @@ class RemoteNode:
 
         If ``records`` are the published records, the ETag is enough to decide without a request.
         """
-        definition_id = self._remote.records_id
+        definition_id = self._remote.bookkeeping_id
         if hierarchy is None or definition_id is None or not self._remote.has_levels(self.levels):
             return False
         etags = None if self._etags is None else self._etags.get(definition_id)
         if (
-            self._records is None
+            self._bookkeeping is None
             and etags is not None
-            and etags.values == hash_document(formats.NODE_RECORDS.stamp({**records, HIERARCHY_KEY: hierarchy}))
+            and etags.values == hash_document(formats.NODE_BOOKKEEPING.stamp({**records, HIERARCHY_KEY: hierarchy}))
         ):
             return False
-        return not is_json_equal(self._get_records_document().get(HIERARCHY_KEY), hierarchy)
+        return not is_json_equal(self._get_bookkeeping_document().get(HIERARCHY_KEY), hierarchy)
 
     @property
     def may_have_records(self) -> bool:
         """Whether ConfigDB may have records of this node. Sends no request, so it is true when in doubt."""
-        definition_id = self._remote.records_id
+        definition_id = self._remote.bookkeeping_id
         etags = None if self._etags is None or definition_id is None else self._etags.get(definition_id)
         return self._may_have_documents and (etags is None or etags.values != EMPTY_DIGEST)
 
     def put_records(self, records: dict[str, Json], hierarchy: Json = None) -> None:
         """Publish the node's digest records unless they are unchanged. If ``hierarchy`` is None, it is preserved."""
-        definition_id = self._remote.records_id
+        definition_id = self._remote.bookkeeping_id
         if definition_id is None:
             return
-        hierarchy = self._get_records_document().get(HIERARCHY_KEY) if hierarchy is None else hierarchy
+        hierarchy = self._get_bookkeeping_document().get(HIERARCHY_KEY) if hierarchy is None else hierarchy
         document = records if hierarchy is None else {**records, HIERARCHY_KEY: hierarchy}
-        if not is_json_equal(document, self._get_records_document()):
+        if not is_json_equal(document, self._get_bookkeeping_document()):
             self.confirm()
             self._client.put_values(
-                self._environment_id, self.levels, definition_id, formats.NODE_RECORDS.stamp(document)
+                self._environment_id, self.levels, definition_id, formats.NODE_BOOKKEEPING.stamp(document)
             )
-            self._records = document
+            self._bookkeeping = document
 
     def confirm(self) -> None:
         """Check the node's records and values against a second, independent response. Call this before any change.
@@ -211,23 +214,23 @@ class RemoteNode:
         They decide what counts as the node's own values, so a stale copy would upload an override or drop a value
         (R8, U18). Raises ``StaleResponseError``.
         """
-        records_id = self._remote.records_id
+        bookkeeping_id = self._remote.bookkeeping_id
         if self._is_confirmed or not self._remote.may_have_documents(self.levels):
             return
         for (data_source, kind), document in self._cache.items():
             etags = self._get_etags(data_source) if kind == "values" else None
             if etags is not None and etags.values != self._client.hash_document(document):
                 raise StaleResponseError(f"ConfigDB's values of {data_source} do not match their digest")
-        if records_id is not None and not self._are_records_current(records_id):
+        if bookkeeping_id is not None and not self._are_records_current(bookkeeping_id):
             raise StaleResponseError("ConfigDB's responses disagree about the node's records")
         self._is_confirmed = True
 
-    def _are_records_current(self, records_id: int) -> bool:
+    def _are_records_current(self, bookkeeping_id: int) -> bool:
         """Compare the records with their ETag or, without one, with their effective data."""
-        if self._etags is not None and records_id in self._etags:
-            return hash_document(self._fetch_records(records_id)) == self._etags[records_id].values
-        effective = self._client.get_effective(self._environment_id, self.levels, records_id)
-        expected = {**self._remote.root_records, **self._get_records_document()}
+        if self._etags is not None and bookkeeping_id in self._etags:
+            return hash_document(self._fetch_bookkeeping(bookkeeping_id)) == self._etags[bookkeeping_id].values
+        effective = self._client.get_effective(self._environment_id, self.levels, bookkeeping_id)
+        expected = {**self._remote.root_bookkeeping, **self._get_bookkeeping_document()}
         # The rules and the ledger are merged in too, but none of their fields is a mapping.
         return all(
             is_json_equal(effective[name], expected.get(name))
@@ -268,7 +271,7 @@ class RemoteNode:
         return self._client.hash_document(self.get_effective(data_source)) if etags is None else etags.effective
 
 
-def _hash_possible_records_documents(records: dict[str, Json], hierarchy: Json) -> list[str]:
-    """Return the possible digests of a node's records document: without the hierarchy, then with it."""
+def _hash_possible_bookkeeping_documents(records: dict[str, Json], hierarchy: Json) -> list[str]:
+    """Return the possible digests of a node's bookkeeping document: without the hierarchy, then with it."""
     documents = [records] if hierarchy is None else [records, {**records, HIERARCHY_KEY: hierarchy}]
-    return [hash_document(formats.NODE_RECORDS.stamp(document)) for document in documents]
+    return [hash_document(formats.NODE_BOOKKEEPING.stamp(document)) for document in documents]

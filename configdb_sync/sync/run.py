@@ -171,7 +171,7 @@ class Run:
         """Return the IDs of the nodes that were synced before but were not found now."""
         found_ids = self._collect_found_ids(plans, node_ids)
         nodes = [plan.inventory_node for plan in plans if plan.inventory_node]
-        return () if found_ids is None else find_missing_ids(context.remote.root_records, nodes, found_ids)
+        return () if found_ids is None else find_missing_ids(context.remote.root_bookkeeping, nodes, found_ids)
 
     def _update_inventory(
         self, context: RunContext, plans: list[NodePlan], progress: RunProgress, existing_ids: set[str] | None
@@ -202,7 +202,7 @@ class Run:
             records=RecordStore(self.database, self.nodes.location, options.environment, self.run_id),
             options=options,
             deadline=Deadline(self.clock) if self.deadline is None else self.deadline,
-            rules=RunRules(remote.overrides, self.masker, remote.root_records, self.clock.now()),
+            rules=RunRules(remote.overrides, self.masker, remote.root_bookkeeping, self.clock.now()),
             source=self.source,
             approved_changes=approved_changes,
             roster=self.roster,

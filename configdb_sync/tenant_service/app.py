@@ -48,8 +48,8 @@ from configdb_sync.web.service import CURRENT_REQUEST, LoggedRequest
 
 log = logging.getLogger(__name__)
 
-ANONYMOUS_RECORDS_PER_MINUTE = 10
-ANONYMOUS_RECORDS_BURST = 100
+ANONYMOUS_ENTRIES_PER_MINUTE = 10
+ANONYMOUS_ENTRIES_BURST = 100
 
 
 def build_error_response(error: HTTPError, request_id: str) -> ApiResponse:
@@ -232,7 +232,7 @@ class TenantsApplication:
                 endpoint, method, status=status, tenant=tenant, body_bytes=body_bytes, seconds=seconds
             )
         if usage.is_usage_logged() and ("REMOTE_USER" in environ or self._can_log_anonymous_request()):
-            record = usage.UsageRecord(
+            entry = usage.UsageEntry(
                 time=format_microseconds(read_microseconds(self.context.clock)),
                 request_id=request_id,
                 endpoint=endpoint,
@@ -244,7 +244,7 @@ class TenantsApplication:
                 bytes=body_bytes,
                 seconds=round(seconds, 6),
             )
-            usage.log_usage(record)
+            usage.log_usage(entry)
 
     def _can_log_anonymous_request(self) -> bool:
         """Return whether the usage log has room for another unauthenticated request (R5)."""
@@ -256,4 +256,4 @@ class TenantsApplication:
 
     @cached_property
     def _anonymous_log_buckets(self) -> TokenBuckets:
-        return TokenBuckets(self.context.clock, rate=ANONYMOUS_RECORDS_PER_MINUTE / 60, burst=ANONYMOUS_RECORDS_BURST)
+        return TokenBuckets(self.context.clock, rate=ANONYMOUS_ENTRIES_PER_MINUTE / 60, burst=ANONYMOUS_ENTRIES_BURST)

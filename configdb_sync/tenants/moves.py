@@ -292,7 +292,7 @@ def _record_former_holder(
 ) -> None:
     """Record that a tenant used to own a share of an environment, so that the tenant's old URLs redirect.
 
-    Only data sources that joined the share before ``cutoff_version`` redirect. If there is already a record, the
+    Only data sources that joined the share before ``cutoff_version`` redirect. If there is already a redirect, the
     larger of each value is kept.
     """
     statement = transaction.database.insert(FORMER_HOLDERS).values(

@@ -14,7 +14,7 @@ from typing import Any, Generic, TypeVar
 import sqlalchemy as sa
 from sqlalchemy import Connection, Row, Select
 
-from configdb_sync.common.names import RECORDS_DATA_SOURCE, LevelPath
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
 from configdb_sync.configdb.model import DocumentAddress
 from configdb_sync.store.tenant_schema import AUDIT, FORMER_HOLDERS, FORMER_HOMES, HOLDINGS, OUTBOX, RESOURCES, TENANTS
 from configdb_sync.tenants.errors import ResourceMovedError, ResourceNotFoundError
@@ -253,9 +253,9 @@ def get_data_source(connection: Connection, path: ResourcePath) -> Resource:
 def build_document_address(resource: Resource, levels: LevelPath) -> DocumentAddress:
     """Return the address of a data source's documents in ConfigDB.
 
-    Raises ``ResourceNotFoundError`` if it has no definition, or holds the sync records, which no tenant may read.
+    Raises ``ResourceNotFoundError`` if it has no definition, or is the bookkeeping, which no tenant may read.
     """
-    if resource.definition is None or resource.name == RECORDS_DATA_SOURCE:
+    if resource.definition is None or resource.name == BOOKKEEPING_DATA_SOURCE:
         raise ResourceNotFoundError(
             f"data source {resource.name!r} is not in ConfigDB yet", hint="sync the environment first"
         )

@@ -15,7 +15,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.common import failpoints
-from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_component_name, format_records_component_name
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, format_bookkeeping_component_name, format_component_name
 from configdb_sync.configdb import changes
 from configdb_sync.configdb.changes import require_environment
 from configdb_sync.configdb.client import ConfigDBClient
@@ -94,20 +94,20 @@ def reconcile_owners(client: ConfigDBClient, owners: DesiredOwners) -> list[str]
 
 def _record_home_tenant(client: ConfigDBClient, owners: DesiredOwners, components: list[Component]) -> list[str]:
     """Record the home tenant in ConfigDB too, so that a new Fuel master can find it."""
-    component_name = format_records_component_name(owners.environment)
-    records_id = next(
+    component_name = format_bookkeeping_component_name(owners.environment)
+    bookkeeping_id = next(
         (
             definition.id
             for component in components
             for definition in component.definitions
-            if (component.name, definition.name) == (component_name, RECORDS_DATA_SOURCE)
+            if (component.name, definition.name) == (component_name, BOOKKEEPING_DATA_SOURCE)
         ),
         None,
     )
-    if records_id is None or owners.home is None:
+    if bookkeeping_id is None or owners.home is None:
         return []
     home = owners.home
-    address = DocumentAddress(owners.environment, (), RECORDS_DATA_SOURCE, records_id, innermost=False)
+    address = DocumentAddress(owners.environment, (), BOOKKEEPING_DATA_SOURCE, bookkeeping_id, innermost=False)
     change = changes.update_document(client, address, lambda document: {**document, "tenant": home})
     return [f"recorded {home!r} as the home tenant"] if change.changed_keys else []
 
@@ -203,8 +203,8 @@ def find_adoptable_definitions(
         if component.id not in component_ids:
             continue
         definitions = [definition for definition in component.definitions if definition.name not in owned_names]
-        if component.name == format_records_component_name(environment_id):
-            definitions = [definition for definition in definitions if definition.name != RECORDS_DATA_SOURCE]
+        if component.name == format_bookkeeping_component_name(environment_id):
+            definitions = [definition for definition in definitions if definition.name != BOOKKEEPING_DATA_SOURCE]
         other_environment_ids = [
             other_id for other_id in environments_by_component[component.id] if other_id != environment_id
         ]

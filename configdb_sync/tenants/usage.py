@@ -23,7 +23,7 @@ _TIME_PREFIX = re.compile(r"\d{4}(-\d\d(-\d\d(T\d\d(:\d\d(:\d\d(\.\d{1,6})?)?)?)
 _EARLIEST_TIME = "0001-01-01T00:00:00.000000"
 
 
-class UsageRecord(msgspec.Struct, kw_only=True):
+class UsageEntry(msgspec.Struct, kw_only=True):
     """One request. ``route`` is the path template that matched, and ``path`` the resource below the tenant."""
 
     version: int = formats.USAGE_LOG.version
@@ -40,7 +40,7 @@ class UsageRecord(msgspec.Struct, kw_only=True):
 
 
 class _UsageHeader(msgspec.Struct):
-    """The only field that records of all versions share."""
+    """The only field that entries of all versions share."""
 
     version: int = 1
 
@@ -55,17 +55,17 @@ class TenantUsage(msgspec.Struct):
     bytes: int = 0
     seconds: float = 0.0
 
-    def add(self, record: UsageRecord) -> None:
+    def add(self, entry: UsageEntry) -> None:
         """Add a request to the totals."""
         self.requests += 1
-        self.changes += record.method not in {"GET", "HEAD"}
-        self.rejected += record.status >= 400
-        self.bytes += record.bytes
-        self.seconds = round(self.seconds + record.seconds, 6)
+        self.changes += entry.method not in {"GET", "HEAD"}
+        self.rejected += entry.status >= 400
+        self.bytes += entry.bytes
+        self.seconds = round(self.seconds + entry.seconds, 6)
 
 
 class UsageReport(msgspec.Struct):
-    """Totals by tenant, with the most requests first, and the number of lines that were not usage records."""
+    """Totals by tenant, with the most requests first, and the number of lines that were not usage entries."""
 
     tenants: list[TenantUsage]
     invalid_lines: int
@@ -79,7 +79,7 @@ class _PrivateFileHandler(WatchedFileHandler):
         return os.fdopen(descriptor, "a", encoding=self.encoding)
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Append a record. Raises ``OSError``, where the base class would print a traceback each time."""
+        """Append an entry. Raises ``OSError``, where the base class would print a traceback each time."""
         try:
             self.reopenIfNeeded()
             self.stream = self.stream or self._open()
@@ -95,7 +95,7 @@ class _PrivateFileHandler(WatchedFileHandler):
 
 
 def open_usage_log(path: Path) -> None:
-    """Append this process's usage records to a private file, which may be rotated.
+    """Append this process's usage entries to a private file, which may be rotated.
 
     Raises ``SettingsError`` if the file cannot be written, or if another user could redirect its path.
     """
@@ -114,17 +114,17 @@ def open_usage_log(path: Path) -> None:
 
 
 def is_usage_logged() -> bool:
-    """Return whether usage records are written anywhere."""
+    """Return whether usage entries are written anywhere."""
     return _LOG.isEnabledFor(logging.INFO)
 
 
-def log_usage(record: UsageRecord) -> None:
-    """Write a usage record. Raises ``OSError``."""
-    _LOG.info("%s", msgspec.json.encode(record).decode())
+def log_usage(entry: UsageEntry) -> None:
+    """Write a usage entry. Raises ``OSError``."""
+    _LOG.info("%s", msgspec.json.encode(entry).decode())
 
 
 def summarize_usage(paths: Iterable[Path], since: str | None = None, until: str | None = None) -> UsageReport:
-    """Sum the records with ``since <= time < until``. Both are ISO 8601 times in UTC, or prefixes such as ``2026-11``.
+    """Sum the entries with ``since <= time < until``. Both are ISO 8601 times in UTC, or prefixes such as ``2026-11``.
 
     Raises ``SettingsError`` if a time is invalid, the period is empty, or a file cannot be read, and
     ``NewerFormatError``.
@@ -143,12 +143,12 @@ def summarize_usage(paths: Iterable[Path], since: str | None = None, until: str 
         for line in _read_lines(path):
             try:
                 formats.USAGE_LOG.check_version(msgspec.json.decode(line, type=_UsageHeader).version, description)
-                record = msgspec.json.decode(line, type=UsageRecord)
+                entry = msgspec.json.decode(line, type=UsageEntry)
             except (msgspec.DecodeError, UnicodeError, RecursionError):
                 invalid_lines += 1
                 continue
-            if (start is None or start <= record.time) and (end is None or record.time < end):
-                totals.setdefault(record.tenant, TenantUsage(record.tenant)).add(record)
+            if (start is None or start <= entry.time) and (end is None or entry.time < end):
+                totals.setdefault(entry.tenant, TenantUsage(entry.tenant)).add(entry)
     tenants = sorted(totals.values(), key=lambda usage: (-usage.requests, usage.tenant is None, usage.tenant or ""))
     return UsageReport(tenants, invalid_lines)
 

@@ -39,10 +39,10 @@ def update_notifications(store: FindingStore, client: NailgunClient, environment
     """Post new findings, and mark resolved ones as read. Raises ``NailgunError`` and ``StateError``."""
     new_findings = sorted(
         (
-            record.finding
-            for record in store.list_open(environment_id)
-            if record.notification is None
-            and record.last_seen - record.first_seen >= _DELAYS.get(record.finding.kind, timedelta.min)
+            entry.finding
+            for entry in store.list_open(environment_id)
+            if entry.notification is None
+            and entry.last_seen - entry.first_seen >= _DELAYS.get(entry.finding.kind, timedelta.min)
         ),
         key=lambda finding: finding.kind.value,
     )

@@ -68,7 +68,7 @@ class WatchResult:
     @property
     def needs_sync(self) -> bool:
         """Whether the nodes and ConfigDB differ, so that a sync has something to do."""
-        return self.has_plan and any(record.finding.kind in FIXED_BY_SYNC_KINDS for record in self.findings)
+        return self.has_plan and any(entry.finding.kind in FIXED_BY_SYNC_KINDS for entry in self.findings)
 
 
 @dataclass(frozen=True)

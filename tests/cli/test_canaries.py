@@ -60,7 +60,13 @@ INVOCATIONS = {
     "node show": ["1"],
     "node replace": ["1 2 --dry-run"],
     "node forget": [""],
-    "config get": [ASTUTE, f"{GLOBALS} -s", f"{ASTUTE} -k pair.value", "-r records", "-r records --level nodes=1"],
+    "config get": [
+        ASTUTE,
+        f"{GLOBALS} -s",
+        f"{ASTUTE} -k pair.value",
+        "-r bookkeeping",
+        "-r bookkeeping --level nodes=1",
+    ],
     "config set": [f"{ASTUTE} -k tokens -t null --dry-run"],
     "config del": [f"{ASTUTE} -k pools --dry-run"],
     "config override": ["--node 1 --set copies=null --dry-run"],
@@ -303,7 +309,7 @@ def test_nothing_is_shown_if_the_rules_are_unreadable(tmp_path: Path, monkeypatc
     cloud = Cloud(tmp_path / "trees", create_command_line(tmp_path / "state", monkeypatch), dict(DEFAULT_SETTINGS))
     cloud.add_node(1, motd=CANARY)
     cloud.sync()
-    cloud.put_overrides(None, "records", {"version": 1, "rules": "damaged"})
+    cloud.put_overrides(None, "bookkeeping", {"version": 1, "rules": "damaged"})
     for command in ("lookup motd --node 1", f"config get {ASTUTE} -k motd"):
         result = cloud.cli(*command.split())
         assert_no_canary(result.out + result.err, command)

@@ -186,7 +186,7 @@ def test_forgotten_node_keeps_its_versions(cli: CommandLine, nodes_dir: Path) ->
 
 
 @pytest.mark.usefixtures("nodes_dir")
-def test_history_of_the_records_data_source_is_rejected(cli: CommandLine) -> None:
-    result = cli("history", "list", "-r", "records")
+def test_history_of_the_bookkeeping_data_source_is_rejected(cli: CommandLine) -> None:
+    result = cli("history", "list", "-r", "bookkeeping")
     assert result.code == ExitCode.USAGE
     assert "override rules" in result.err

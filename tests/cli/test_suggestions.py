@@ -31,7 +31,7 @@ PLACEHOLDERS = {
     r"run": "{run_id}",
     r"revision|^ID$": "1",
     r"env|^N$": "1",
-    r"records": "records",
+    r"bookkeeping": "bookkeeping",
     r"data_source|^NAME$": "astute",
     r"level": "nodes=2",
     r"^KEY=VALUE$": "debug=true",

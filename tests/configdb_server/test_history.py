@@ -10,7 +10,7 @@ import pytest
 import sqlalchemy
 
 from configdb_sync.common.jsonvalues import dumps, hash_document
-from configdb_sync.common.names import PURGE_COMMENT, RECORDS_DATA_SOURCE
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
 from configdb_sync.configdb_server.contents import MIN_BLOCK_CHARS
 from configdb_sync.configdb_server.messages import ServerLimits
 from configdb_sync.store.engine import split_key_file
@@ -136,9 +136,9 @@ def test_old_versions_and_unused_blocks_are_deleted(make_server: Callable[..., A
 
 def test_purge_deletes_the_blocks_of_earlier_versions(api: Api, database_url: str) -> None:
     """A long list of rules is a block, and may contain the secrets of a purged tenant."""
-    api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": [{"name": RECORDS_DATA_SOURCE}]})
+    api.request_ok("POST", "/components", {"name": "fuel", "resource_definitions": [{"name": BOOKKEEPING_DATA_SOURCE}]})
     api.request_ok("POST", "/environments", {"id": 5, "components": ["fuel"], "hierarchy_levels": []})
-    url = f"/environments/5/resources/{RECORDS_DATA_SOURCE}/overrides"
+    url = f"/environments/5/resources/{BOOKKEEPING_DATA_SOURCE}/overrides"
     for number in range(3):
         api.request_ok("PUT", url, build_document(number))
     assert api.put(url, build_document(1), headers={"X-Configdb-Comment": PURGE_COMMENT}).status_code == 204

@@ -24,7 +24,7 @@ CONTROLLER_KEYS = {"max_pool_size"}
 
 KEY = r"([a-z]\w*(?:\.\w+)*)"
 KEY_PATTERNS = (
-    rf"configdb-sync (?!.*-r \{{?(?i:records)).* (?:--key|-k) {KEY}",
+    rf"configdb-sync (?!.*-r \{{?(?i:bookkeeping)).* (?:--key|-k) {KEY}",
     rf"--set {KEY}=",
     rf"(?:configdb-sync (?:lookup|find)|\$ hiera) {KEY}",
     rf"^  key: {KEY}$",

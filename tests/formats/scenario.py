@@ -22,7 +22,7 @@ from configdb_sync.deploy.planning import Batch, ChangedKey
 from configdb_sync.http.transport import HttpResponse
 from configdb_sync.overrides.service_options import ServiceOption
 from configdb_sync.store.bootstrap import open_store
-from configdb_sync.tenants.usage import UsageRecord
+from configdb_sync.tenants.usage import UsageEntry
 from tests.formats.frozen import NODES_PLACEHOLDER, dump_database, hash_files, thaw
 from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine, Result, create_command_line
@@ -84,7 +84,7 @@ def build_generation(target: Path, scratch: Path) -> None:
         run("admin encryption convert --key-file", key_file)
         _freeze_state(run.cli.state, target / "encrypted", nodes)
         shutil.copyfile(key_file, target / "encrypted/test.key")
-    record = UsageRecord(
+    record = UsageEntry(
         time="2026-01-01T12:00:00.000000Z", tenant="acme", method="GET", status=200, bytes=9, seconds=0.5
     )
     (target / "usage.log").write_bytes(msgspec.json.encode(record) + b"\n")

@@ -39,7 +39,7 @@ from configdb_sync.store.records import _StoredRecord
 from configdb_sync.sync.digest_records import DigestRecord
 from configdb_sync.sync.fingerprint import NodeFingerprint
 from configdb_sync.sync.render.outputs import ReportOutput
-from configdb_sync.tenants.usage import UsageRecord
+from configdb_sync.tenants.usage import UsageEntry
 from tests.formats.frozen import thaw
 
 ALL_FORMATS = {
@@ -75,9 +75,9 @@ def find_unversioned_changes(old: dict[str, Description], new: dict[str, Descrip
 def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
     """Return the version and shape of each format in a generation that this version has just built."""
     state = thaw(generation / "state", scratch / "described")
-    dump_entries = [json.loads(path.read_text()) for path in (generation / "dump").glob("*-records.*")]
+    dump_entries = [json.loads(path.read_text()) for path in (generation / "dump").glob("*-bookkeeping.*")]
     environment_records = [entry for entry in dump_entries if not entry["levels"]]
-    node_records = [entry for entry in dump_entries if entry["levels"]]
+    node_bookkeeping = [entry for entry in dump_entries if entry["levels"]]
     backup = BytesIO(base64.decodebytes((generation / "backup.tgz.base64").read_bytes()))
     with tarfile.open(fileobj=backup) as archive:
         backup_names = archive.getnames()
@@ -96,16 +96,19 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
             ),
         ],
         "CONFIGDB_DATABASE": _describe_database(state / "configdb.sqlite"),
-        "ENVIRONMENT_RECORDS": [*_describe_documents(environment_records, "values"), *_describe_types(index=_Index)],
-        "NODE_RECORDS": [
-            *_describe_documents(node_records, "values"),
+        "ENVIRONMENT_BOOKKEEPING": [
+            *_describe_documents(environment_records, "values"),
+            *_describe_types(index=_Index),
+        ],
+        "NODE_BOOKKEEPING": [
+            *_describe_documents(node_bookkeeping, "values"),
             *_describe_types(record=DigestRecord, hierarchy=Hierarchy),
         ],
         "RULES": [*_describe_documents(environment_records, "overrides"), *_describe_types(rules=RuleSet)],
-        "LEDGER": [*_describe_documents(node_records, "overrides"), *_describe_types(ledger=Ledger)],
+        "LEDGER": [*_describe_documents(node_bookkeeping, "overrides"), *_describe_types(ledger=Ledger)],
         "STATE_DIRECTORY": [path.name for path in (generation / "state").iterdir()],
         "SERVICE_FINGERPRINTS": [],  # tests/cli/test_services.py pins it, because it needs systemd
-        "USAGE_LOG": _describe_types(record=UsageRecord),
+        "USAGE_LOG": _describe_types(record=UsageEntry),
         "KEY_FILE": [re.sub(r"[\w-]{43}=", "KEY", key_file)],
         "CIPHERTEXT": [ciphertext[: len(keyring.MAGIC)].hex(), f"{len(ciphertext)} bytes of overhead"],
         "BACKUP": [*backup_names, *_describe_types(manifest=BackupManifest)],

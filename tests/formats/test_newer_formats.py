@@ -41,7 +41,7 @@ def execute(database: str, statement: str, state: Path) -> None:
 
 def put_records(name: str, levels: LevelPath, kind: str, state: Path) -> None:
     with Workspace(state) as workspace, workspace.session.open_client() as client:
-        definition_id = OverrideStorage.open(client, 1).definitions["records"]
+        definition_id = OverrideStorage.open(client, 1).definitions["bookkeeping"]
         document = {ALL_FORMATS[name].key: NEWER, "unknown": "field"}
         getattr(client, f"put_{kind}")(1, levels, definition_id, document)
 
@@ -70,11 +70,11 @@ CASES = {
     "CONFIGDB_DATABASE": Case(
         partial(execute, "configdb", "UPDATE configdb_schema SET version_num = 'v0999'"), (LOAD,)
     ),
-    "ENVIRONMENT_RECORDS": Case(
-        partial(put_records, "ENVIRONMENT_RECORDS", (), "values"), (SYNC, *CHANGE_RULES, "node list", LOAD)
+    "ENVIRONMENT_BOOKKEEPING": Case(
+        partial(put_records, "ENVIRONMENT_BOOKKEEPING", (), "values"), (SYNC, *CHANGE_RULES, "node list", LOAD)
     ),
-    "NODE_RECORDS": Case(
-        partial(put_records, "NODE_RECORDS", NODE, "values"), (SYNC, CHANGE_RULES[0], "lookup debug --node 1", LOAD)
+    "NODE_BOOKKEEPING": Case(
+        partial(put_records, "NODE_BOOKKEEPING", NODE, "values"), (SYNC, CHANGE_RULES[0], "lookup debug --node 1", LOAD)
     ),
     "RULES": Case(partial(put_records, "RULES", (), "overrides"), (SYNC, *CHANGE_RULES, LOAD)),
     "LEDGER": Case(partial(put_records, "LEDGER", NODE, "overrides"), (SYNC, CHANGE_RULES[0], LOAD)),
@@ -95,9 +95,9 @@ CASES = {
 TESTED_ELSEWHERE = {"SERVICE_FINGERPRINTS": "tests/cli/test_services.py"}
 
 
-def test_dump_with_newer_records_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_dump_with_newer_bookkeeping_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     dump = thaw(list_generations()[-1] / "dump", tmp_path / "dump")
-    (path,) = dump.glob("root-records.*")
+    (path,) = dump.glob("root-bookkeeping.*")
     path.write_text(json.dumps(json.loads(path.read_text()) | {"overrides": {"version": NEWER}}))
     run = Master.create(tmp_path / "state", monkeypatch)
     assert "newer version" in run("admin load", dump, code=ExitCode.USAGE).err

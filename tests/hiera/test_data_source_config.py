@@ -101,7 +101,7 @@ def test_repeated_entry_is_ignored() -> None:
         ("2", "is a number"),
         ("+1_0=ten", "is a number"),
         ("٣", "is a number"),
-        ("records", "reserved"),
+        ("bookkeeping", "reserved"),
         ("action/move", "ends in action/move"),
         ("x/action/move=x", "ends in action/move"),
         ("n" * 129 + "=n", "longer than 128"),

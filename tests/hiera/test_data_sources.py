@@ -139,7 +139,7 @@ def test_family_member_with_a_declared_name_is_an_error() -> None:
         "x/action/move.yaml",
         "plugins/a\x1bb.yaml",
         "7.yaml",
-        "records.yaml",
+        "bookkeeping.yaml",
     ],
 )
 def test_invalid_member_name_is_an_error(path: str) -> None:

@@ -32,7 +32,7 @@ class Server:
     def populate(self) -> None:
         """Create environment 5 with the data sources of a small node, and an unrelated component."""
         components = {
-            "t/5": ["astute", "globals", "override/node", "plugins/ldap", "records"],
+            "t/5": ["astute", "globals", "override/node", "plugins/ldap", "bookkeeping"],
             "other/6": ["astute", "elsewhere"],
         }
         for component, names in components.items():

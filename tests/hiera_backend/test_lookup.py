@@ -243,9 +243,9 @@ def test_level_value_is_url_encoded(node: LookupNode, server: Server) -> None:
     assert node.look_up(node_id=value)["ok"][ASTUTE_LEVEL] == encode_ruby_value({"odd": True})
 
 
-def test_records_and_data_sources_of_other_environments_are_ignored(node: LookupNode, server: Server) -> None:
-    server.put("records", {"globals": {"created": True}})
-    assert node.get_data(levels=["records", "elsewhere"]) == [encode_ruby_value({}), encode_ruby_value({})]
+def test_bookkeeping_and_data_sources_of_other_environments_are_ignored(node: LookupNode, server: Server) -> None:
+    server.put("bookkeeping", {"globals": {"created": True}})
+    assert node.get_data(levels=["bookkeeping", "elsewhere"]) == [encode_ruby_value({}), encode_ruby_value({})]
     assert server.pop_paths() == ["/components", "etags"]
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.common.jsonvalues import Document
-from configdb_sync.common.names import RECORDS_DATA_SOURCE
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE
 from configdb_sync.overrides.storage import OverrideStorage
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
@@ -41,10 +41,10 @@ def test_nodes_are_found_without_a_usable_index(cloud: Cloud, index: Document) -
     env = cloud.env
     nodes = env.nodes.list()
     with env.session.open_client() as client:
-        definition = OverrideStorage.open(client, env.id).definitions[RECORDS_DATA_SOURCE]
-        records = client.get_values(env.id, (), definition)
-        del records["inventory"]
-        client.put_values(env.id, (), definition, {**records, **index})
+        definition = OverrideStorage.open(client, env.id).definitions[BOOKKEEPING_DATA_SOURCE]
+        bookkeeping = client.get_values(env.id, (), definition)
+        del bookkeeping["inventory"]
+        client.put_values(env.id, (), definition, {**bookkeeping, **index})
     assert env.nodes.list() == nodes
 
 

@@ -102,7 +102,7 @@ class Probe:
     body: object
     tenant: str
     shape: tuple[object, ...]
-    is_records: bool = False
+    is_bookkeeping: bool = False
 
     @property
     def is_read(self) -> bool:
@@ -173,7 +173,7 @@ def _iter_configdb_probes(services: Services) -> Iterator[Probe]:
         kinds = re.findall(r"document\((\w+)\)", route.pattern) or ["overrides"]
         operations = "".join(re.findall(r"any\((.*?)\)", route.pattern)).split(",")
         queries = ("", "?effective", "?version=1") if route.handler.__name__ == "get_document" else ("",)
-        names = [(name, by_id) for name in ("globals", "records") for by_id in (False, True)]
+        names = [(name, by_id) for name in ("globals", "bookkeeping") for by_id in (False, True)]
         for shape in itertools.product(
             (*route.methods, *(["HEAD"] if "GET" in route.methods else [])),
             kinds,
@@ -184,7 +184,7 @@ def _iter_configdb_probes(services: Services) -> Iterator[Probe]:
             method, kind, operation, query, (name, by_id) = shape
             for tenant, environment in ENVIRONMENTS.items():
                 component_id, definition_id = ids.get((environment, name), (999, 999))
-                levels = "" if name == "records" else "nodes/2/"
+                levels = "" if name == "bookkeeping" else "nodes/2/"
                 values = {
                     "component_id": component_id,
                     "definition_id": definition_id,
@@ -197,7 +197,7 @@ def _iter_configdb_probes(services: Services) -> Iterator[Probe]:
                 }
                 url = re.sub(r"<(?:[^<>]*:)?(\w+)>", r"{\1}", route.pattern).format(**values) + query
                 body = _build_configdb_body(method, url, operation)
-                yield Probe(method, url, body, tenant, (route.pattern, shape), name == "records")
+                yield Probe(method, url, body, tenant, (route.pattern, shape), name == "bookkeeping")
 
 
 def _build_configdb_body(method: str, url: str, operation: str) -> object:
@@ -218,7 +218,7 @@ def _may_use_configdb(kind: str, probe: Probe) -> bool:
         "operator": True,
         "reader": probe.is_read,
         "monitor": probe.url == "/metrics",
-        "node": probe.is_read and is_for_puppet is not None and not probe.is_records,
+        "node": probe.is_read and is_for_puppet is not None and not probe.is_bookkeeping,
     }.get(kind, False)
 
 
@@ -305,7 +305,7 @@ def _is_refused(reply: Reply) -> bool:
 
 def _is_served(probe: Probe, reply: Reply) -> bool:
     """Return whether a permitted request succeeded where it can, which proves that refusing it makes a difference."""
-    may_fail = probe.tenant == "missing" or probe.is_records or _FAILING_REQUEST.search(probe.url) is not None
+    may_fail = probe.tenant == "missing" or probe.is_bookkeeping or _FAILING_REQUEST.search(probe.url) is not None
     return not _is_refused(reply) and reply.status < (500 if may_fail else 400)
 
 

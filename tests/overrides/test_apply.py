@@ -36,7 +36,7 @@ def write_overrides_file(cloud: Cloud, *entries: str, name: str = "a") -> Path:
 
 
 def read_rules(cloud: Cloud) -> tuple[Rule, ...]:
-    return RuleSet.from_document(cloud.read_overrides(None, "records")).rules
+    return RuleSet.from_document(cloud.read_overrides(None, "bookkeeping")).rules
 
 
 def sync_and_read_workers(cloud: Cloud) -> list[int]:
@@ -183,7 +183,7 @@ def test_apply_records_one_change_and_a_dry_run_writes_nothing(cloud: Cloud) -> 
     assert cloud.command_line.pop_writes() == []
     for _ in range(2):
         assert cloud.cli("override", "apply", "-", "--reason", "commit", stdin=path.read_text()).code == ExitCode.OK
-    (change,) = RuleSet.from_document(cloud.read_overrides(None, "records")).history
+    (change,) = RuleSet.from_document(cloud.read_overrides(None, "bookkeeping")).history
     assert (change.action, change.reason, len(change.added)) == ("apply", "commit", 2)
 
 
@@ -236,7 +236,7 @@ def test_moving_until_into_the_past_expires_the_rule(cloud: Cloud) -> None:
 @pytest.mark.parametrize("document", [{}, {"version": 1, "rules": "garbage"}])
 def test_force_replaces_damaged_rules_with_a_warning(cloud: Cloud, document: dict[str, Any]) -> None:
     cloud.env.overrides.set("nova.port", 9, all_nodes=True)
-    cloud.put_overrides(None, "records", document)
+    cloud.put_overrides(None, "bookkeeping", document)
     path = write_overrides_file(cloud, WORKERS)
     with pytest.raises(DamagedRulesError):
         cloud.env.overrides.export()
@@ -261,7 +261,7 @@ def test_file_with_one_invalid_entry_is_rejected_entirely(cloud: Cloud) -> None:
         "key: workers, value: {env: PATH, type: int}, node: 1": "PATH",
         "key: workers, value: {env: 1}, node: 1": "literal",
         "key: workers, value: {file: absent}, node: 1": "absent",
-        f"{WORKERS}, data_source: records": "records",
+        f"{WORKERS}, data_source: bookkeeping": "bookkeeping",
         f"{WORKERS}, until: soon": "soon",
     }
     for entry, expected_text in messages_by_entry.items():

@@ -104,7 +104,7 @@ def test_dry_run_and_rejected_changes_write_nothing(cloud: Cloud) -> None:
         "config set -t json -v {}",
         "config rm-override --all-keys",
     ):
-        result = cloud.cli(*command.split(), "-r", "records")
+        result = cloud.cli(*command.split(), "-r", "bookkeeping")
         assert result.code == ExitCode.USAGE
         assert "reserved" in result.err
     assert cloud.command_line.pop_writes() == []
@@ -113,10 +113,10 @@ def test_dry_run_and_rejected_changes_write_nothing(cloud: Cloud) -> None:
 @sqlite_only
 def test_raw_change_is_rejected_if_the_rules_document_is_missing(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1)
-    cloud.put_overrides(None, "records", {})
+    cloud.put_overrides(None, "bookkeeping", {})
     with pytest.raises(DamagedRulesError):
         cloud.env.config.override({"nova.port": 2}, node=2)
-    assert cloud.read_overrides(None, "records") == cloud.read_overrides(2) == {}
+    assert cloud.read_overrides(None, "bookkeeping") == cloud.read_overrides(2) == {}
     assert [type(error) for error in cloud.env.history.list().errors] == [DamagedRulesError]
 
 
@@ -144,9 +144,9 @@ def test_sensitive_values_are_masked(cloud: Cloud) -> None:
     cloud.env.overrides.set_many(values, node=2, new_key=True)
     cloud.sync()
     for command in (
-        "config get -r records",
-        "config get -r records --show-lookup",
-        "config get -r records --level nodes=2",
+        "config get -r bookkeeping",
+        "config get -r bookkeeping --show-lookup",
+        "config get -r bookkeeping --level nodes=2",
         "find nova --stored -c value",
         "diff -r astute --level nodes=2",
         "history show 1",
@@ -163,7 +163,7 @@ def test_sensitive_values_are_masked(cloud: Cloud) -> None:
 @sqlite_only
 def test_find_shows_no_sensitive_value_after_the_rules_are_lost(cloud: Cloud) -> None:
     cloud.env.overrides.set("motd", Secret("CANARY"), node=1, new_key=True)
-    cloud.put_overrides(None, "records", {})
+    cloud.put_overrides(None, "bookkeeping", {})
     with pytest.raises(DamagedRulesError):
         cloud.env.find_stored("motd")
 

@@ -62,7 +62,7 @@ def read_values(cloud: Cloud, source: str) -> Any:
 
 
 def put_published_records(cloud: Cloud, records: dict[str, Any]) -> None:
-    with cloud._open_document(1, "records") as (client, levels, definition):
+    with cloud._open_document(1, "bookkeeping") as (client, levels, definition):
         client.put_values(cloud.environment_id, levels, definition, records)
 
 
@@ -127,12 +127,14 @@ def test_new_master_uploads_no_override_after_damage_in_configdb(
     overridden_cloud: Cloud, damage: Callable[[Any], Iterator[Any]]
 ) -> None:
     cloud = overridden_cloud
-    records = read_values(cloud, "records")
+    records = read_values(cloud, "bookkeeping")
     for damaged in (*damage(records), *(records | {"astute": record} for record in damage(records["astute"]))):
         lose_local_records(cloud)
         put_published_records(cloud, damaged)
         assert_sync_keeps_own_values(cloud)
-        assert parse_digest_record(read_values(cloud, "records")["astute"]) == parse_digest_record(records["astute"])
+        assert parse_digest_record(read_values(cloud, "bookkeeping")["astute"]) == parse_digest_record(
+            records["astute"]
+        )
 
 
 @DAMAGES
@@ -157,10 +159,10 @@ def test_damaged_local_record_is_recovered_from_configdb(overridden_cloud: Cloud
 
 
 def test_damaged_published_record_is_replaced_from_the_local_one(overridden_cloud: Cloud) -> None:
-    records = read_values(overridden_cloud, "records")
+    records = read_values(overridden_cloud, "bookkeeping")
     put_published_records(overridden_cloud, records | {"astute": "damaged"})
     assert_sync_keeps_own_values(overridden_cloud)
-    assert read_values(overridden_cloud, "records") == records
+    assert read_values(overridden_cloud, "bookkeeping") == records
 
 
 @pytest.mark.parametrize("damaged", [{"astute": {"overridden": None}}, {}], ids=["unreadable", "missing"])
@@ -170,7 +172,7 @@ def test_outdated_local_record_does_not_stand_in_for_a_lost_one(
     cloud = overridden_cloud
     cloud.env.overrides.set("workers", 8, node=1)
     cloud.add_master().sync()
-    put_published_records(cloud, {"globals": read_values(cloud, "records")["globals"], **damaged})
+    put_published_records(cloud, {"globals": read_values(cloud, "bookkeeping")["globals"], **damaged})
     cloud.sync()
     assert read_values(cloud, "astute")["workers"] == 2
 
@@ -214,7 +216,7 @@ def test_published_record_outlives_a_failed_sync_on_a_new_master(
 
 def test_moved_node_takes_no_override_along_if_its_old_record_is_damaged(overridden_cloud: Cloud) -> None:
     cloud = overridden_cloud
-    put_published_records(cloud, read_values(cloud, "records") | {"astute": {"overridden": None}})
+    put_published_records(cloud, read_values(cloud, "bookkeeping") | {"astute": {"overridden": None}})
     lose_local_records(cloud)
     cloud.environment_id = 6
     cloud.write(1, "astute", cloud.read(1) | {"deployment_id": 6})
@@ -259,7 +261,7 @@ def test_block_from_fuel_is_not_taken_for_a_copy_whose_record_is_lost(
 
 
 def test_no_field_of_a_rule_falls_back_to_its_default(overridden_cloud: Cloud) -> None:
-    document = overridden_cloud.read_overrides(None, "records")
+    document = overridden_cloud.read_overrides(None, "bookkeeping")
     for stored_rule in document["rules"]:
         damaged_scopes = [stored_rule | {"scope": scope} for scope in iter_deletions(stored_rule["scope"])]
         for damaged in (*iter_deletions(stored_rule), *damaged_scopes):
@@ -268,7 +270,7 @@ def test_no_field_of_a_rule_falls_back_to_its_default(overridden_cloud: Cloud) -
 
 
 def test_damage_to_a_ledger_loses_only_that_field(overridden_cloud: Cloud) -> None:
-    document = overridden_cloud.read_overrides(1, "records")
+    document = overridden_cloud.read_overrides(1, "bookkeeping")
     rendered = Ledger.from_document(document).rendered
     assert rendered
     for damaged in iter_damaged(document):

@@ -148,12 +148,12 @@ def test_concurrent_operations_of_masters_without_a_shared_lock_both_take_effect
 @pytest.mark.parametrize("server", ["tuning-box"])
 def test_rule_overwritten_by_another_master_is_detected_and_written_again(cloud: Cloud) -> None:
     set_initial_rules(cloud)
-    other_master, outdated_rules = cloud.add_master(), cloud.read_overrides(None, "records")
+    other_master, outdated_rules = cloud.add_master(), cloud.read_overrides(None, "bookkeeping")
     methods: list[str] = []
 
     def overwrite_after_first_write(request: HttpRequest) -> None:
         if methods[-1:] == ["PUT"] and methods.count("PUT") == 1:
-            other_master.put_overrides(None, "records", outdated_rules)
+            other_master.put_overrides(None, "bookkeeping", outdated_rules)
             OPERATIONS["set"](other_master)
         methods.append(request.method)
 

@@ -80,7 +80,7 @@ def describe(rules: Iterable[Any]) -> list[dict[str, Any]]:
 
 
 def read_rules(cloud: Cloud) -> list[dict[str, Any]]:
-    return describe(RuleSet.from_document(cloud.read_overrides(None, "records")).rules)
+    return describe(RuleSet.from_document(cloud.read_overrides(None, "bookkeeping")).rules)
 
 
 def run_json(cloud: Cloud, *arguments: object) -> Any:
@@ -93,7 +93,7 @@ def test_storage_history_and_list_keep_every_field(cloud_with_rules: Cloud, rule
     cloud = cloud_with_rules
     assert read_rules(cloud) == describe(rules)
     assert describe(run_json(cloud, "history", "show", 1)["added"]) == describe(rules)
-    assert describe(run_json(cloud, "override", "list")["overrides"]) == describe(rules), "see OverrideRecord"
+    assert describe(run_json(cloud, "override", "list")["overrides"]) == describe(rules), "see OverrideOutput"
 
 
 def test_undo_and_node_replacement_keep_every_field(cloud_with_rules: Cloud, rules: list[Rule]) -> None:

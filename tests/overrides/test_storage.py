@@ -20,7 +20,7 @@ def test_damaged_rules_document_raises_an_error_and_leaves_overrides_in_place(cl
     cloud.env.overrides.set("workers", 4, node=1)
     cloud.sync()
     cloud.sync()
-    intact_document = cloud.read_overrides(None, "records")
+    intact_document = cloud.read_overrides(None, "bookkeeping")
     damaged_documents: list[dict[str, Any]] = [
         {},
         {"version": 1},
@@ -28,7 +28,7 @@ def test_damaged_rules_document_raises_an_error_and_leaves_overrides_in_place(cl
         intact_document | {"rules": [{"key": []}]},
     ]
     for document in damaged_documents:
-        cloud.put_overrides(None, "records", document)
+        cloud.put_overrides(None, "bookkeeping", document)
         with suppress(DamagedRulesError):
             assert isinstance(cloud.env.sync().problems[0], DamagedRulesError)
         with pytest.raises(DamagedRulesError):
@@ -41,7 +41,7 @@ def test_damaged_rules_document_raises_an_error_and_leaves_overrides_in_place(cl
 @sqlite_only
 def test_damaged_ledger_keeps_rendered_blocks_and_blocks_their_rules(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1)
-    cloud.put_overrides(1, "records", {"version": 1, "rendered": "damaged"})
+    cloud.put_overrides(1, "bookkeeping", {"version": 1, "rendered": "damaged"})
     assert [warning.kind.value for warning in cloud.sync().nodes[0].plan.warnings] == ["blocked"]
     assert cloud.read(1)["workers"] == 4
 

@@ -36,7 +36,7 @@ def api(cloud: Cloud, server_settings: dict[str, str]) -> Iterator[Api]:
 
 
 def list_overrides(cloud: Cloud) -> list[tuple[str, str]]:
-    return sorted((status.to_record().kind, ".".join(status.key)) for status in cloud.env.overrides.list())
+    return sorted((status.to_output().kind, ".".join(status.key)) for status in cloud.env.overrides.list())
 
 
 def set_rules_and_move_globals_to_other_tenant(cloud: Cloud) -> None:
@@ -62,7 +62,7 @@ def delete_and_purge_tenant(cloud: Cloud, tenant: str) -> None:
 def read_rule_versions(cloud: Cloud) -> str:
     """Return the text of every stored version of the rules document."""
     with open_manager(cloud.env.session, ENVIRONMENT_ID) as manager:
-        client, address = manager.storage.client, (ENVIRONMENT_ID, (), manager.storage.definitions["records"])
+        client, address = manager.storage.client, (ENVIRONMENT_ID, (), manager.storage.definitions["bookkeeping"])
         if cloud.is_tuning_box:
             return str(client.get_overrides(*address))
         versions = client.list_versions(*address, "overrides")
@@ -111,7 +111,7 @@ def test_no_view_reveals_a_sensitive_value(cloud: Cloud, api: Api, tmp_path: Pat
         assert b"masked" in response.body, url
         assert b"CANARY" not in response.body, url
     assert [item["kind"] for item in api.get(OVERRIDES).json["overrides"]] == ["rule", "raw"]
-    assert api.get(f"{build_url(ResourcePath('admin', ENVIRONMENT_ID, 'records'))}?level=").status == 404
+    assert api.get(f"{build_url(ResourcePath('admin', ENVIRONMENT_ID, 'bookkeeping'))}?level=").status == 404
     with cloud.env.session.open_client() as client:
         assert {document.data_source for document in client.list_overrides(ENVIRONMENT_ID)} == {"astute"}
     assert cloud.cli("status", "--html", tmp_path / "output").code == 0
@@ -134,7 +134,7 @@ def test_status_works_on_a_server_without_versions(cloud: Cloud, api: Api, tmp_p
 def test_damaged_or_missing_rules_give_a_clear_error(cloud: Cloud, api: Api) -> None:
     cloud.env.overrides.set("nova.banner", Secret("CANARY"), node=2, new_key=True)
     for document in ({"version": 1}, {}):
-        cloud.put_overrides(None, "records", document)
+        cloud.put_overrides(None, "bookkeeping", document)
         for url in VIEWS:
             response = api.get(url)
             assert response.status == 503, url

@@ -36,7 +36,7 @@ def test_undo_of_a_raw_change_reverses_only_its_keys(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"workers": 3})
     cloud.env.config.override({"workers": 4}, node=[1, 2])
     cloud.env.config.override({"extra": "LARGE"}, data_source="astute", node=2, new_key=True)
-    assert "LARGE" not in str(cloud.read_overrides(None, "records"))
+    assert "LARGE" not in str(cloud.read_overrides(None, "bookkeeping"))
     cloud.env.history.undo(1)
     assert [cloud.read_overrides(1), cloud.read_overrides(2)] == [{"workers": 3}, {"extra": "LARGE"}]
     with pytest.raises(UndoConflictError, match="already undone by change 3"):

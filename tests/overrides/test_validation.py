@@ -81,7 +81,7 @@ def test_invalid_rule_is_rejected_and_nothing_is_written(cloud: Cloud) -> None:
         ("nova.port", Secret(" "), {}, InvalidRuleError, "empty"),
         ("nova", {"db_password": "<masked 0123abcd>"}, {}, InvalidRuleError, "mask"),
         ("workers", 5, {}, InvalidRuleError, "twice"),
-        ("nova.port", 2, {"data_source": "records"}, InvalidRuleError, "astute"),
+        ("nova.port", 2, {"data_source": "bookkeeping"}, InvalidRuleError, "astute"),
         ("nova.port", 2, {"node": 9}, UnknownNodeError, "new_node"),
         ("nova.port", 2, {"node": []}, SettingsError, "empty"),
         ("nova.port", 2, {"node": None, "role": "comptue"}, UnknownNodeError, "compute"),

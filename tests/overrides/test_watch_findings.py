@@ -88,5 +88,5 @@ def test_overrides_of_a_removed_node_are_reported_as_having_no_effect(cloud: Clo
 
 @sqlite_only
 def test_damaged_rules_are_not_reported_as_an_outage(cloud: Cloud) -> None:
-    cloud.put_overrides(None, "records", {"version": 1})
+    cloud.put_overrides(None, "bookkeeping", {"version": 1})
     assert [item["kind"] for item in run_watch(cloud)["findings"]] == ["not-watched"]

@@ -245,7 +245,7 @@ def test_stored_hierarchy_round_trips() -> None:
         assert from_json(to_json(hierarchy)) == hierarchy
 
 
-def test_sync_works_on_a_server_without_records(cli: CommandLine, nodes_dir: Path, legacy_url: str) -> None:
+def test_sync_works_on_a_server_without_bookkeeping(cli: CommandLine, nodes_dir: Path, legacy_url: str) -> None:
     nodes_dir = nodes_dir.rename(nodes_dir.with_name("legacy"))
     for node_id in ("1", "2"):
         file = nodes_dir / f"node-{node_id}/etc/hiera/astute.yaml"

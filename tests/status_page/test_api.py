@@ -269,7 +269,7 @@ def test_route_supports_etags_and_head(site: StatusSite, target: str) -> None:
         (f"/environments/1/resources/globals?level=nodes={'a' * 129}", 400),
         ("/environments/1/resources/globals?level=n%2F=1", 400),
         ("/environments/1/resources/globals?show=layers&level=zone=1", 404),
-        ("/environments/1/resources/records", 404),
+        ("/environments/1/resources/bookkeeping", 404),
         ("/environments/1/resources/never?show=layers&level=", 404),
     ],
 )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 from configdb_sync.store.runs import Problem, StoredRun
-from configdb_sync.store.sync_states import MatrixRecords, SyncMatrix, SyncState, build_matrix
+from configdb_sync.store.sync_states import MatrixInput, SyncMatrix, SyncState, build_matrix
 
 ACTIVE, BUILD, ERROR = SyncState.ACTIVE, SyncState.BUILD, SyncState.ERROR
 
@@ -43,7 +43,7 @@ FQDNS = {"2": "two", "10": None}
 
 
 def test_nodes_are_sorted_and_missing_documents_have_no_state() -> None:
-    matrix = build_matrix(5, MatrixRecords(FQDNS, DOCUMENTS, problems={}, runs=[]))
+    matrix = build_matrix(5, MatrixInput(FQDNS, DOCUMENTS, problems={}, runs=[]))
     assert matrix.data_sources == ("astute", "globals")
     assert get_states(matrix) == {"2": (ACTIVE, ACTIVE), "10": (ACTIVE, None)}
     assert [row.node for row in matrix.rows] == ["2", "10"]
@@ -53,7 +53,7 @@ def test_nodes_are_sorted_and_missing_documents_have_no_state() -> None:
 def test_document_problem_affects_one_document_and_node_problem_affects_all() -> None:
     problems = {"2": [Problem("globals", "bad")], "10": [Problem(None, "unreachable"), Problem("new", "x")]}
     matrix = build_matrix(
-        5, MatrixRecords(FQDNS, DOCUMENTS, problems, [(build_run("r1"), {"2": "failed", "10": "failed"})])
+        5, MatrixInput(FQDNS, DOCUMENTS, problems, [(build_run("r1"), {"2": "failed", "10": "failed"})])
     )
     assert matrix.data_sources == ("astute", "globals", "new")
     assert get_states(matrix) == {"2": (ACTIVE, ERROR, None), "10": (ERROR, None, ERROR)}
@@ -61,22 +61,22 @@ def test_document_problem_affects_one_document_and_node_problem_affects_all() ->
 
 
 def test_active_run_marks_unprocessed_nodes_as_build() -> None:
-    records = MatrixRecords(
+    inputs = MatrixInput(
         FQDNS, DOCUMENTS, {}, [(build_run("r2", "RUNNING"), {"10": "done"}), (build_run("r1"), {"2": "done"})]
     )
-    matrix = build_matrix(5, records)
+    matrix = build_matrix(5, inputs)
     assert get_states(matrix) == {"2": (BUILD, BUILD), "10": (ACTIVE, None)}
     assert [row.run for row in matrix.rows] == ["r1", "r2"]
 
 
 def test_dead_run_marks_unprocessed_nodes_as_error() -> None:
-    matrix = build_matrix(5, MatrixRecords(FQDNS, DOCUMENTS, {}, [(build_run("r2", "DIED"), {"10": "done"})]))
+    matrix = build_matrix(5, MatrixInput(FQDNS, DOCUMENTS, {}, [(build_run("r2", "DIED"), {"10": "done"})]))
     assert get_states(matrix) == {"2": (ERROR, ERROR), "10": (ACTIVE, None)}
     assert "died" in matrix.rows[0].problems[0].message
     assert matrix.rows[1].problems == ()
 
 
 def test_given_data_source_has_a_column_even_without_records() -> None:
-    matrix = build_matrix(5, MatrixRecords(FQDNS, DOCUMENTS, problems={}, runs=[]), ["never"])
+    matrix = build_matrix(5, MatrixInput(FQDNS, DOCUMENTS, problems={}, runs=[]), ["never"])
     column = matrix.data_sources.index("never")
     assert [row.states[column] for row in matrix.rows] == [None, None]

@@ -49,4 +49,4 @@ def delete_local_records(cli: CommandLine) -> None:
 def delete_digest_records(cli: CommandLine, *node_ids: str) -> None:
     """Empty the nodes' records in ConfigDB, as on a server that cannot store them."""
     for node_id in node_ids:
-        run_config(cli, "del", "records", node_id, "--all-keys", env=5)
+        run_config(cli, "del", "bookkeeping", node_id, "--all-keys", env=5)

@@ -94,15 +94,28 @@ def test_report_path_that_is_a_directory_is_rejected_early(cli: CommandLine, nod
     assert cli.requests == []
 
 
-def test_records_cannot_be_edited(cli: CommandLine, nodes_dir: Path) -> None:
+def test_bookkeeping_cannot_be_edited(cli: CommandLine, nodes_dir: Path) -> None:
     """U18: the records hold the digests that distinguish written overrides from a node's own values."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
-    assignment = ("--env", 5, "-r", "records", "--level", "nodes=2", "--key", "astute", "--value", "1", "--type", "int")
+    assignment = (
+        "--env",
+        5,
+        "-r",
+        "bookkeeping",
+        "--level",
+        "nodes=2",
+        "--key",
+        "astute",
+        "--value",
+        "1",
+        "--type",
+        "int",
+    )
     cli.pop_writes()
     for command in ("set", "override"):
         result = cli("config", command, *assignment)
         assert result.code == ExitCode.USAGE
-        assert "records" in result.err
+        assert "bookkeeping" in result.err
     assert cli.pop_writes() == []
 
 

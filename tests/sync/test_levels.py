@@ -167,7 +167,7 @@ def test_rules_follow_their_node_to_another_level(cli: CommandLine, nodes_dir: P
     scenario = Scenario(cli, nodes_dir, "nodes=%{uid}")
     scenario.sync()
     scenario("override", "set", "use_syslog=false", "--node", 2)
-    scenario("config", "del", "-r", "records", "--key", "levels")
+    scenario("config", "del", "-r", "bookkeeping", "--key", "levels")
     scenario.levels = "nodes=%{fqdn}"
     scenario.sync()
     assert "use_syslog: false" in scenario.read_globals("2")
@@ -242,7 +242,7 @@ def test_changed_level_template_is_rejected(fqdn_scenario: Scenario, command: st
 def test_level_template_can_be_changed_explicitly(fqdn_scenario: Scenario) -> None:
     """After the recorded templates are deleted, the overrides at the old levels are reported as orphaned."""
     fqdn_scenario.override_use_syslog("2")
-    fqdn_scenario("config", "del", "--env", 5, "-r", "records", "--key", "levels")
+    fqdn_scenario("config", "del", "--env", 5, "-r", "bookkeeping", "--key", "levels")
     fqdn_scenario.levels = "nodes=%{uid}"
     fqdn_scenario.sync()
     (warning,) = fqdn_scenario.plan()["warnings"]

@@ -160,6 +160,6 @@ def test_other_environments_are_queried_once_and_only_for_new_nodes(cli: Command
         file.write("changed: 1\n")
     assert list_foreign_requests() == []
     delete_local_records(cli)
-    records_path, *other_paths = [path for path in list_foreign_requests() if path != "/environments"]
-    assert records_path.startswith("/environments/6/resources/")
+    bookkeeping_path, *other_paths = [path for path in list_foreign_requests() if path != "/environments"]
+    assert bookkeeping_path.startswith("/environments/6/resources/")
     assert other_paths == ["/environments/6/hierarchy_levels/nodes"]

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.api.embedded import connect_embedded
-from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_component_name, format_records_component_name
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, format_bookkeeping_component_name, format_component_name
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, UnsupportedError
 from configdb_sync.sync.remote_environment import RemoteEnvironment
@@ -50,12 +50,12 @@ def test_environment_is_created_once(client: ConfigDBClient, monkeypatch: pytest
     remote.create_missing(DATA_SOURCES)
     assert get_data_sources_by_component(client) == {
         format_component_name("t", ENV): set(DATA_SOURCES),
-        format_records_component_name(ENV): {RECORDS_DATA_SOURCE},
+        format_bookkeeping_component_name(ENV): {BOOKKEEPING_DATA_SOURCE},
     }
     assert remote.applied_change == remote.planned_change
-    assert remote.records_id is not None
-    expected_records = {"tenant": "t", "levels": [["cluster", "%{deployment_id}"], ["nodes", "%{fqdn}"]]}
-    assert client.get_values(ENV, (), remote.records_id) == {"version": 1, **expected_records}
+    assert remote.bookkeeping_id is not None
+    expected_bookkeeping = {"tenant": "t", "levels": [["cluster", "%{deployment_id}"], ["nodes", "%{fqdn}"]]}
+    assert client.get_values(ENV, (), remote.bookkeeping_id) == {"version": 1, **expected_bookkeeping}
     for name in ("create_component", "create_environment", "put_values", "attach_component", "add_definition"):
         monkeypatch.setattr(ConfigDBClient, name, None)  # Any further write would fail.
     remote.create_missing(DATA_SOURCES)
@@ -78,7 +78,7 @@ def test_existing_definitions_are_kept_and_used(client: ConfigDBClient) -> None:
     assert get_data_sources_by_component(client) == {
         "theirs": {"globals", "more"},
         format_component_name("admin", ENV): {"astute"},
-        format_records_component_name(ENV): {RECORDS_DATA_SOURCE},
+        format_bookkeeping_component_name(ENV): {BOOKKEEPING_DATA_SOURCE},
     }
     assert client.get_values(ENV, (), definition_ids["globals"]) == {"kept": True}
 
@@ -99,7 +99,7 @@ def test_only_missing_data_sources_fail_if_the_server_cannot_add_them(
     with pytest.raises(ConfigDBError):
         remote.check_created("astute")
     remote.check_created("globals")
-    assert remote.records_id is None
+    assert remote.bookkeeping_id is None
     assert remote.get_definition_id("astute") is None
     assert remote.applied_change.data_sources == ()
 
@@ -110,10 +110,10 @@ def test_only_missing_data_sources_fail_if_the_server_cannot_add_them(
 def test_invalid_recorded_levels_are_replaced(client: ConfigDBClient, invalid_levels: Any) -> None:
     remote = load_environment(client)
     remote.create_missing(DATA_SOURCES)
-    assert remote.records_id is not None
-    client.put_values(ENV, (), remote.records_id, {"levels": invalid_levels, "tenant": "admin"})
+    assert remote.bookkeeping_id is not None
+    client.put_values(ENV, (), remote.bookkeeping_id, {"levels": invalid_levels, "tenant": "admin"})
     load_environment(client, levels=(("nodes", "%{fqdn}"),)).create_missing(DATA_SOURCES)
-    assert client.get_values(ENV, (), remote.records_id) == {
+    assert client.get_values(ENV, (), remote.bookkeeping_id) == {
         "version": 1,
         "levels": [["nodes", "%{fqdn}"]],
         "tenant": "admin",
@@ -127,5 +127,5 @@ def test_added_levels_are_recorded(client: ConfigDBClient) -> None:
     levels = (("cluster", "%{deployment_id}"), ("nodes", "%{uid}"))
     remote = load_environment(client, levels=levels)
     remote.create_missing(DATA_SOURCES)
-    assert remote.records_id is not None
-    assert client.get_values(ENV, (), remote.records_id)["levels"] == [list(level) for level in levels]
+    assert remote.bookkeeping_id is not None
+    assert client.get_values(ENV, (), remote.bookkeeping_id)["levels"] == [list(level) for level in levels]

@@ -92,8 +92,8 @@ def read_everything(cloud: Cloud) -> dict[str, Any]:
     with cloud.env.session.open_client() as client:
         documents = {
             (definition.name, levels): (
-                {} if definition.name == "records" else client.get_values(5, levels, definition.id),
-                {} if definition.name == "records" and levels else client.get_overrides(5, levels, definition.id),
+                {} if definition.name == "bookkeeping" else client.get_values(5, levels, definition.id),
+                {} if definition.name == "bookkeeping" and levels else client.get_overrides(5, levels, definition.id),
             )
             for component in client.list_components()
             for definition in component.definitions

@@ -369,9 +369,9 @@ class SyncMachine(RuleBasedStateMachine):
         self.forget_original_texts()
         if not keeps_digests and self.is_environment_synced:
             for node in NODES:
-                if self.get_values(node, "records"):
+                if self.get_values(node, "bookkeeping"):
                     result = self.command_line(
-                        "config", "del", *self.get_address_options(node, "records"), "--all-keys"
+                        "config", "del", *self.get_address_options(node, "bookkeeping"), "--all-keys"
                     )
                     assert result.code == ExitCode.OK, result.err
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from configdb_sync.common.names import RECORDS_DATA_SOURCE, format_component_name, format_records_component_name
+from configdb_sync.common.names import BOOKKEEPING_DATA_SOURCE, format_bookkeeping_component_name, format_component_name
 from configdb_sync.configdb.client import ConfigDBClient
 from configdb_sync.configdb.model import Component
 from configdb_sync.tenants.paths import ResourcePath
@@ -25,16 +25,18 @@ class SyncedState:
     path: Path
     registry: Registry
     client: ConfigDBClient
-    records_id: int = field(init=False)
+    bookkeeping_id: int = field(init=False)
     definition_ids: dict[str, int] = field(init=False)
 
     def __post_init__(self) -> None:
         client = self.client
         component = client.create_component(format_component_name("a", ENVIRONMENT_ID), list(DATA_SOURCES))
-        records = client.create_component(format_records_component_name(ENVIRONMENT_ID), [RECORDS_DATA_SOURCE])
-        client.create_environment(ENVIRONMENT_ID, [component.id, records.id], ["nodes"])
-        self.records_id = records.definitions[0].id
-        client.put_values(ENVIRONMENT_ID, (), self.records_id, {"tenant": "a"})
+        bookkeeping = client.create_component(
+            format_bookkeeping_component_name(ENVIRONMENT_ID), [BOOKKEEPING_DATA_SOURCE]
+        )
+        client.create_environment(ENVIRONMENT_ID, [component.id, bookkeeping.id], ["nodes"])
+        self.bookkeeping_id = bookkeeping.definitions[0].id
+        client.put_values(ENVIRONMENT_ID, (), self.bookkeeping_id, {"tenant": "a"})
         self.definition_ids = {definition.name: definition.id for definition in component.definitions}
         for name, definition_id in self.definition_ids.items():
             client.put_values(ENVIRONMENT_ID, NODE_LEVEL, definition_id, {"name": name})
@@ -72,7 +74,7 @@ class SyncedState:
 
     def read_recorded_home(self) -> object:
         """Return the ID of the environment's home tenant as ConfigDB records it."""
-        return self.client.get_values(ENVIRONMENT_ID, (), self.records_id)["tenant"]
+        return self.client.get_values(ENVIRONMENT_ID, (), self.bookkeeping_id)["tenant"]
 
     def assert_readable_by(self, owner: str) -> None:
         """Assert that the registry gives the tenant all data sources, and that their values are intact."""
@@ -84,8 +86,8 @@ class SyncedState:
         """Assert that the tenant owns all data sources in both the registry and ConfigDB, with no definition lost."""
         self.assert_readable_by(owner)
         assert self.list_tenant_component_sources(owner) == sorted(DATA_SOURCES)
-        assert self.list_definition_ids() == sorted([*self.definition_ids.values(), self.records_id])
+        assert self.list_definition_ids() == sorted([*self.definition_ids.values(), self.bookkeeping_id])
         environment = self.client.get_environment(ENVIRONMENT_ID)
         assert environment is not None
-        assert set(self.client.get_definitions(environment)) == {*DATA_SOURCES, RECORDS_DATA_SOURCE}
+        assert set(self.client.get_definitions(environment)) == {*DATA_SOURCES, BOOKKEEPING_DATA_SOURCE}
         assert self.read_recorded_home() == owner

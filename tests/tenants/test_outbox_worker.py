@@ -64,7 +64,7 @@ def test_killed_purge_can_be_finished(state: SyncedState, failpoint: str) -> Non
     state.run("purge")
     state.run("repair")
     assert state.registry.find_tenant("a") is None
-    assert state.list_definition_ids() == [state.records_id]
+    assert state.list_definition_ids() == [state.bookkeeping_id]
     assert state.list_tenant_component_sources("a") is None
     environment = state.client.get_environment(ENVIRONMENT_ID)
     assert environment is not None

@@ -80,7 +80,7 @@ def test_move_of_several_paths_is_atomic(registry: Registry) -> None:
     assert [registry.get_tenant(tenant_id).counts.size for tenant_id in "ab"] == [0, 2]
 
 
-def test_purge_deletes_the_records_of_former_owners(registry: Registry) -> None:
+def test_purge_deletes_the_former_owners(registry: Registry) -> None:
     """T5: the table has no foreign keys that would cascade."""
     create_tenants(registry, "a", "b", "c")
     registry.register(CHANGE_INFO, "a", 7, {"first": None, "second": None})

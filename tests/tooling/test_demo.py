@@ -100,7 +100,7 @@ def test_demo_runs_without_hiera_fits_its_limit_and_keeps_a_usable_copy(tmp_path
     process = run_demo("--keep", TMPDIR=str(tmp_path), PATH=str(tmp_path))
     assert process.returncode == 0, process.stdout + process.stderr
     assert "may be read by globals, logging, top-role-compute" in process.stdout
-    assert "Deployment plan" in process.stdout
+    assert "Rollout plan" in process.stdout
     # A lookup takes as many lines with Hiera as without it.
     assert process.stdout.count("\n") <= MAX_LINES
     (copy,) = tmp_path.iterdir()

@@ -7,7 +7,7 @@ import logging
 import sqlite3
 
 from configdb_sync.errors import StateError
-from configdb_sync.tenant_service.app import ANONYMOUS_RECORDS_BURST
+from configdb_sync.tenant_service.app import ANONYMOUS_ENTRIES_BURST
 from configdb_sync.web.errors import describe_with_causes, http_error
 from configdb_sync.web.service import RepetitionFilter
 from tests.web.servers import Server
@@ -27,7 +27,7 @@ def test_repeated_warnings_are_counted_instead_of_logged() -> None:
 
 
 def test_usage_log_has_every_authenticated_request_but_not_every_other(plain_tenant_server: Server) -> None:
-    server, count = plain_tenant_server, 3 * ANONYMOUS_RECORDS_BURST
+    server, count = plain_tenant_server, 3 * ANONYMOUS_ENTRIES_BURST
     requests = b"GET /v1.0/flood HTTP/1.1\r\nHost: x\r\n\r\n" * count
     server.exchange(requests + server.build_head("GET", "/v1.0/flood", "Connection: close"))
     records = map(json.loads, server.log.with_name("usage").read_text().splitlines())
