@@ -31,6 +31,8 @@ MIN_COPY_LENGTH = 6
 """Shorter secrets would match inside unrelated strings by chance."""
 _MAX_COMPARED_LENGTH = 64
 """A text that contains this much of the start of a secret counts as containing the secret."""
+_MAX_SCANNED_SECRETS = 64
+"""Up to this many secrets, one native search for each is faster than a lookup in the index at every character."""
 
 Path = tuple[str, ...]
 """The keys, and list indexes as strings, that lead from the top of a document to a value."""
@@ -189,7 +191,9 @@ class Masker:
         if text in self.secret_values:
             return True
         lengths_by_prefix, compared_parts = self._secret_index
-        return bool(compared_parts) and any(
+        if len(compared_parts) <= _MAX_SCANNED_SECRETS:
+            return any(part in text for part in compared_parts)
+        return any(
             text[start : start + length] in compared_parts
             for start in range(len(text) - MIN_COPY_LENGTH + 1)
             for length in lengths_by_prefix.get(text[start : start + MIN_COPY_LENGTH], ())

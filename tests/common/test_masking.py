@@ -132,3 +132,14 @@ def test_real_settings_have_no_false_positive() -> None:
         for path, leaf in (leaf for document in documents for leaf in iter_leaves(document)):
             assert masker.mask_path(path) == path
             assert is_secret_path(path) or masker.mask(path, leaf) == leaf or "://" in leaf, path
+
+
+@pytest.mark.parametrize("secret_count", [0, 1000])
+def test_secret_is_found_inside_a_text_among_few_or_many_others(secret_count: int) -> None:
+    long_secret = "0123456789" * 10
+    other_secrets = (f"secret-{number:04}" for number in range(secret_count))
+    masker = Masker(b"k" * 32, secret_values=frozenset({"short", "secret", long_secret, *other_secrets}))
+    for text in ("short", "secrets", "a secret", "a secret b", f"a{long_secret[:64]}"):
+        assert masker.contains_secret_value(text), text
+    for text in ("", "shorter", "a secre", "ecret", f"a{long_secret[:63]}"):
+        assert not masker.contains_secret_value(text), text
