@@ -112,6 +112,9 @@ def collect_suggestions() -> dict[str, str]:
         if not path.is_file() or path.suffix == ".pyc":
             continue
         source = path.read_text("utf-8", errors="replace")
+        # Every test process collects this file, and parsing all modules would take seconds.
+        if "configdb-sync" not in source and not re.search(f"`(?:{GROUP_NAMES})", source):
+            continue
         for text in iter_strings(ast.parse(source)) if path.suffix == ".py" else [source]:
             for suggestion in find_suggestions(text):
                 suggestions.setdefault(suggestion, str(path.relative_to(ROOT)))
