@@ -26,6 +26,7 @@ from configdb_sync.mcollective.transport import BrokerLostError
 from tests.cli.support import get_node_results, list_unresponsive_node_ids
 from tests.lab.certificates import create_authority
 from tests.lab.laboratory import Laboratory
+from tests.support.waiting import wait_until
 
 NODE_IDS = ("1", "2", "3", "4")
 SHELL_ACTION = ("execute_shell_command", "execute")
@@ -156,7 +157,7 @@ def test_wrong_psk_times_out_and_is_logged_by_the_node(laboratory: Laboratory) -
     assert isinstance(outcome, NoReply)
     assert "psk" in outcome.reason
     assert "CANARY" not in outcome.reason
-    assert "Received an invalid signature in message" in laboratory.nodes["1"].log
+    wait_until(lambda: "Received an invalid signature in message" in laboratory.nodes["1"].log)
 
 
 class LaggingClock(SystemClock):
