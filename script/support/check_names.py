@@ -1,4 +1,4 @@
-"""Report retired names and words. CONTRIBUTING.md explains the naming conventions.
+"""Report retired names and words, and comments that give no reason. CONTRIBUTING.md explains the conventions.
 
 Usage: ``check_names.py [PATH ...]``. Without paths, checks the whole project. Exits with 1 if it reports anything.
 
@@ -52,16 +52,17 @@ _RETIRED_WORD = re.compile(rf"\b(?:{'|'.join(f'({pattern})' for pattern in RETIR
 _WORD_BOUNDARY = re.compile(r"_|(?<=[a-z])(?=[A-Z])")
 _NOUN_OR_PARTICIPLE = re.compile(r"(?!test_)\w+_of|(?!embed$)[a-z]{2,}[^e_]ed")
 _ATTRIBUTE_DECORATOR = re.compile(r"property|fixture|setter")
+_ONLY_REQUIREMENT_IDS = re.compile(r'(?:(?:^|\s)(?:#|//) |^\s*""")(?:[Ss]ee )?(?:\(?[A-Z]\d\d?\b[ ,.:)]*)+(?:""")?$')
 # Assignments, block parameters, definitions and loop variables in Ruby, shell, JavaScript and Jinja.
 _BINDING = re.compile(r"\b(\w+) ?=(?![=~>])|(?:do|\{) \|([^|]+)\||\b(?:def|macro) (.+)|% for ([\w, ]+) in ")
 
 
 def check_names(path: str, text: str) -> list[str]:
-    """Return one ``path:line: message`` for each retired name or word in a file."""
+    """Return one ``path:line: message`` for each retired name or word in a file, and each comment without a reason."""
     if EXEMPT_PATHS.fullmatch(path):
         return []
     lines = text.split("\n")
-    problems = set(_find_retired_words(lines))
+    problems = {*_find_retired_words(lines), *_find_bare_requirement_ids(lines)}
     if path.endswith(".py"):
         problems.update(_find_vague_python_names(ast.parse(text, path)))
     elif Path(path).suffix in {"", ".html", ".js", ".rb", ".sh"}:
@@ -79,6 +80,12 @@ def _find_retired_words(lines: list[str]) -> Iterator[tuple[int, str]]:
             for word, replacement in zip(match.groups(), RETIRED_WORDS.values(), strict=True):
                 if word:
                     yield line_number, f"'{word}' is retired; use {replacement}"
+
+
+def _find_bare_requirement_ids(lines: list[str]) -> Iterator[tuple[int, str]]:
+    for line_number, line in enumerate(lines, start=1):
+        if _ONLY_REQUIREMENT_IDS.search(line):
+            yield line_number, "the comment has only a requirement ID; give the reason"
 
 
 def _find_vague_python_names(tree: ast.Module) -> Iterator[tuple[int, str]]:

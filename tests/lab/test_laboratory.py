@@ -178,7 +178,7 @@ def test_clock_skew_matters_only_with_a_short_ttl(laboratory: Laboratory) -> Non
 
 @pytest.mark.parametrize("wrong_setting", ["password", "user", "vhost"])
 def test_login_error_has_the_reason_but_not_the_password(laboratory: Laboratory, wrong_setting: str) -> None:
-    """B03 with a real broker."""
+    """B03: a refused login looks like a hang unless the real broker's own reason is reported."""
     settings = laboratory.build_settings()
     if wrong_setting == "vhost":
         settings = replace(settings, vhost="/mcollective")
@@ -202,7 +202,7 @@ def test_missing_exchange_is_reported_with_the_brokers_message(laboratory: Labor
 
 
 def test_large_messages_arrive_over_tls_with_the_right_ca(laboratory: Laboratory) -> None:
-    """U12."""
+    """U12: files contain passwords, so both directions must work over verified TLS."""
     large_content = bytes(range(256)) * 4000
     (laboratory.nodes["1"].hiera / "x").write_bytes(large_content)
     with BusRpc(laboratory.build_settings(tls=True)) as rpc:
@@ -214,7 +214,7 @@ def test_large_messages_arrive_over_tls_with_the_right_ca(laboratory: Laboratory
 
 
 def test_tls_with_the_wrong_ca_fails_before_the_login(laboratory: Laboratory, tmp_path: Path) -> None:
-    """U12."""
+    """U12: a broker that cannot be verified must never see the password."""
     other_authority = create_authority(tmp_path, "other")
     settings = laboratory.build_settings(tls=True)
     host = replace(settings.hosts[0], tls=BrokerTLS(ca=(str(other_authority.certificate),)))

@@ -154,7 +154,7 @@ def test_each_pool_host_has_its_own_tls_settings(tmp_path: Path) -> None:
         BrokerTLS(ca=("/ca/one", "/ca/two"), ciphers="HIGH"),
         BrokerTLS(verify=False),
     ]
-    # U12: disabling verification produces a warning.
+    # Without verification anyone could pose as the broker, so the user must be told (U12).
     assert len(settings.warnings) == 1
     assert "mq3:61614: TLS without verification" in settings.warnings[0]
 

@@ -305,10 +305,10 @@ def test_b10_unreadable_message_fails_only_its_node() -> None:
     "body",
     [
         b"\x04\x08{",
-        b"\x04\x08{\x08:\x0fstatuscodei\x00:\x0estatusmsg0:\x09data}\x00i\x0a",  # B15: Hash.new(5)
-        b"\x04\x08" + b"[\x06" * 10000 + b"0",  # B15
-        b"\x04\x08o:\x08Foo\x00",  # B15
-        b'\x04\x08"\x04\xff\xff\xff\x7f',  # B15
+        b"\x04\x08{\x08:\x0fstatuscodei\x00:\x0estatusmsg0:\x09data}\x00i\x0a",  # a hash with a default (B15)
+        b"\x04\x08" + b"[\x06" * 10000 + b"0",  # nested deeply enough to exhaust the stack
+        b"\x04\x08o:\x08Foo\x00",  # an object of an arbitrary class
+        b'\x04\x08"\x04\xff\xff\xff\x7f',  # a string that claims to have 2 GB
         dumps("OK"),
     ],
 )

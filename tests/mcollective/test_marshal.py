@@ -130,7 +130,7 @@ MALICIOUS_DUMPS = {
 
 @pytest.mark.parametrize("name", MALICIOUS_DUMPS)
 def test_malicious_data_is_rejected_in_bounded_memory(name: str) -> None:
-    """B15."""
+    """B15: any node can send a reply, so decoding must not exhaust the master's memory or create objects."""
     tracemalloc.start()
     try:
         with pytest.raises(MarshalError) as error:

@@ -55,7 +55,7 @@ def run_tls_server(
 
 
 def test_tls_handshake_times_out(authority: Authority) -> None:
-    """B02."""
+    """B02: a broker that accepts the connection and stays silent must not hang the run."""
 
     def stay_silent(peer: Peer) -> None:
         while peer.sock.recv(1 << 16):

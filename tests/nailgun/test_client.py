@@ -30,7 +30,7 @@ ClientFactory = Callable[..., NailgunClient]
 
 
 def test_recorded_responses_are_parsed(nailgun: Nailgun, create_client: ClientFactory) -> None:
-    """U4, U21."""
+    """U4, U21: the nodes' identities and deployment data must be read from what real releases send."""
     client = create_client(nailgun.url)
     assert client.get_version().release == nailgun.version["release"]
     assert client.get_cluster(nailgun.env).name == nailgun.cluster["name"]
@@ -77,7 +77,7 @@ def test_custom_deployment_data_overrides_the_defaults(nailgun: Nailgun, create_
 
 
 def test_plugin_settings_come_from_the_chosen_version(nailgun: Nailgun, create_client: ClientFactory) -> None:
-    """U3."""
+    """U3: Nailgun lists the settings of every installed version, but only the chosen one applies."""
     settings = create_client(nailgun.url).get_plugin_settings(nailgun.env, "configdb-sync")
     assert settings is not None
     assert settings.enabled
@@ -291,7 +291,7 @@ def test_optional_node_fields_are_parsed_leniently(fqdn: object) -> None:
 def test_deployment_data_with_invalid_uids_is_rejected(
     small_nailgun: Nailgun, create_client: ClientFactory, body: Any
 ) -> None:
-    """U21."""
+    """U21: a response of another shape must not be uploaded as a node's values."""
     small_nailgun.handlers[f"/clusters/{small_nailgun.env}/orchestrator/deployment/defaults"] = _respond_with(
         json.dumps(body)
     )

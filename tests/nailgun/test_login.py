@@ -80,7 +80,7 @@ def test_unavailable_keystone_is_reported_as_a_keystone_error(mock_http: respons
 def test_keystone_on_nailguns_host_uses_the_same_ca_file(
     mock_http: responses.RequestsMock, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """U12."""
+    """U12: the login sends the password, so the settings for verifying TLS must reach it too."""
     ca_file = tmp_path / "ca.pem"
     ca_file.touch()
     trust_settings: list[dict[str, object]] = []

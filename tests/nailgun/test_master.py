@@ -84,7 +84,7 @@ def test_doctor_reports_nailgun_and_keystone(cli: CommandLine, master: Master) -
 def test_deployment_stages_check_nodes_and_create_the_link(
     cli: CommandLine, master: Master, environment: Callable[[int], Path]
 ) -> None:
-    """U4."""
+    """U4: a node that Nailgun knows by another name has a doubtful identity, and must fail alone."""
     nailgun = master.nailgun
     unknown_node = nailgun.nodes[0]
     unknown_node["fqdn"] = "stranger.example.com"
@@ -132,7 +132,7 @@ def test_sync_from_nailgun_uploads_the_deployment_data_once(cli: CommandLine, ma
 
 
 def test_current_ui_settings_are_fetched_from_nailgun(cli: CommandLine, master: Master, tmp_path: Path) -> None:
-    """U3."""
+    """U3: the file on the master has the UI's settings only as of the last deployment."""
     file = tmp_path / f"master/etc/fuel/cluster/{master.nailgun.env}/astute.yaml"
     file.parent.mkdir(parents=True)
     file.write_text("configdb-sync: {configdb: embedded, tenant: deployed, metadata: {enabled: true}}\n")

@@ -207,7 +207,7 @@ def test_oversized_content_is_rejected(tmp_path: Path) -> None:
 
 
 def test_removing_created_files_also_removes_their_directories(tmp_path: Path) -> None:
-    """U23."""
+    """U23: a removed override must leave no trace on the node."""
     node_dir = create_node(tmp_path)
     (node_dir / "etc/hiera").chmod(0o750)
     before = snapshot_tree(tmp_path)
@@ -325,7 +325,7 @@ def test_write_removes_stale_temp_files(tmp_path: Path) -> None:
 
 
 def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path) -> None:
-    """W04."""
+    """W04: a failed write must leave neither a truncated file nor a temporary one."""
     create_node(small_disk, "46")
     create_node(small_disk.parent, "47")
     (small_disk.parent / "node-46").mkdir()

@@ -294,7 +294,7 @@ def test_daemon_killed_before_the_rename_leaves_the_old_file(
 def test_unresponsive_node_is_reported_and_the_others_continue(
     lab: Laboratory, nodes_dir: Path, nodes: MCollectiveNodes, run_over_bus: Callable[..., Any]
 ) -> None:
-    """U14, B18."""
+    """U14, B18: silence must not pass as success, nor stop the other nodes."""
     lab.nodes["125"].process.pause()
     try:
         short_timeout_nodes = MCollectiveNodes(nodes._rpc, env=ENVIRONMENT, timeout=5)
@@ -331,7 +331,7 @@ def test_broker_outage_fails_pending_work_and_a_retry_succeeds(
 
 
 def test_wrong_psk_finds_no_nodes(lab: Laboratory, nodes_dir: Path, cli: CommandLine, tmp_path: Path) -> None:
-    """U14."""
+    """U14: nodes ignore a request with the wrong key, which must not look like an empty environment."""
     config = tmp_path / "client.cfg"
     config.write_text(lab.config.read_text().replace(lab.psk, "another-key"))
     result = cli("plan", "--env", ENVIRONMENT, "--from", "mcollective", "--mco-config", config)

@@ -117,7 +117,7 @@ def test_content_is_never_visible_to_other_users(node_dir: Path) -> None:
 
 @pytest.mark.parametrize("writes", [10, pytest.param(1000, marks=pytest.mark.long)])
 def test_concurrent_reader_sees_only_complete_files(node_dir: Path, writes: int) -> None:
-    """W01."""
+    """W01: Puppet may read a file at any moment."""
     nodes = open_nodes(node_dir)
     file = read_file(nodes, "astute.yaml")
     valid_digests = {hashlib.sha256(ASTUTE).hexdigest()}
@@ -256,7 +256,7 @@ def test_file_name_is_not_subject_to_the_agents_path_rules(node_dir: Path, path:
 
 @pytest.mark.parametrize("directory", ["a&&b", "`a`", "y" * 200], ids=["ampersands", "backticks", "long"])
 def test_directory_that_the_agent_would_reject_is_not_uploaded_to(node_dir: Path, directory: str) -> None:
-    """B19."""
+    """B19: the agent refuses long paths and odd characters, so such a request is never sent."""
     rpc = ShellRpc()
     before = snapshot_tree(node_dir)
     with pytest.raises(NodeFileError, match="upload agent"):
@@ -266,7 +266,7 @@ def test_directory_that_the_agent_would_reject_is_not_uploaded_to(node_dir: Path
 
 
 def test_removing_created_files_also_removes_their_directories(node_dir: Path) -> None:
-    """U23."""
+    """U23: a removed override must leave no trace on the node."""
     (node_dir / "etc/hiera").chmod(0o750)
     before = snapshot_tree(node_dir)
     nodes = open_nodes(node_dir)
@@ -566,7 +566,7 @@ def install_selinux_stubs(tmp_path: Path, log: Path) -> str:
 
 
 def test_labels_are_not_touched_without_selinux(node_dir: Path, tmp_path: Path) -> None:
-    """W05."""
+    """W05: there is no label to copy, although SELinux's programs may be installed."""
     if Path("/sys/fs/selinux/enforce").exists():
         pytest.skip("SELinux is at work here")
     log = tmp_path / "noted"
@@ -614,7 +614,7 @@ def test_extended_attributes_and_acls_are_preserved(node_dir: Path) -> None:
 
 
 def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path) -> None:
-    """W04."""
+    """W04: a failed write must leave neither a truncated file nor a temporary one."""
     node_dir = create_node(small_disk)
     nodes = open_nodes(node_dir)
     file = read_file(nodes, "astute.yaml")

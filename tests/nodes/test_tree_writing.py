@@ -75,7 +75,7 @@ def test_symlink_that_replaced_the_file_is_not_touched(directory: Directory) -> 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="no root")
 def test_owner_and_group_are_preserved(directory: Directory) -> None:
-    """W02."""
+    """W02: the file is replaced by a new one, which would otherwise belong to the writer."""
     os.chown(directory.file, 1234, 4321)
     directory.file.chmod(0o4640)
     file_stat = tree_writing.replace(directory.descriptor, directory.inspect_file(), NEW_CONTENT)
@@ -350,7 +350,7 @@ def is_complete_version(content: bytes) -> bool:
 
 
 def test_concurrent_reader_sees_only_complete_files(directory: Directory) -> None:
-    """W01."""
+    """W01: Puppet may read a file at any moment."""
     writer = start_writer(directory.path, 200)
     read_count = 0
     while writer.poll() is None or read_count < 1000:

@@ -96,7 +96,7 @@ ERRORS_BY_FAULT = {
 
 
 def test_faulty_nodes_do_not_affect_the_others(lab: Laboratory) -> None:
-    """U14, B08, B10, B18."""
+    """U14, B08, B10, B18: a silent node, or a repeated or unreadable reply, must fail only its own node."""
     faults_by_node = dict(enumerate(ERRORS_BY_FAULT, start=3))
     node_ids = [str(number) for number in range(1, len(ERRORS_BY_FAULT) + 5)]
     with (

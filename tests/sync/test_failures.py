@@ -367,7 +367,7 @@ def test_undeclared_file_is_reported(cli: CommandLine, tmp_path: Path) -> None:
 def test_missing_data_source_is_created_and_removed_override_is_deleted_from_the_file(
     cli: CommandLine, nodes_dir: Path
 ) -> None:
-    """W06."""
+    """W06: documents are independent, so one that a node lacks must not hold up the others."""
     assert sync(cli, nodes_dir).code == ExitCode.OK
     set_override(cli, "globals", "2", "added", 1)
     create_node_tree(nodes_dir, "4", plugins__ldap="ldap: {enabled: true}\n")
@@ -405,7 +405,7 @@ def test_data_source_that_cannot_be_added_does_not_stop_the_others(cli: CommandL
 
 
 def test_different_levels_abort_the_run(cli: CommandLine, nodes_dir: Path) -> None:
-    """U6."""
+    """U6: with other levels, the run would write where no node reads."""
     code, _ = sync(cli, nodes_dir, "--levels", "cluster=%{deployment_id},nodes=%{uid}")
     assert code == ExitCode.OK
     cli.pop_writes()
@@ -417,7 +417,7 @@ def test_different_levels_abort_the_run(cli: CommandLine, nodes_dir: Path) -> No
 
 
 def test_missing_levels_are_added(cli: CommandLine, nodes_dir: Path) -> None:
-    """U6."""
+    """U6: an environment that exists is used and kept, so it gets only what it lacks."""
     cli.state.mkdir(mode=0o700)
     with connect_embedded(f"sqlite:///{cli.state}/configdb.sqlite") as client:
         client.create_environment(5, [], ["cluster"])

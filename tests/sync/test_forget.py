@@ -58,7 +58,7 @@ def test_nothing_to_forget_while_all_nodes_exist(cli: CommandLine, nodes_dir: Pa
 
 @pytest.mark.parametrize("content", ["another environment", "nothing"])
 def test_wrong_directory_proves_no_node_gone(cli: CommandLine, nodes_dir: Path, tmp_path: Path, content: str) -> None:
-    """R8."""
+    """R8: forgetting is irreversible, so finding no node is no evidence that one was removed."""
     sync(cli, nodes_dir)
     if content == "nothing":
         (tmp_path / "other/node-9").mkdir(parents=True)

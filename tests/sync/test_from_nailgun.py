@@ -83,7 +83,7 @@ class TestFuel9:
     def test_nodes_with_missing_or_contradictory_data_do_not_stop_the_others(
         self, cli: CommandLine, mitaka: Nailgun
     ) -> None:
-        """U4."""
+        """U4: a node without data or with a doubtful identity must not affect the others."""
         mitaka.deployment = [item for item in mitaka.deployment if item["uid"] != "46"]
         mitaka.get_deployment_data("47")["fqdn"] = "another.example.com"
         result = cli("sync", "--env", 16, "--from", "nailgun", "--nailgun", mitaka.url)
@@ -116,7 +116,7 @@ class TestFuel9:
     def test_rule_applies_to_nailguns_data_and_later_to_the_node_files(
         self, cli: CommandLine, mitaka: Nailgun, environment: Callable[[int], Path]
     ) -> None:
-        """U21, U32."""
+        """U21, U32: before the nodes exist, a rule must already follow Fuel's changes to the rest of its block."""
         run_from_nailgun(cli, mitaka, "--node", "46")
         assert cli("override", "set", "syslog.syslog_port=1514", "--env", 16, "--all").code == ExitCode.OK
         mitaka.get_deployment_data("46")["syslog"]["syslog_server"] = "logs.example.com"

@@ -75,5 +75,14 @@ def test_retired_names_are_reported(path: str, text: str) -> None:
     assert len(check_names.check_names(path, text)) == 1
 
 
+@pytest.mark.parametrize("text", ["# U18", "size = 1  # (R8)", '"""F5."""', '"""See U14, B18."""'])
+def test_comment_with_only_requirement_ids_is_reported(text: str) -> None:
+    assert len(check_names.check_names("example.py", text)) == 1
+
+
+def test_comment_with_a_reason_and_an_id_is_accepted() -> None:
+    assert check_names.check_names("example.py", "# Puppet may read the file at any moment (W01).") == []
+
+
 def test_retired_name_inside_a_longer_name_or_a_string_is_accepted() -> None:
     assert check_names.check_names("example.py", "def load(path):\n    was_found = 'one was found'") == []
